@@ -4,10 +4,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use check::{CHECKS, Input};
 use clap::Args;
 use computer::exit::INTERRUPTED;
 use computer::{folder, interrupt, pool};
-use report::{Verdict, command_places, times, words_of, wrap};
+use explain::diagnosis::Diagnosis;
+use report::symptom::{LOSS, Symptom};
+use report::{Style, Verdict, command_places, times, words_of, wrap};
 use search::child::{ChildOutcome, ChildRun, limit_with_programs};
 use search::shrink::output;
 use search::shrink::runner::{ChildRunner, failure_of};
@@ -21,12 +24,19 @@ use crate::shared::commands;
 use crate::shared::subject::{Subject, SubjectArguments};
 use crate::shared::terminal::Terminal;
 
+/// The maximum number of lines of the diagnosis in the one-screen output.
+const DIAGNOSIS_LINES: usize = 28;
+
+/// Prints a part of the result.
+type Print = fn(&mut Terminal, &str);
+
 /// `simctl shrink`.
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 #[command(after_help = "Examples:
   simctl shrink results/runs/swarm/1337                   writes results/runs/swarm/1337.shrunk.toml
   simctl shrink swarm --seed 1337 -o small.toml           the same run, by scenario and seed
   simctl shrink results/runs/latest --budget 60s          at most a minute of CPU time
+  simctl shrink results/runs/latest --keep-harm           the result must still lose a record
   simctl shrink results/runs/latest -- python3 app.py     a run of `simctl test`
 
 Ctrl-C writes the smallest scenario so far. The exit code is 0 if a scenario was written and fails
@@ -34,15 +44,21 @@ twice in the same way, and 4 if the run has no failure to shrink.")]
 pub struct ShrinkArguments {
     #[command(flatten)]
     pub subject: SubjectArguments,
-    /// The scenario file to write; by default beside the run's folder
+    /// The scenario file to write; by default next to the run's folder
     #[arg(short = 'o', long, alias = "out", value_name = "FILE", value_parser = typed())]
     pub output: Option<PathBuf>,
-    /// The CPU time of all runs of the search together
+    /// The total CPU time that the search may use
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "4m")]
     pub budget: Duration,
-    /// How many runs are active at a time; by default one for each core
+    /// The number of parallel runs; by default one per core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
+    /// Also keep the harm that clients saw, such as a lost record
+    #[arg(long)]
+    pub keep_harm: bool,
+    /// Print the whole failure timeline and its evidence
+    #[arg(short, long)]
+    pub verbose: bool,
     #[command(flatten)]
     pub commands: CommandArguments,
 }
@@ -53,12 +69,17 @@ pub fn shrink(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Resul
         return Ok(computer::exit::USAGE);
     }
     interrupt::listen_for_sweep();
-    let code = smallest(arguments, terminal)?.err().unwrap_or(0);
+    let code = shrink_run(arguments, terminal, Terminal::print_result)?.err().unwrap_or(0);
     Ok(if interrupt::is_requested() { INTERRUPTED } else { code })
 }
 
-/// Shrinks a run and prints the result. The inner error is an exit code.
+/// Shrinks a run for a sweep, whose one-screen output has no room for the details. The inner error is an exit code.
 pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Result<Result<Shrunk, u8>> {
+    let print: Print = if terminal.is_brief(arguments.verbose) { |_, _| {} } else { Terminal::print_result };
+    shrink_run(arguments, terminal, print)
+}
+
+fn shrink_run(arguments: &ShrinkArguments, terminal: &mut Terminal, print: Print) -> io::Result<Result<Shrunk, u8>> {
     let subject = match Subject::find(&arguments.subject) {
         Ok(subject) => subject,
         Err(why) => return Ok(Err(terminal.refuse(&why))),
@@ -73,7 +94,7 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     }
     let has_programs = !subject.plan.programs.is_empty();
     if !has_programs && arguments.commands.are_given() {
-        return Ok(Err(terminal.refuse("this run has no program, so it takes no command")));
+        return Ok(Err(terminal.refuse("a command was given, but this run does not test a program")));
     }
     if let Err(why) = commands::assign(&arguments.commands, &subject.plan) {
         return Ok(Err(terminal.refuse(&why)));
@@ -95,39 +116,111 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     let Some(failure) = failure_of(line) else {
         return Ok(Err(nothing_to_shrink(&subject, "it violates no invariant and misses no SLO", terminal)));
     };
-    let first = Case::first(subject.plan.clone(), failure);
-    let symptom = &first.failure.symptom;
-    terminal.print_result(&format!("shrink {}\n  keeps {} — {}\n\n", subject.words(), symptom.check, symptom.claim));
-    terminal.print_result(&row("", &first.sizes().map(|(name, _)| (name, name.to_owned()))));
-    terminal.print_result(&row("before", &first.sizes()));
+    let mut first = Case::first(subject.plan.clone(), failure);
+    let harm = client_visible_harm(&line.symptoms);
+    if arguments.keep_harm {
+        first.kept_harm = harm.cloned();
+    }
+    let is_brief = terminal.is_brief(arguments.verbose);
+    let column_names = first.sizes().map(|(name, _)| (name, name.to_owned()));
+    let before = format!("{}\n{}", row("", &column_names), row("before", &first.sizes()));
+    if is_brief {
+        print(terminal, &format!("shrinking for at most {} of CPU time (--budget)", times::short(arguments.budget)));
+    } else {
+        print(terminal, &format!("shrink {}\n{}\n\n{before}", subject.words(), kept_symptoms(&first)));
+    }
 
     // A smaller plan that takes much longer than the first one hangs.
     let limit = if has_programs { child.limit } else { Duration::from_secs(10) + 5 * outcome.cpu() };
     let runner = ChildRunner { child: ChildRun { limit, ..child.clone() }, at_once };
     let mut on_smaller = |case: &Case| {
-        let row = row("so far", &case.sizes());
         // Runs of programs take minutes, so a log shows the steps too.
-        if has_programs { terminal.print_result(&row) } else { terminal.progress(&row) }
+        if has_programs && !is_brief {
+            print(terminal, &row("so far", &case.sizes()));
+        } else {
+            terminal.progress(&format!("smallest so far: {}", case.size_in_words()));
+        }
     };
     let Found { best, spent, has_stopped_early } =
         search::shrink::search(first, line.cpu(), Budget::Cpu(arguments.budget), &runner, &mut on_smaller)?;
-    let end = if has_stopped_early { "stopped early; it can be shrunk again" } else { "nothing smaller failed" };
-    terminal.print_result(&row("after", &best.sizes()));
-    terminal.print_result(&format!("\nsearch {} runs, CPU {}: {end}", spent.runs, times::short(spent.cpu)));
+    let end = if has_stopped_early {
+        "stopped early; shrink the result again to continue"
+    } else {
+        "no smaller candidate reproduced the failure"
+    };
+    if is_brief {
+        print(terminal, &format!("shrunk to {}\n{}\n{before}", best.size_in_words(), kept_symptoms(&best)));
+    }
+    print(terminal, &row("after", &best.sizes()));
+    print(terminal, &format!("\nsearch {} runs, CPU {}: {end}", spent.runs, times::short(spent.cpu)));
+    if arguments.keep_harm && harm.is_none() {
+        print(terminal, "note   --keep-harm had no effect: no check of what clients see failed in this run");
+    }
 
     child.seed = best.failure.seed;
     let scenario = file_text(&best.plan, &comments(&best, &subject, &child));
     folder::save(&file, scenario.as_bytes())?;
-    terminal.print_result(&format!("wrote  {}", file.display()));
+    print(terminal, &format!("wrote  {}", file.display()));
     let verified = if has_programs { verify::rate(&best, &child, at_once)? } else { verify::twice(&best, &child)? };
     if interrupt::is_requested() {
-        terminal.print_result(&format!("interrupted before the file was verified; try {}", child.command()));
+        print(terminal, &format!("interrupted before the file was verified; try {}", child.command()));
         return Ok(Err(INTERRUPTED));
     }
-    match verified {
-        Some(verified) => Ok(Ok(conclude(&best, scenario, verified, &child, terminal))),
-        None => Ok(Err(not_repeated(&child, terminal))),
+    let Some(verified) = verified else { return Ok(Err(not_repeated(&child, terminal))) };
+
+    print(terminal, &paragraph("       ", &verified.facts.join("; ")));
+    if let Some(diagnosis) = &verified.line.diagnosis {
+        let style = terminal.style(false);
+        let text = if is_brief { brief_text(diagnosis, style) } else { diagnosis.text(style) };
+        print(terminal, &format!("\n{text}\n"));
     }
+    if let Some(harm) = harm.filter(|harm| !best.failure.shows(harm)) {
+        print(terminal, &offer_to_keep(harm, &subject));
+    }
+    let shrunk = conclude(&best, scenario, verified, &child);
+    let page = child.out.join(&shrunk.folder).join("report.html");
+    print(terminal, &format!("page   {}\nrepro  {}", page.display(), shrunk.command));
+    Ok(Ok(shrunk))
+}
+
+/// A lost record, or else the first violation of a check that reads what clients saw.
+fn client_visible_harm(symptoms: &[Symptom]) -> Option<&Symptom> {
+    let is_visible = |symptom: &&Symptom| {
+        CHECKS.iter().any(|check| check.slug == symptom.check && check.inputs.contains(&Input::Clients))
+    };
+    symptoms.iter().find(|symptom| symptom.check == LOSS).or_else(|| symptoms.iter().find(is_visible))
+}
+
+fn offer_to_keep(harm: &Symptom, subject: &Subject) -> String {
+    let note = format!("the shrunk run no longer shows what clients saw: {}. To keep that too:", harm.claim);
+    let places = command_places(&subject.plan).unwrap_or_default();
+    format!("{}\nnext   simctl shrink {} --keep-harm{places}", paragraph("note   ", &note), subject.words())
+}
+
+fn kept_symptoms(case: &Case) -> String {
+    let mut symptoms = vec![&case.failure.symptom];
+    symptoms.extend(case.kept_harm.iter().filter(|harm| harm.key() != case.failure.symptom.key()));
+    let lines = symptoms.iter().map(|it| paragraph("  keeps ", &format!("{} — {}", it.check, it.claim)));
+    Vec::from_iter(lines).join("\n")
+}
+
+/// Drops the earliest steps, and then the last evidence, until the diagnosis fits. The first violation always stays.
+fn brief_text(diagnosis: &Diagnosis, style: Style) -> String {
+    let mut shown = diagnosis.clone();
+    let mut note = "";
+    while shown.text(style).lines().count() > DIAGNOSIS_LINES {
+        note = "  shortened; the page has all steps and evidence\n";
+        if let Some(index) = shown.failure.story.iter().position(|step| !step.first_wrong) {
+            shown.failure.story.remove(index);
+        } else if shown.failure.evidence.pop().is_none() {
+            break;
+        }
+    }
+    shown.text(style) + note
+}
+
+fn paragraph(label: &str, text: &str) -> String {
+    wrap(label, &words_of(text), " ", 100).join("\n")
 }
 
 /// The folder for reports: that which has the run, if it has a folder.
@@ -170,11 +263,11 @@ fn not_repeated(child: &ChildRun, terminal: &mut Terminal) -> u8 {
     let command = child.command();
     if child.commands.is_some() {
         terminal.error(&format!(
-            "error: the file did not fail in the same way in {RATE_RUNS} runs; try {command} with --repeat"
+            "error: the shrunk scenario did not fail again in {RATE_RUNS} runs; try {command} with --repeat"
         ));
         Verdict::Inconclusive.exit_code()
     } else {
-        terminal.error(&format!("error: the file did not fail twice in the same way; try {command} --twice"));
+        terminal.error(&format!("error: the shrunk scenario did not fail reproducibly; try {command} --twice"));
         Verdict::Nondeterminism.exit_code()
     }
 }
@@ -193,24 +286,13 @@ fn comments(case: &Case, subject: &Subject, child: &ChildRun) -> [String; 2] {
         Some(places) => subject.words() + &places,
         None => subject.scenario_words(),
     };
-    [format!("Made by: simctl shrink {run}"), format!("Fails in: {}", child.command())]
+    let option = if case.kept_harm.is_some() { " --keep-harm" } else { "" };
+    [format!("Made by: simctl shrink{option} {run}"), format!("Fails in: {}", child.command())]
 }
 
-fn conclude(
-    case: &Case,
-    scenario: String,
-    verified: Verification,
-    child: &ChildRun,
-    terminal: &mut Terminal,
-) -> Shrunk {
-    let Verification { line, turn, facts } = verified;
-    terminal.print_result(&wrap("       ", &words_of(&facts.join("; ")), " ", 100).join("\n"));
-    if let Some(diagnosis) = &line.diagnosis {
-        terminal.print_result(&format!("\n{}\n", diagnosis.text(terminal.style(false))));
-    }
+fn conclude(case: &Case, scenario: String, verified: Verification, child: &ChildRun) -> Shrunk {
+    let Verification { line, turn, .. } = verified;
     let folder = format!("{}/{}", case.plan.name, folder::run_name(child.seed, turn, &[], child.plant.as_deref()));
-    let page = child.out.join(&folder).join("report.html");
-    terminal.print_result(&format!("page   {}\nrepro  {}", page.display(), line.command));
     let file = child.file.strip_prefix(&child.out).unwrap_or(&child.file).display().to_string();
     Shrunk {
         scenario,

@@ -22,7 +22,6 @@ use serde_json::{Value, json};
 
 use super::plots;
 use super::screen::SweepResult;
-use crate::arguments::commands::CommandArguments;
 use crate::arguments::nightly::NightlyFiles;
 use crate::shared::answers::screen::Screen;
 use crate::shared::subject::SubjectArguments;
@@ -221,7 +220,7 @@ impl Conclusion<'_> {
         }
         let subject = SubjectArguments { run: self.out.join(run.folder()), ..SubjectArguments::default() };
         let arguments =
-            ShrinkArguments { subject, output: None, budget, jobs: self.jobs, commands: CommandArguments::default() };
+            ShrinkArguments { subject, budget, jobs: self.jobs, verbose: self.verbose, ..ShrinkArguments::default() };
         let shrunk = shrink::smallest(&arguments, terminal);
         if !terminal.is_brief(self.verbose) {
             terminal.print_result("");

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use protocol::run_time::{Time, nanos};
 use report::duration;
+use report::symptom::Symptom;
 use scenario::{At, FaultLine, Scenario};
 
 use crate::failure::{Failure, StartedFault};
@@ -18,6 +19,8 @@ const TOLERANCE: Duration = Duration::from_millis(50);
 pub struct Case {
     pub plan: Scenario,
     pub failure: Failure,
+    /// A consequence of the first violation that smaller cases must also show, such as a lost record.
+    pub kept_harm: Option<Symptom>,
 }
 
 impl Case {
@@ -34,7 +37,12 @@ impl Case {
         } else {
             plan.expect.slo.clear();
         }
-        Self { plan, failure }
+        Self { plan, failure, kept_harm: None }
+    }
+
+    /// Whether another run has the same first violation, and the harm that must be kept.
+    pub fn is_reproduced_by(&self, other: &Failure) -> bool {
+        other.is_like(&self.failure) && self.kept_harm.as_ref().is_none_or(|harm| other.shows(harm))
     }
 
     /// The metrics that shrinking reduces, with their names.

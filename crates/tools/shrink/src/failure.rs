@@ -13,7 +13,9 @@ pub struct Failure {
     pub trace_hash: String,
     /// The earliest symptom.
     pub symptom: Symptom,
-    /// The faults that began before it, in their order.
+    /// The symptoms that followed the earliest one.
+    pub later_symptoms: Vec<Symptom>,
+    /// The faults that began before the earliest symptom, in their order.
     pub faults: Vec<StartedFault>,
     /// When the first phase began.
     pub origin: Time,
@@ -35,7 +37,8 @@ pub struct StartedFault {
 impl Failure {
     /// `None` if the run has no symptom.
     pub fn of(result: &RunResult) -> Option<Self> {
-        let symptom = symptoms(result).into_iter().next()?;
+        let mut symptoms = symptoms(result).into_iter();
+        let symptom = symptoms.next()?;
         let until = symptom.at_ns.map_or(Time::NEVER, Time);
         let mut faults = Vec::new();
         for row in &result.measured.faults {
@@ -49,6 +52,7 @@ impl Failure {
             seed: result.seed,
             trace_hash: result.trace_hash.clone(),
             symptom,
+            later_symptoms: symptoms.collect(),
             faults,
             origin: result.windows.first().map_or(Time::ZERO, |setup| Time(setup.end_ns)),
             simulated: Duration::from_nanos(result.virtual_ns),
@@ -60,6 +64,11 @@ impl Failure {
     pub fn is_like(&self, other: &Self) -> bool {
         let rule = |failure: &Self| failure.symptom.fingerprint.as_ref().map(|it| it.rule.clone());
         self.symptom.key() == other.symptom.key() && rule(self) == rule(other)
+    }
+
+    /// Whether the run has this symptom, as its first one or later.
+    pub fn shows(&self, symptom: &Symptom) -> bool {
+        self.later_symptoms.iter().chain([&self.symptom]).any(|own| own.key() == symptom.key())
     }
 
     /// Whether both also have the same trace.

@@ -288,7 +288,7 @@ fn attempt<R: Runner>(runner: &R, before: &Case, job: &Job<'_>) -> Result<Attemp
     let candidate = Candidate { text: job.text, seed: job.seed, is_control: false };
     let trial = runner.run(candidate)?;
     let mut spent = SearchCost::one_run(trial.cpu);
-    let Some(failure) = trial.failure.filter(|failure| failure.is_like(&before.failure)) else {
+    let Some(failure) = trial.failure.filter(|failure| before.is_reproduced_by(failure)) else {
         return Ok(Attempt { spent, case: None });
     };
     let is_guarded = plan.cluster == before.plan.cluster
@@ -301,5 +301,67 @@ fn attempt<R: Runner>(runner: &R, before: &Case, job: &Job<'_>) -> Result<Attemp
             return Ok(Attempt { spent, case: None });
         }
     }
-    Ok(Attempt { spent, case: Some(Case { plan, failure }) })
+    Ok(Attempt { spent, case: Some(Case { plan, failure, kept_harm: before.kept_harm.clone() }) })
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::run_time::Time;
+    use report::symptom::{LOSS, Symptom};
+
+    use super::*;
+    use crate::failure::Failure;
+    use crate::runner::Trial;
+
+    const PLAN: &str = r#"schema = 2
+name = "harm"
+about = "Two faults."
+cluster = { brokers = 3 }
+topics.orders = { partitions = 1, replicas = 3 }
+load.writers = { produce = "orders", rate = "5/s" }
+timeline.phases = [{ name = "steady", for = "3s" }]
+timeline.faults = [{ at = "1s", pause = "b2", for = "1s" }, { at = "2s", kill = "b1" }]
+expect.safety = "all"
+"#;
+
+    fn loss() -> Symptom {
+        Symptom { check: LOSS.to_owned(), ..Symptom::default() }
+    }
+
+    /// Every plan fails, but only a plan that kills a broker loses a record.
+    fn failure(plan: &str) -> Failure {
+        Failure {
+            seed: 1,
+            trace_hash: String::new(),
+            symptom: Symptom::default(),
+            later_symptoms: Vec::from_iter(plan.contains("kill = ").then(loss)),
+            faults: Vec::new(),
+            origin: Time::ZERO,
+            simulated: Duration::ZERO,
+            acked: 0,
+        }
+    }
+
+    struct FakeRunner;
+
+    impl Runner for FakeRunner {
+        type Error = ();
+
+        fn run(&self, candidate: Candidate<'_>) -> Result<Trial, ()> {
+            Ok(Trial { failure: Some(failure(candidate.text)), ..Trial::default() })
+        }
+
+        fn has_programs(&self) -> bool {
+            false
+        }
+    }
+
+    #[test]
+    fn a_fault_that_only_the_harm_needs_is_kept_on_request() {
+        for (kept_harm, faults) in [(None, 0), (Some(loss()), 1)] {
+            let first = Case { kept_harm, ..Case::first(parse(PLAN).unwrap(), failure(PLAN)) };
+            let found = search(first, Duration::ZERO, Budget::Runs(40), &FakeRunner, &mut |_| {}).unwrap();
+            assert_eq!(found.best.plan.faults.len(), faults);
+        }
+    }
 }

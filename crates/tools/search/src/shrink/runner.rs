@@ -66,6 +66,7 @@ pub fn failure_of(line: &RunSummary) -> Option<Failure> {
         seed: line.seed,
         trace_hash: line.trace.clone(),
         symptom,
+        later_symptoms: line.symptoms[1..].to_vec(),
         faults,
         origin: Time(line.origin_ns),
         simulated: Duration::from_nanos(line.virtual_ns),

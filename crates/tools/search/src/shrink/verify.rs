@@ -79,7 +79,7 @@ pub fn rate(case: &Case, child: &ChildRun, at_once: usize) -> io::Result<Option<
 }
 
 fn fails_like(line: &RunSummary, case: &Case) -> bool {
-    failure_of(line).is_some_and(|failure| failure.is_like(&case.failure))
+    failure_of(line).is_some_and(|failure| case.is_reproduced_by(&failure))
 }
 
 fn repeats(line: &RunSummary, case: &Case) -> bool {
