@@ -2,7 +2,7 @@
 
 use explain::played::RecordedRun;
 use explain::setting::Setting;
-use explain::waits::{Account, Interval};
+use explain::waits::{Account, Interval, group_problems};
 use protocol::run_time::nanos;
 use serde_json::{Value, json};
 
@@ -15,6 +15,7 @@ pub fn of_account(played: &RecordedRun, interval: &Interval, account: &Account) 
         "named_ns": nanos(account.named()),
         "line": account.line(),
         "shares": of_shares(account),
+        "group_problems": group_problems(played, interval),
     })
 }
 

@@ -7,16 +7,19 @@ mod tables;
 use std::io;
 
 use clap::{Args, ValueEnum};
-use explain::played::WITH_CAUSES;
+use explain::played::{RecordedRun, WITH_CAUSES};
 use explain::proof::Proof;
-use explain::waits::{self, Choice, Interval, Topic};
+use explain::waits::{self, Account, Choice, Interval, Topic};
 use report::times::exact_time;
-use report::{Verdict, shell_word, words_of, wrap};
+use report::{Verdict, shell_word};
 
 use crate::arguments::values::record;
 use crate::shared::subject::{Subject, SubjectArguments};
 use crate::shared::terminal::Terminal;
 use prove::Trials;
+use tables::paragraph;
+
+const NOT_ENDED: &str = "The wait never ended, so its cause cannot be traced. See the run's report for active faults.";
 
 /// Which time is explained.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,32 +41,35 @@ pub enum Format {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl why leader-failover --seed 42 --slowest outage    the longest outage
-  simctl why results/runs/latest --slowest outage --prove  also with each of its settings halved
+  simctl why results/runs/latest --slowest outage --prove  rerun with each relevant setting halved
   simctl why leader-failover --seed 42 --slowest produce   the slowest acknowledgement
-  simctl why results/runs/latest --slowest e2e             the slowest way to a consumer
+  simctl why results/runs/latest --slowest e2e             the highest end-to-end latency
   simctl why FILE --seed 7 --phase steady                  the slowest record of one phase
   simctl why FILE --seed 7 --record orders/0@1500          the record at this offset")]
 pub struct WhyArguments {
     #[command(flatten)]
     pub subject: SubjectArguments,
-    /// What is explained: produce, e2e, outage or rebalance
+    /// What to explain: produce, e2e, outage or rebalance
     #[arg(long, value_name = "WHAT", default_value = "produce", hide_possible_values = true)]
     pub slowest: Slowest,
-    /// Look only at this phase; by default at all measured ones
+    /// Search only this phase; by default all measured phases
     #[arg(long, value_name = "NAME")]
     pub phase: Option<String>,
-    /// Follow this record instead: TOPIC/PARTITION@OFFSET
+    /// Explain this record instead of the slowest one: TOPIC/PARTITION@OFFSET
     #[arg(long, value_name = "PLACE", value_parser = record, conflicts_with = "phase")]
     pub record: Option<(String, i64)>,
-    /// Run the seed again with each setting that was waited for halved
+    /// Rerun the seed with each setting that caused a wait halved
     #[arg(long)]
     pub prove: bool,
-    /// The form of the answer
+    /// The output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub format: Format,
-    /// Run although the build or the scenario differs
+    /// Run even if the build or the scenario has changed
     #[arg(long)]
     pub force: bool,
+    /// Print every wait in order, and every step of the record
+    #[arg(short, long)]
+    pub verbose: bool,
 }
 
 impl WhyArguments {
@@ -94,7 +100,7 @@ impl WhyArguments {
 /// Runs the command.
 pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> {
     if arguments.record.is_some() && matches!(arguments.slowest, Slowest::Outage | Slowest::Rebalance) {
-        return Ok(terminal.refuse("`--record` goes with `--slowest produce` or `--slowest e2e`"));
+        return Ok(terminal.refuse("`--record` requires `--slowest produce` or `--slowest e2e`"));
     }
     let subject = match Subject::to_play(&arguments.subject, arguments.force) {
         Ok(subject) => subject,
@@ -105,7 +111,7 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         return Ok(terminal.refuse(&format!("there is no phase `{phase}`; phases: {}", phases.join(", "))));
     }
     if !subject.plan.needs_cluster() {
-        return Ok(terminal.refuse("this scenario has only echoes, and no records"));
+        return Ok(terminal.refuse("this scenario has only `echo` workloads, so there are no Kafka records to explain"));
     }
     if arguments.prove && !subject.plan.programs.is_empty() {
         return Ok(terminal.refuse(prove::HAS_PROGRAMS));
@@ -117,10 +123,14 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
     let choice = arguments.choice();
     let Some(interval) = Interval::choose(&played, &choice) else {
         terminal.error(match arguments.slowest {
-            Slowest::Produce => "no such record was sent in this run; `why` follows those of loads, not of programs",
-            Slowest::E2e => "no such record was read in this run; `why` follows those of loads, not of programs",
-            Slowest::Outage => "no outage began in the measured phases, or in that of `--phase`",
-            Slowest::Rebalance => "no rebalance began in the measured phases, or in that of `--phase`",
+            Slowest::Produce => {
+                "no matching record was produced in this run; `why` cannot trace records of external programs"
+            }
+            Slowest::E2e => {
+                "no matching record was consumed in this run; `why` cannot trace records of external programs"
+            }
+            Slowest::Outage => "no outage began in the measured phases (or in the phase given with `--phase`)",
+            Slowest::Rebalance => "no rebalance began in the measured phases (or in the phase given with `--phase`)",
         });
         return Ok(Verdict::Inconclusive.exit_code());
     };
@@ -134,21 +144,17 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         terminal.print(&format!("{answer:#}"))?;
         return Ok(0);
     }
-    terminal.print(&format!("{}\n\n", interval.headline(&played)))?;
-    if interval.has_ended || !account.named().is_zero() {
-        terminal.print(&format!("{}\n\n", wrap("", &words_of(&account.line()), " ", tables::WIDTH).join("\n")))?;
-        terminal.print(&tables::of_waits(&account).join("\n"))?;
+
+    let is_brief = terminal.is_brief(arguments.verbose);
+    if is_brief {
+        terminal.print(&brief_text(&played, &interval, &account))?;
     } else {
-        terminal.print("No event ended it, so no cause was seen. The run's report says what was wrong meanwhile.")?;
-    }
-    if let Topic::Record { send, read } = &interval.topic {
-        played.look_at(interval.time.start.0..interval.time.end.0 + 1, 1 << 20);
-        terminal
-            .print(&format!("\n{}", tables::of_steps(&played, send, read.as_ref(), interval.time.end).join("\n")))?;
+        terminal.print(&full_text(&mut played, &interval, &account))?;
     }
     if arguments.prove {
         let proof = Proof { played: &played, choice: &choice, account: &account };
-        terminal.print(&format!("\n{}", Trials::run(proof, &subject, arguments.choice_words()).text()))?;
+        let trials = Trials::run(proof, &subject, arguments.choice_words());
+        terminal.print(&format!("\n{}", if is_brief { trials.brief_text() } else { trials.text() }))?;
     }
     if let Some(longest) = account.waits.iter().max_by_key(|wait| wait.length()) {
         let from = exact_time(longest.time.start.0);
@@ -156,5 +162,41 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         terminal
             .print(&format!("\nnext   simctl replay {} --from {from} --until {until} --trace net", subject.words()))?;
     }
+    if is_brief {
+        let prove = if arguments.prove { " --prove" } else { "" };
+        terminal.print(&format!("more   simctl why {}{}{prove} -v", subject.words(), arguments.choice_words()))?;
+    }
     Ok(0)
+}
+
+/// The interval, the problems of its consumer group, and its largest waits.
+fn brief_text(played: &RecordedRun, interval: &Interval, account: &Account) -> String {
+    let mut lines = vec![paragraph("", &interval.headline(played))];
+    for problem in waits::group_problems(played, interval) {
+        lines.push(paragraph("", &problem));
+    }
+    if interval.has_ended || !account.named().is_zero() {
+        lines.extend(tables::of_largest_shares(account));
+    } else {
+        lines.push(NOT_ENDED.to_owned());
+    }
+    lines.join("\n")
+}
+
+fn full_text(played: &mut RecordedRun, interval: &Interval, account: &Account) -> String {
+    let mut parts = vec![interval.headline(played)];
+    if interval.has_ended || !account.named().is_zero() {
+        parts.push(paragraph("", &account.line()));
+        parts.push(tables::of_waits(account).join("\n"));
+    } else {
+        parts.push(NOT_ENDED.to_owned());
+    }
+    if let Topic::Record { send, read } = &interval.topic {
+        played.look_at(interval.time.start.0..interval.time.end.0 + 1, 1 << 20);
+        parts.push(tables::of_steps(played, send, read.as_ref(), interval.time.end).join("\n"));
+    }
+    for problem in waits::group_problems(played, interval) {
+        parts.push(paragraph("", &problem));
+    }
+    parts.join("\n\n")
 }

@@ -6,16 +6,18 @@ use explain::halving::Change;
 use explain::proof::{Effect, Measured, Proof, Trial, TrialError};
 use explain::waits::Share;
 use protocol::run_time::nanos;
-use report::{command_options, duration, shell_word, table, words_of, wrap};
+use report::{Verdict, command_options, duration, shell_word, table, words_of, wrap};
 use serde_json::{Value, json};
 
-use super::tables::WIDTH;
+use super::tables::{MAX_CAUSES, WIDTH, shorten};
 use crate::shared::load::load_any;
 use crate::shared::subject::Subject;
 
 /// Why a run with programs is refused.
-pub const HAS_PROGRAMS: &str = "`--prove` needs a run without programs: the journal of a program has only what it did \
-                                in this run, and not what it would do with another setting";
+pub const HAS_PROGRAMS: &str = "`--prove` needs a run without programs: an external program is replayed from a \
+                                recording, which cannot show how it would react to another setting";
+
+const NOTHING_TO_HALVE: &str = "None of the waits depends on a setting that can be halved, so nothing was rerun.";
 
 /// The file to which a command writes the plan of a seed.
 const PLAN_FILE: &str = "plan.toml";
@@ -44,6 +46,34 @@ impl<'a> Trials<'a> {
         Self { proof, subject, choice_words, rows }
     }
 
+    /// At most two lines for each of the largest causes.
+    pub fn brief_text(&self) -> String {
+        let before = self.proof.account.length();
+        let has_trials = self.rows.iter().any(|row| row.trial.is_ok());
+        let title = if has_trials { "The same seed with one setting halved:" } else { NOTHING_TO_HALVE };
+        let mut lines = vec![title.to_owned()];
+        for Row { share, trial } in self.rows.iter().take(MAX_CAUSES) {
+            match trial {
+                Ok(Trial { change, verdict, after }) => {
+                    let also = if change.sets.len() > 1 { " (dependent settings halved too)" } else { "" };
+                    lines.push(format!("  {} {} -> {}{also}", share.name, change.from, change.to));
+                    lines.push(format!(
+                        "    {}: {} -> {}{}",
+                        Effect::of(before, after.as_ref()).words(),
+                        duration(nanos(before)),
+                        after.as_ref().map_or_else(|| "none".to_owned(), length),
+                        verdict_change(self.proof.played.result.verdict, *verdict)
+                    ));
+                }
+                Err(why) => lines.push(format!("  not tried: {}: {why}", share.name)),
+            }
+        }
+        if self.rows.len() > MAX_CAUSES {
+            lines.push(format!("  and {} more", self.rows.len() - MAX_CAUSES));
+        }
+        Vec::from_iter(lines.iter().map(|line| shorten(line, WIDTH))).join("\n")
+    }
+
     pub fn text(&self) -> String {
         let before = self.proof.account.length();
         let mut cells = Vec::new();
@@ -68,18 +98,19 @@ impl<'a> Trials<'a> {
             ]);
             let mut head = format!("with {} at {}", share.name, change.to);
             if change.sets.len() > 1 {
-                head.push_str(&format!(", and {} to stay below it", change.sets[1..].join(" and ")));
+                head.push_str(&format!(
+                    ", and {} (which must stay below that setting)",
+                    change.sets[1..].join(" and ")
+                ));
             }
-            if *verdict != self.proof.played.result.verdict {
-                head.push_str(&format!("; the run's verdict becomes {}", verdict.word()));
-            }
+            head.push_str(verdict_change(self.proof.played.result.verdict, *verdict));
             lines.extend(wrap("", &words_of(&head), " ", WIDTH));
             lines.extend(wrap("  ", &words_of(&line(after.as_ref())), " ", WIDTH));
             lines.push(format!("  {}", self.command(change)));
         }
         let mut text = String::new();
         if cells.is_empty() {
-            text.push_str("No wait has a setting that can be halved, so nothing was run again.\n");
+            text.push_str(&format!("{NOTHING_TO_HALVE}\n"));
         } else {
             text.push_str("The same seed with one setting halved:\n\n");
             table(&mut text, &["setting", "from", "to", "before", "after", "effect"], &cells, 1);
@@ -137,6 +168,20 @@ impl<'a> Trials<'a> {
     }
 }
 
+/// The end of a sentence about a trial. Several verdicts share the word FAIL, so this names the kind of failure.
+fn verdict_change(before: Verdict, after: Verdict) -> &'static str {
+    match after {
+        _ if after == before => "",
+        Verdict::Pass => "; the run now passes",
+        Verdict::Slo if before == Verdict::Safety => "; the run now violates no invariant, but misses an SLO",
+        Verdict::Slo => "; the run now misses an SLO",
+        Verdict::Safety => "; the run now violates an invariant",
+        Verdict::Inconclusive => "; the run is now inconclusive",
+        Verdict::Nondeterminism => "; the run is now nondeterministic",
+        Verdict::Bug => "; the run now hits an internal error of simctl",
+    }
+}
+
 fn length(after: &Measured) -> String {
     let length = duration(nanos(after.account.length()));
     if after.has_ended { length } else { format!("> {length}") }
@@ -145,7 +190,18 @@ fn length(after: &Measured) -> String {
 fn line(after: Option<&Measured>) -> String {
     match after {
         Some(after) if after.has_ended => after.account.line(),
-        Some(after) => format!("{}: no event ended it", length(after)),
-        None => "that run has no such figure".to_owned(),
+        Some(after) => format!("{}: the wait had not ended when the run stopped", length(after)),
+        None => "the rerun has no matching outage, rebalance or record".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_that_failed_before_is_told_how_its_failure_changed() {
+        assert_eq!(verdict_change(Verdict::Slo, Verdict::Slo), "");
+        assert_eq!(verdict_change(Verdict::Slo, Verdict::Safety), "; the run now violates an invariant");
     }
 }

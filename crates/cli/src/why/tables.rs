@@ -1,17 +1,60 @@
 //! The tables of `simctl why`: the waits of an interval, and the steps of a record.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
+use collections::StableSort;
 use explain::played::RecordedRun;
 use explain::record_path;
 use explain::waits::{Account, Wait};
-use history::{Read, Send};
-use protocol::run_time::Time;
+use history::{Read, Send, counted};
+use protocol::run_time::{Time, nanos};
 use report::times::exact_time;
-use report::{duration, story_time, words_of, wrap};
+use report::{columns, duration, story_time, words_of, wrap};
 
 /// The columns of a line.
 pub const WIDTH: usize = 100;
+/// The maximum number of causes in the one-screen output.
+pub const MAX_CAUSES: usize = 4;
+
+/// Wraps a text after a label.
+pub fn paragraph(label: &str, text: &str) -> String {
+    wrap(label, &words_of(text), " ", WIDTH).join("\n")
+}
+
+/// Shortens a text to this many columns.
+pub fn shorten(text: &str, width: usize) -> String {
+    if columns::truncate(text, width) == text {
+        return text.to_owned();
+    }
+    format!("{}…", columns::truncate(text, width - 1))
+}
+
+/// A row for each of the largest causes, described by its longest wait, and one row for all other causes.
+pub fn of_largest_shares(account: &Account) -> Vec<String> {
+    let total_ns = nanos(account.length()).max(1);
+    let label = |ns: u64| format!("{:>8} {:>4.0} %  ", duration(ns), ns as f64 * 100.0 / total_ns as f64);
+    let mut shares = account.shares();
+    shares.stable_sort_by_key(|share| Reverse(share.length));
+    let notable = shares.partition_point(|share| account.is_notable(share.length));
+    let (largest, others) = shares.split_at(notable.min(MAX_CAUSES));
+
+    let mut lines = Vec::new();
+    for share in largest {
+        let waits = account.waits.iter().filter(|wait| wait.reason.name() == share.name);
+        // A share without a setting, such as the network, sums the waits of many hosts.
+        let text = match waits.max_by_key(|wait| wait.length()) {
+            Some(longest) if share.setting.is_some() => longest.reason.to_string(),
+            _ => share.name.clone(),
+        };
+        lines.push(paragraph(&label(nanos(share.length)), &shorten(&text, WIDTH * 3 / 2)));
+    }
+    if !others.is_empty() {
+        let others_ns = others.iter().map(|share| nanos(share.length)).sum();
+        lines.push(label(others_ns) + &counted(others.len(), "smaller cause"));
+    }
+    lines
+}
 
 /// A row for each wait that took a hundredth of the time, and one for the shorter ones between two of these.
 pub fn of_waits(account: &Account) -> Vec<String> {

@@ -48,7 +48,7 @@ pub enum Effect {
 /// Why a setting was not tried.
 #[derive(Debug, thiserror::Error)]
 pub enum TrialError {
-    #[error("`--prove` knows no setting for it")]
+    #[error("no setting controls this wait")]
     NoSetting,
     #[error(transparent)]
     Unchangeable(#[from] Unchangeable),

@@ -57,7 +57,7 @@ pub fn steps(played: &RecordedRun, send: SendRef<'_>, read: Option<Read>, end_ns
     };
     let mut steps = Vec::new();
     if send.sent_ns > send.intended_ns {
-        steps.push((Time(send.sent_ns), format!("{client} sends its batch for the first time")));
+        steps.push((Time(send.sent_ns), format!("{client} sends the record's batch for the first time")));
     }
     for event in &events {
         if let Some(text) = way.step(event) {
@@ -72,9 +72,9 @@ pub fn steps(played: &RecordedRun, send: SendRef<'_>, read: Option<Read>, end_ns
     {
         let leader = &append.host;
         let text = match open.requests {
-            1 => format!("{client} sends it to {leader}"),
+            1 => format!("{client} sends the record to {leader}"),
             requests => {
-                format!("{client} sends {leader} the first of {requests} Produce requests, one of which has it")
+                format!("{client} sends {leader} the first of {requests} Produce requests, one of which has the record")
             }
         };
         steps.push((open.since, text));
@@ -84,11 +84,11 @@ pub fn steps(played: &RecordedRun, send: SendRef<'_>, read: Option<Read>, end_ns
     steps.dedup();
     let is_stopped = played.waits.work_stopped_ns.is_some_and(|stopped_ns| stopped_ns <= end_ns);
     let last = match (reader, send.outcome) {
-        (Some(_), _) if is_stopped => "the run ends the consumers' work".to_owned(),
-        (None, SendOutcome::Ok(_)) if send.done_ns < end_ns => "its transaction is committed".to_owned(),
-        (Some(load), _) => format!("a consumer of {} returns it", load.name),
-        (None, SendOutcome::Ok(_)) if send.acks == 0 => format!("{client} has written it to the connection"),
-        (None, SendOutcome::Ok(_)) => format!("{client} has the response"),
+        (Some(_), _) if is_stopped => "the run ends and stops the consumers".to_owned(),
+        (None, SendOutcome::Ok(_)) if send.done_ns < end_ns => "the record's transaction is committed".to_owned(),
+        (Some(load), _) => format!("a consumer of {} receives the record", load.name),
+        (None, SendOutcome::Ok(_)) if send.acks == 0 => format!("{client} has written the record to the connection"),
+        (None, SendOutcome::Ok(_)) => format!("{client} receives the response"),
         (None, SendOutcome::Unknown(-1)) => format!("{client} gives up without a response"),
         (None, SendOutcome::Failed(code) | SendOutcome::Unknown(code)) => {
             format!("{client} gives up: {}", ErrorCode::from_code(code))
@@ -176,7 +176,7 @@ impl<'a> RecordPath<'a> {
                 if (*base..=*last).contains(&offset) && Some(*crc) == self.crc && !self.is_committed =>
             {
                 let is_first = self.append.get_or_insert(event).at_ns == event.at_ns;
-                if is_first { format!("the leader {host} has appended it") } else { format!("{host} has a copy") }
+                if is_first { format!("the leader {host} appends the record") } else { format!("{host} has a copy") }
             }
             Observation::Truncated { from, to, .. } if (*to..*from).contains(&offset) && self.append.is_some() => {
                 format!("{host} truncates its copy")
@@ -185,13 +185,13 @@ impl<'a> RecordPath<'a> {
                 if (*from..*to).contains(&offset) && self.append.is_some() =>
             {
                 self.is_committed = true;
-                format!("the high watermark of {host} passes it, with ISR {}", nodes(maximal_isr))
+                format!("the high watermark of {host} passes the record, with ISR {}", nodes(maximal_isr))
             }
             Observation::Acknowledged { base, last, .. } if (*base..=*last).contains(&offset) && !self.is_read => {
-                format!("{host} acknowledges it")
+                format!("{host} acknowledges the record")
             }
             Observation::Served { from, to, .. } if (*from..*to).contains(&offset) && self.is_read => {
-                format!("{host} responds to a consumer's Fetch with it")
+                format!("{host} returns the record in a Fetch response to a consumer")
             }
             Observation::GroupState { .. } if self.is_committed => describe(&event.what),
             _ => return None,

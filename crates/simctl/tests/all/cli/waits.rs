@@ -164,3 +164,23 @@ fn the_report_of_a_run_has_the_line_below_the_outage_and_the_slo() {
         workdir().run(&format!("run waits.toml --seed 1 --set timeline.faults=[{{at='8s',kill='{LEADER}'}}]"), 3, "");
     assert_eq!(words(&printed).matches(SESSION).count(), 2, "{printed}");
 }
+
+#[test]
+fn a_leader_that_waits_for_a_replica_outside_the_isr_is_named_instead_of_the_producers_timeout() {
+    let sets = "--set cluster.conduct=kafka --set topics.orders.partitions=6 --set load.shop.request_timeout='4s' \
+                --set cluster.config={'log.dirs'='/a,/b','metadata.log.dir'='/m','replica.lag.time.max.ms'=4000} \
+                --set load.shop.rate='30/s' --set load.shop.keys='seq'";
+    waits("outage", "{at='8s',fail_disk='b2',dir='/b'}", sets, &[("`replica.lag.time.max.ms`", 3.5..6.1)]);
+}
+
+#[test]
+fn one_screen_names_a_missing_coordinator_and_evictions() {
+    let why = |sets: &str| words(&workdir().screen(&format!("why waits.toml --seed 1 --slowest e2e {sets}"), 0, 30));
+
+    let screen = why("--set offsets.topic.replication.factor=1 \
+                      --set timeline.faults=[{at='8s',kill='coordinator(billing)'},{at='8s',kill='billing-1'}]");
+    assert!(screen.contains("Group billing had no coordinator") && screen.contains("has 1 replica"), "{screen}");
+
+    let screen = why("--set load.billing.process='1s' --set load.billing.config={'max.poll.interval.ms'=4000} --prove");
+    assert!(screen.contains("eviction") && !screen.contains("no coordinator"), "{screen}");
+}

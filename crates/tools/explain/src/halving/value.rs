@@ -19,15 +19,15 @@ const UNCLEAN_ELECTION_MS: i64 = 300_000;
 /// Why a setting cannot be halved.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unchangeable {
-    #[error("a scenario cannot set it here")]
+    #[error("this setting cannot be changed in this scenario")]
     NotSettable,
-    #[error("the nodes have different values")]
+    #[error("the setting has different values on different nodes")]
     NodesDiffer,
-    #[error("it is too small to be halved")]
+    #[error("the value is too small to be halved")]
     TooSmall,
-    #[error("the fault has no `for` and no `restart_after`")]
+    #[error("the fault has no duration (`for` or `restart_after`) to halve")]
     NoLength,
-    #[error("the scenario would be refused: {why}")]
+    #[error("the halved value would make the scenario invalid: {why}")]
     Refused { why: String },
 }
 

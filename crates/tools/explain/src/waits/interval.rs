@@ -114,7 +114,7 @@ impl Interval {
                 let (place, end) = match send.outcome {
                     SendOutcome::Ok(offset) if offset.is_none() => (String::new(), "sent"),
                     SendOutcome::Ok(offset) => (format!(" offset {}", offset.0), "acknowledged"),
-                    SendOutcome::Failed(_) | SendOutcome::Unknown(_) => (String::new(), "given up"),
+                    SendOutcome::Failed(_) | SendOutcome::Unknown(_) => (String::new(), "failed"),
                     SendOutcome::Unresolved => (String::new(), "still without a response"),
                 };
                 let end = match read {
@@ -124,7 +124,7 @@ impl Interval {
                     None => end,
                 };
                 let client = history.client(send.load, send.client);
-                format!("record {}{place} of {client}, due at {start}, {end} after {length}", send.partition)
+                format!("record {}{place} of {client}, scheduled for {start}, {end} after {length}", send.partition)
             }
             Topic::Outage { partition, ended_by: Some(send) } => {
                 let load = &history.loads[usize::from(send.load)].name;

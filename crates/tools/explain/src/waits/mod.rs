@@ -9,12 +9,16 @@
 //! | `conditions` | the changes without which an attempt could not have succeeded |
 //! | `ending` | the event that ended the interval |
 //! | `silence`, `timer_reason` | since when a host was silent; whose setting a timer has |
+//! | `held` | the time in which a leader held a request for a replica outside the ISR |
+//! | `group` | what kept a consumer group from working meanwhile |
 //! | `walk` | follows the causes back from that event |
 //! | `report` | adds the line of each outage to a run's result |
 
 mod account;
 mod conditions;
 mod ending;
+mod group;
+mod held;
 mod interval;
 mod past;
 mod reason;
@@ -27,6 +31,7 @@ use sim::Detail;
 
 use crate::played::{RecordedRun, RecordingOptions};
 pub use account::{Account, Share, Wait};
+pub use group::group_problems;
 pub use interval::{Choice, Interval, Slowest, Topic};
 use past::Past;
 pub use reason::Reason;

@@ -111,7 +111,7 @@ impl fmt::Display for Reason {
             Self::Down { host } => write!(f, "no process runs on {host}"),
             Self::Retransmission { from, to, .. } => write!(f, "{}, from {from} to {to}", self.name()),
             Self::Network { from, to } => write!(f, "the network from {from} to {to}"),
-            Self::Attempts { host } => write!(f, "no cause was seen: {host} tries again and again"),
+            Self::Attempts { host } => write!(f, "no cause was seen: {host} keeps retrying"),
             Self::Disk { .. } | Self::Cores { .. } | Self::Scheduling { .. } | Self::Unknown => {
                 f.write_str(&self.name())
             }

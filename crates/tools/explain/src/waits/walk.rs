@@ -23,7 +23,7 @@ use crate::waits::ending::IntervalEnd;
 use crate::waits::interval::Interval;
 use crate::waits::past::{Past, ROUNDING};
 use crate::waits::reason::Reason;
-use crate::waits::{silence, timer_reason};
+use crate::waits::{held, silence, timer_reason};
 
 /// A host may need so many rounds of one period or back-off to react to a change. Further ones explain nothing.
 const ROUNDS: u32 = 3;
@@ -48,7 +48,14 @@ pub fn account(past: &Past<'_>, interval: &Interval) -> Account {
         walk.follow(ending.event, time.end);
         walk.mark_unexplained(time.start, &Reason::Unknown);
         walk.waits.reverse();
-        return Account { time, waits: walk.waits };
+
+        let mut account = Account { time, waits: walk.waits };
+        if let Some(partition) = &ending.needs.partition
+            && ending.needs.needs_isr
+        {
+            held::reattribute(past, partition, &mut account);
+        }
+        return account;
     }
     Account { waits: vec![Wait { time: time.clone(), reason: Reason::Unknown }], time }
 }

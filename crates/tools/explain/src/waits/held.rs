@@ -1,0 +1,102 @@
+//! Finds the times in which a leader held a produce request for a replica outside the ISR.
+//!
+//! A leader does not advance the high watermark past an unfenced replica that was caught up within
+//! `replica.lag.time.max.ms`, even if that replica has left the ISR. No timer marks the end of this wait, so the chain
+//! of causes only shows the producer's timeout.
+
+use std::ops::Range;
+
+use audit::event::{Stamped, partition_of};
+use history::topics::named;
+use instrument::{Timer, TimerKind};
+use protocol::run_time::Time;
+use protocol::{NodeId, TopicPartition};
+use report::measure::OUTAGE_NS;
+use runtime::Observation;
+use runtime::observation::ReplicaRole;
+
+use crate::setting::Setting;
+use crate::waits::account::{Account, Wait};
+use crate::waits::past::Past;
+use crate::waits::reason::Reason;
+
+const LAG_PROPERTY: &str = "replica.lag.time.max.ms";
+const LAG: Timer = Timer::of(TimerKind::Silence, LAG_PROPERTY, "a replica that left the ISR but was recently in sync");
+
+/// Attributes a client's timeouts to the leader's wait, for as long as that wait lasted.
+pub fn reattribute(past: &Past<'_>, partition: &TopicPartition, account: &mut Account) {
+    if !account.waits.iter().any(is_client_timeout) {
+        return;
+    }
+    let Some(hold) = find_hold(past, partition, &account.time) else { return };
+
+    for wait in std::mem::take(&mut account.waits) {
+        let held = wait.time.start.max(hold.time.start)..wait.time.end.min(hold.time.end);
+        if held.is_empty() || !is_client_timeout(&wait) {
+            account.waits.push(wait);
+            continue;
+        }
+        account.waits.push(Wait { time: wait.time.start..held.start, reason: wait.reason.clone() });
+        account.waits.push(Wait { time: held.clone(), reason: hold.reason.clone() });
+        account.waits.push(Wait { time: held.end..wait.time.end, reason: wait.reason });
+    }
+    account.waits.retain(|wait| !wait.time.is_empty());
+}
+
+fn is_client_timeout(wait: &Wait) -> bool {
+    matches!(wait.reason, Reason::Timer { setting: Some(Setting::Load { key: "request.timeout.ms", .. }), .. })
+}
+
+fn is_of(event: &Stamped, partition: &TopicPartition) -> bool {
+    partition_of(&event.what).is_some_and(|other| named(other) == *partition)
+}
+
+/// The first long time in which the whole ISR had a record and the high watermark stayed below it.
+fn find_hold(past: &Past<'_>, partition: &TopicPartition, time: &Range<Time>) -> Option<Wait> {
+    let traffic = past.played.evidence.traffic.iter().take_while(|event| event.at() <= time.end);
+    let events: Vec<&Stamped> = traffic.filter(|event| is_of(event, partition)).collect();
+    for (index, advance) in events.iter().enumerate() {
+        if let Observation::HighWatermark { role: ReplicaRole::Leader, from, maximal_isr, .. } = &advance.what
+            && advance.at_ns > time.start.0 + OUTAGE_NS
+            && let Some(last_copy) = events[..index].iter().rfind(
+                |event| matches!(event.what, Observation::Appended { base, last, .. } if (base..=last).contains(from)),
+            )
+            && advance.at_ns - last_copy.at_ns > OUTAGE_NS
+        {
+            let time = last_copy.at()..advance.at();
+            if was_undisturbed(past, partition, maximal_isr, &time) && has_outsider(past, partition, &time) {
+                let setting = Some(Setting::Node { property: LAG_PROPERTY });
+                let reason = Reason::Timer { host: advance.host.clone(), timer: LAG, setting, owner: "" };
+                return Some(Wait { time, reason });
+            }
+        }
+    }
+    None
+}
+
+/// Whether the partition's state stayed the same, and no fault affected the ISR members or the links between them.
+fn was_undisturbed(past: &Past<'_>, partition: &TopicPartition, isr: &[NodeId], time: &Range<Time>) -> bool {
+    let has_changed = past.milestones(time.start, time.end).iter().any(|event| {
+        is_of(event, partition) || (isr.contains(&event.node) && matches!(event.what, Observation::ProcessEnded { .. }))
+    });
+    let mut effects = past.effects(time.start, time.end).iter();
+    !has_changed && !effects.any(|effect| isr.contains(&past.node(effect.from)) && isr.contains(&past.node(effect.to)))
+}
+
+/// Whether a replica outside the ISR was on a broker that was still unfenced at the end of this time.
+fn has_outsider(past: &Past<'_>, partition: &TopicPartition, time: &Range<Time>) -> bool {
+    let is_unfenced = |node: &NodeId| {
+        let fencings = past.played.waits.fencings.iter().filter(|event| event.at() <= time.end);
+        let states = fencings.filter_map(|event| match event.what {
+            Observation::BrokerCommitted { broker, fenced, offset, .. } if broker == *node => Some((offset, fenced)),
+            _ => None,
+        });
+        states.max().is_some_and(|(_, fenced)| !fenced)
+    };
+    for event in past.milestones(Time::ZERO, time.start).iter().rev().filter(|event| is_of(event, partition)) {
+        if let Observation::PartitionCommitted { replicas, isr, .. } = &event.what {
+            return replicas.iter().any(|node| !isr.contains(node) && is_unfenced(node));
+        }
+    }
+    false
+}
