@@ -32,14 +32,14 @@ SEEN = """text => { window.seen = new Promise((resolve) => new MutationObserver(
 
 
 def use_buttons(page: Page, cluster: Cluster) -> None:
-    expect(page.locator("h1")).to_contain_text("WHOLE")
+    expect(page.locator("h1")).to_contain_text("HEALTHY")
     expect(page.locator("#groups")).to_contain_text("Stable")
     page.locator("[data-host=b2]").get_by_role("button", name="Kill").click(delay=300)
     expect(page.locator("[data-host=b2] h2")).to_have_text("b2 down")
     expect(page.locator("#events")).to_contain_text("b2")
     assert [fault["hosts"] for fault in cluster.status()["faults"]] == [["b2"]]
     page.get_by_role("button", name="Heal kill").click()
-    expect(page.locator("h1")).to_contain_text("WHOLE")
+    expect(page.locator("h1")).to_contain_text("HEALTHY")
     page.locator("#partitions").get_by_role("button", name="Kill leader").first.click()
     expect(page.locator("h1")).to_contain_text("DEGRADED")
     cluster.wait("leader_changed(orders/0)", since="kill-2")

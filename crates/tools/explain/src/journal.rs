@@ -15,7 +15,7 @@ pub struct Journal(PathBuf);
 
 /// A journal that cannot stand for the programs of a run.
 #[derive(Debug, thiserror::Error)]
-#[error("the journal {} cannot be used: {defect}; `simctl test` makes a new run", path.display())]
+#[error("the journal {} cannot be used: {defect}; record a new run with `simctl test`", path.display())]
 pub struct UnusableJournal {
     path: PathBuf,
     defect: Defect,
@@ -27,7 +27,7 @@ enum Defect {
     CannotOpen(io::Error),
     #[error(transparent)]
     Content(JournalError),
-    #[error("it is that of another run ({}), not of this one ({expected})", found.escape_debug())]
+    #[error("it was recorded for another run ({}), not for this run ({expected})", found.escape_debug())]
     OtherRun { found: String, expected: String },
 }
 

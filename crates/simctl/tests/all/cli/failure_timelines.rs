@@ -17,7 +17,7 @@ fn tells(workdir: &Workdir, run: &str, phrases: &[&str]) {
 
 #[test]
 fn a_commit_of_a_former_member_leads_to_its_response_and_the_groups_record() {
-    let phrases = ["accepts generation", "OffsetCommit of", "GroupMetadata (generation", "<- first wrong step"];
+    let phrases = ["accepts generation", "OffsetCommit by", "GroupMetadata (generation", "<- first wrong step"];
     tells(&Workdir::new(), "zombie-consumer --seed 1 --plant zombie_commit", &phrases);
 }
 
@@ -30,7 +30,7 @@ fn a_hanging_transaction_leads_to_its_unconfirmed_batch() {
 
 #[test]
 fn a_lost_key_leads_to_the_cleaning_that_removed_it() {
-    let phrases = ["has written a value of key", "although no later record of its key is committed"];
+    let phrases = ["produced a value for key", "although no later record of its key is committed"];
     tells(&Workdir::new(), "compaction-under-crashes --seed 2 --plant short_key_hash", &phrases);
 }
 
@@ -48,7 +48,7 @@ fn a_panic_has_its_stack_and_its_group_and_is_told_alike_twice() {
 fn a_stuck_partition_has_its_replicas_its_waits_and_the_brokers_error() {
     let faults = "timeline.faults=[{at='1s',kill='b2',restart_after='4s'},{at='3s',recreate_topic='orders'}]";
     let phrases = [
-        "b2 has not opened orders/0 since its start",
+        "b2 has not opened orders/0 since it started",
         "writers-1 gets NOT_ENOUGH_REPLICAS for Produce",
         "b2 log: ERROR offline",
     ];

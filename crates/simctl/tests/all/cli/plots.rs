@@ -71,8 +71,8 @@ fn each_load_and_group_has_a_plot_and_runs_can_share_one() {
     assert!(says(&chosen, "bots") && says(&chosen, "&lt;i&gt;") && !says(&chosen, "Throughput"), "{chosen}");
 
     for (options, words) in [
-        ("--load fan", "they have bots, fans"),
-        ("--group feed", "they have ../<b>feed"),
+        ("--load fan", "the runs have bots, fans"),
+        ("--group feed", "the runs have ../<b>feed"),
         ("--series lagg", "'lag'"),
         ("--from 5s --to 4s", "--from must be before --to"),
         ("--name one --name two", "once for each run"),
@@ -91,7 +91,7 @@ fn a_result_of_the_first_release_is_drawn_as_far_as_it_goes() {
     let workdir = Workdir::new();
     workdir.write("old.json", FIRST_RELEASE);
     assert!(says(&workdir.run("plot old.json -o -", 0, ""), "Throughput"));
-    workdir.run("plot old.json --series consumers", 2, "these have data: throughput, offered");
+    workdir.run("plot old.json --series consumers", 2, "series with data: throughput, offered");
 }
 
 #[test]

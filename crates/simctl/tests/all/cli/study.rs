@@ -23,6 +23,9 @@ fn a_failed_run_has_a_failure_timeline_a_page_and_a_token() {
     assert_eq!(data["timeline"], workdir.json("latest/timeline.json"));
     assert_eq!(data["result"]["checks"], workdir.json("latest/result.json")["checks"]);
     assert!(data["timeline"]["around"]["messages"][0]["api"].is_string());
+    let frames = data["timeline"]["replica_logs"]["frames"].as_array().unwrap();
+    let first_loss = frames.iter().position(|frame| frame["lost"][0] == 0).unwrap();
+    assert_eq!(data["failure"]["failure"]["story"][first_loss]["first_wrong"], true);
 
     let token = workdir.read("latest/token.txt");
     let window =
@@ -94,7 +97,8 @@ fn shrinking_keeps_the_fault_that_matters() {
     let workdir = Workdir::new();
     let faults = "{at='1s',clock_jump='b1',by='1s'},{at='2s',cut='b1|b2',for='400ms'},{at='4s',pause='c1',for='9ms'}";
     let run = format!("canary --seed 1 --set timeline.faults=[{faults}] --set expect.slo=['produce.max<=100ms']");
-    workdir.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "fails twice with the same trace");
+    let screen = workdir.screen(&format!("shrink {run} -o small.toml --jobs 1"), 0, 30);
+    assert!(screen.contains("fails twice with the same trace"), "{screen}");
     let small = workdir.read("small.toml");
     let faults: Vec<&str> = small.lines().filter(|line| line.starts_with("  { at")).collect();
     assert!(matches!(faults[..], [only] if only.contains("cut = ")), "{small}");

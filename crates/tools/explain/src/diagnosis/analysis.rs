@@ -126,7 +126,7 @@ impl<'a> Analysis<'a> {
             for line in &mut lines {
                 line.omit(&field);
             }
-            let log = focus.logs.first().map_or(String::new(), |log| format!(", whose records are in {log}"));
+            let log = focus.logs.first().map_or(String::new(), |log| format!(", whose state is stored in {log}"));
             evidence.push(("about".to_owned(), field + &log));
         }
         evidence.extend(waits);

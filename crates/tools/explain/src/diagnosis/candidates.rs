@@ -266,7 +266,7 @@ impl<'a> Candidates<'a> {
                 within = format!(", in a transaction of {id} (producer {producer}) that {end}");
             }
             let what = if send.is_tombstone { "a tombstone" } else { "a value" };
-            let text = format!("has written {what} of key {key} at {partition} offset {offset}{within}");
+            let text = format!("produced {what} for key {key} at {partition} offset {offset}{within}");
             let class =
                 if subject.places.contains(&(partition.clone(), *offset)) { Class::Pinned } else { Class::Record };
             let host = run.history.client(send.load, send.client);

@@ -9,7 +9,7 @@ use report::symptom::Symptom;
 /// The most frames of a backtrace.
 const FRAMES_MAX: usize = 10;
 const NO_SYMBOLS: &str =
-    "this program has no symbols; `cargo simctl replay` or a build with `--profile dist` shows the backtrace";
+    "this binary has no symbols; `cargo simctl replay` or a build with `--profile dist` shows the backtrace";
 
 /// A crash that came before any violated guarantee.
 pub fn failure(crash: &ProcessCrash, symptom: &Symptom) -> ViolationRow {
@@ -17,7 +17,7 @@ pub fn failure(crash: &ProcessCrash, symptom: &Symptom) -> ViolationRow {
     let text = match kind {
         CrashKind::Panic => "panicked",
         CrashKind::NoCluster => "did not form",
-        _ => "gave up",
+        _ => "exited with a fatal error",
     };
     ViolationRow {
         claim: format!("{host} {text}"),
@@ -52,7 +52,7 @@ impl<'a> CrashContext<'a> {
         let read = run.transcript.messages().filter(is_just_read).max_by_key(|it| it.message.read);
         let mut found = Self { at: panic.map(|it| it.at), ..Self::default() };
         if let Some(it) = read {
-            found.more.push(("read".to_owned(), format!("at that instant, from {}: {}", it.from, it.text(&[]))));
+            found.more.push(("read".to_owned(), format!("just before the crash, from {}: {}", it.from, it.text(&[]))));
             if !it.is_response {
                 found.request = Some(&it.exchange.request.content);
             }

@@ -175,7 +175,7 @@ impl<'a> FailureTimeline<'a> {
         });
         if let Some(event @ Stamped { what: Observation::FaultStruck { label, what }, .. }) = message {
             let text = match self.faults.iter().find(|span| span.label == *label).map(|span| span.kind.as_str()) {
-                Some("force_error") => format!("force_error refuses {what}"),
+                Some("force_error") => format!("{what} gets an injected error (force_error)"),
                 Some("lost_message") => format!("{what} is lost"),
                 _ => format!("{what} is delayed"),
             };
@@ -225,7 +225,14 @@ impl<'a> FailureTimeline<'a> {
         let until = Time(core.healed_ns + core.took_ns.unwrap_or(core.bound.total_ns));
         if (since..=until + RECENT / 5).contains(&self.at) {
             let rest: Vec<String> = core.rest.iter().map(|(host, how)| format!("{host}: {how}")).collect();
-            self.add(of_world(since, format!("only {} are healed ({})", core.hosts.join(", "), rest.join(", "))));
+            self.add(of_world(
+                since,
+                format!(
+                    "faults are healed only on {}, which must recover alone ({})",
+                    core.hosts.join(", "),
+                    rest.join(", ")
+                ),
+            ));
         }
     }
 

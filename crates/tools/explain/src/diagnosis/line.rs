@@ -77,7 +77,7 @@ impl Line {
         let asked = if asked.is_empty() { asked } else { format!(" ({asked})") };
         let series = format!("{api} {from} {to}");
         let Some(response) = response else {
-            let delivery = if request.read.is_some() { "no response" } else { "never read" };
+            let delivery = if request.read.is_some() { "no response" } else { "never received" };
             let line = Self::new(request.sent, from, format!("{api} to {to}{asked}: {delivery}"), class);
             return Self { shows_first: true, ..line.in_series(series, "") };
         };
@@ -86,8 +86,8 @@ impl Line {
         let answer = if answer.is_empty() { "ok".to_owned() } else { answer };
         let is_old = time(response.sent) - time(request.sent) > SLOW && *api != ApiKey::Fetch;
         let sent = if is_old { format!(", sent at {}", story_time(request.sent.at_ns)) } else { String::new() };
-        let delivery = if response.read.is_none() { "; the response is never read" } else { "" };
-        let line = Self::new(response.sent, to, format!("{api} of {from}{sent}{asked}: {answer}{delivery}"), class);
+        let delivery = if response.read.is_none() { "; the response is never received" } else { "" };
+        let line = Self::new(response.sent, to, format!("{api} by {from}{sent}{asked}: {answer}{delivery}"), class);
         let outcome = match (error, api) {
             (Some(error), _) => error.name().to_owned(),
             (_, ApiKey::Fetch) => response.content.has("diverging").to_string(),

@@ -23,6 +23,7 @@ use report::{CheckOutcome, RunResult, StoryRow, Style, ViolationRow, failure_tex
 use serde::{Deserialize, Serialize};
 use transcript::Moment;
 
+use crate::focus::{Focus, GROUP, TRANSACTION, parse_partition};
 use crate::played::RecordedRun;
 use analysis::{Analysis, Findings};
 use crash::CrashContext;
@@ -56,6 +57,18 @@ pub struct Diagnosis {
     /// What stands for the commands of programs in `simctl shrink`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     command_places: String,
+    #[serde(skip)]
+    pub scope: Scope,
+}
+
+/// What a failure is about, besides its partition. It is not stored in `failure.json`.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Scope {
+    /// The offset of the affected record in the failure's partition.
+    pub offset: Option<i64>,
+    group: Option<String>,
+    transaction: Option<String>,
 }
 
 impl Diagnosis {
@@ -72,6 +85,7 @@ impl Diagnosis {
                 failure: violation.clone(),
                 replay: String::new(),
                 command_places: Default::default(),
+                scope: Scope::default(),
             };
             diagnosis.name_rule(symptoms.iter().find(|symptom| symptom.check == check.slug)?);
             return Some(diagnosis);
@@ -95,14 +109,14 @@ impl Diagnosis {
         }
         if first.check != check && (root.first_wrong.is_none() || root.first_wrong != failure.first_wrong) {
             let when = first.at_ns.map_or(String::new(), |at| format!(" at {}", story_time(at)));
-            failure.evidence.push(("cause".to_owned(), format!("{} broke{when}: {}", first.check, first.claim)));
+            failure.evidence.push(("cause".to_owned(), format!("{} was violated{when}: {}", first.check, first.claim)));
             failure.evidence.extend(root.details().map(|(label, text)| (String::new(), format!("{label}: {text}"))));
         }
         root.at_ns = first.at_ns.or(root.at_ns);
         let until = root.at_ns.map_or(Time::NEVER, Time) + AFTER_FAILURE;
         played.transcribe(until.0);
         let command_places = played.result.command_places.clone().unwrap_or_default();
-        let mut diagnosis = Self { check, failure, replay: String::new(), command_places };
+        let mut diagnosis = Self { check, failure, replay: String::new(), command_places, scope: Scope::default() };
         diagnosis.tell(&RunIndex::of(played), &first.check, root);
         if first.check == CRASH {
             let later = later.iter().map(|it| ("later".to_owned(), format!("{} — {}", it.check, it.claim)));
@@ -118,7 +132,7 @@ impl Diagnosis {
         let Some(fingerprint) = &first.fingerprint else { return };
         let text = match self.failure.story.iter().find(|line| line.first_wrong) {
             Some(step) if first.at_ns.is_some() => {
-                format!("{fingerprint}; the first wrong step is at {} on {}", story_time(step.at_ns), step.host)
+                format!("{fingerprint}; the first violation is at {} on {}", story_time(step.at_ns), step.host)
             }
             _ => fingerprint.to_string(),
         };
@@ -168,6 +182,22 @@ impl Diagnosis {
         let failed_at = time(wrong.or(shown).unwrap_or(at));
         failure.at_ns = Some(failed_at.0);
         self.replay = replay_options(&analysis.subject, failed_at);
+
+        let partition = failure.partition.as_deref().and_then(parse_partition);
+        let Subject { places, group, transaction, .. } = analysis.subject;
+        let place = places.iter().find(|(other, _)| Some(other) == partition.as_ref());
+        let offset = if OF_METADATA.contains(&check) { None } else { place.map(|(_, offset)| *offset) };
+        self.scope = Scope { offset, group, transaction };
+    }
+
+    /// The partition, group and transactional id that the failure is about.
+    pub fn focuses(&self, played: &RecordedRun) -> Vec<Focus> {
+        let partition = self.failure.partition.as_deref().and_then(parse_partition);
+        let mut focuses = Vec::from_iter(partition.map(Focus::partition));
+        for (label, name) in [(GROUP, &self.scope.group), (TRANSACTION, &self.scope.transaction)] {
+            focuses.extend(name.as_ref().map(|name| Focus::named(label, name, &played.transcript)));
+        }
+        focuses
     }
 
     /// The lines for a terminal.

@@ -87,7 +87,7 @@ impl Stall {
             found.wait(streak, &streaks, index);
         }
         if let Some(streak @ Streak { first, error: Some(error), .. }) = streaks.first().filter(|it| is_own(it)) {
-            let why = format!("begins to answer {} of {} with {error}, and never stops", first.api, first.from);
+            let why = format!("answers every {} from {} with {error} from here on", first.api, first.from);
             found.stops.push(FirstViolation::new(Line::of_exchange(first, &streak.only(), Class::Pinned), why, None));
         }
         if streaks.is_empty() {
@@ -131,7 +131,12 @@ impl Stall {
         if let Some(event) = moved {
             self.add(
                 "moved",
-                format!("last at {} on {}: {}", story_time(event.at_ns), event.host, describe(&event.what)),
+                format!(
+                    "the high watermark last moved at {} on {}: {}",
+                    story_time(event.at_ns),
+                    event.host,
+                    describe(&event.what)
+                ),
             );
         }
         let Some((replicas, isr, leader)) = events().rev().find_map(|it| match &it.what {
@@ -155,7 +160,7 @@ impl Stall {
                     Observation::ReplicaRole { .. } | Observation::LogRemoved { .. } | Observation::LogOpened { .. }
                 )
             });
-            let mut text = role.map_or(format!("{host} has not opened {partition} since its start"), |it| {
+            let mut text = role.map_or(format!("{host} has not opened {partition} since it started"), |it| {
                 format!("{host} since {}: {}", story_time(it.at_ns), describe(&it.what))
             });
             let change =
@@ -186,7 +191,7 @@ impl Stall {
         let fetches = run.transcript.exchanges.iter().filter(|it| it.api == ApiKey::Fetch && *it.from == *host);
         let fetches: Vec<&Exchange> = fetches.filter(|it| it.request.sent <= at).collect();
         let Some(index) = fetches.iter().rposition(|it| it.contents().any(|it| it.part(partition).is_some())) else {
-            return "; no Fetch has named the partition".to_owned();
+            return "; none of its Fetch requests included the partition".to_owned();
         };
         let fetch = fetches[index];
         let only = std::slice::from_ref(partition);
@@ -198,7 +203,7 @@ impl Stall {
         let to = &fetch.to;
         let since = story_time(fetch.request.sent.at_ns);
         if has_stopped && time(at) - time(fetch.request.sent) >= LONG {
-            let why = format!("has the last Fetch of {partition}, which {host} never fetches again");
+            let why = format!("sees the last Fetch for {partition}; {host} never fetches the partition again");
             self.stops.push(FirstViolation::new(line, why, None));
             return format!("; it has not fetched the partition since {since}");
         }
@@ -210,7 +215,7 @@ impl Stall {
         if let [(last, _), _, .., (first, _)] = repeated[..]
             && time(last.request.sent) - time(first.request.sent) >= LONG
         {
-            let why = format!("has a Fetch of {partition} at offset {offset}, which {host} repeats until the end");
+            let why = format!("sees a Fetch for {partition} at offset {offset}; {host} never gets past that offset");
             self.stops.push(FirstViolation::new(Line::of_exchange(first, only, Class::Pinned), why, None));
         }
         format!("; it still fetches from {to}, at offset {offset}")
@@ -248,7 +253,7 @@ impl Stall {
                     self.lagging.get_or_insert((host.clone(), metadata_log()));
                     self.lines.push(Line::of_event(event, Class::Pinned));
                     let fetch = self.last_fetch(run, host, &metadata_log(), at);
-                    format!("has the metadata only up to offset {} of {newest}{fetch}", image(event))
+                    format!("has applied metadata only up to offset {} of {newest}{fetch}", image(event))
                 }
                 _ => continue,
             };

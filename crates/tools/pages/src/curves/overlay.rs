@@ -41,21 +41,21 @@ pub struct Choice {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OverlayError {
-    #[error("no run has a load `{name}` that produces\n  {known}")]
+    #[error("no run has a producer workload `{name}`\n  {known}")]
     UnknownLoad { name: String, known: String },
     #[error("no run has a consumer group `{name}`\n  {known}")]
     UnknownGroup { name: String, known: String },
     #[error(
-        "a panel would have {curves} curves, and there are {} colours\n  name fewer runs, loads or groups",
+        "a panel would have {curves} curves, but the limit is {}\n  select fewer runs, workloads or groups",
         SERIES.len()
     )]
     TooManyCurves { curves: usize },
-    #[error("no run has the series `{series}`\n  these have data: {others}")]
+    #[error("no run has the series `{series}`\n  series with data: {others}")]
     NoSeries { series: &'static str, others: String },
-    #[error("no run has anything to draw\n  a plot needs a scenario with a load that produces or consumes")]
+    #[error("no run has anything to draw\n  a plot needs a scenario with a producer or consumer workload")]
     NoData,
     #[error(
-        "nothing lies between {from}s and {to}s\n  --from must be before --to, and before the runs end at {end:.1}s"
+        "there is no data between {from}s and {to}s\n  --from must be before --to, and before the runs end at {end:.1}s"
     )]
     EmptyTime { from: f64, to: f64, end: f64 },
 }
@@ -113,11 +113,11 @@ fn check(runs: &[Placed<'_>], choice: &Choice) -> Result<(), OverlayError> {
 
 fn listed(names: &SortedSet<&str>) -> String {
     if names.is_empty() {
-        return "they have none".to_owned();
+        return "the runs have none".to_owned();
     }
     let first: Vec<String> = names.iter().take(LISTED).map(|name| name.escape_debug().to_string()).collect();
     let more = if names.len() > LISTED { format!(" and {} more", names.len() - LISTED) } else { String::new() };
-    format!("they have {}{more}", first.join(", "))
+    format!("the runs have {}{more}", first.join(", "))
 }
 
 /// At least one panel.

@@ -127,7 +127,7 @@ const verdict = (title, ...children) => {
   const tone = data.tone ?? (data.verdict === "PASS" ? "good" : data.verdict === "FAIL" ? "bad" : "warn");
   // A narrow page breaks a setting before its value, and not within it.
   const words = title.split(/(?<==)/).flatMap((part) => [part, html("wbr")]);
-  const cut = data.is_cut && note("Long lists are cut here. The JSON files beside this page have all rows.");
+  const cut = data.is_cut && note("Long lists are truncated here. The JSON files next to this page have all rows.");
   document.body.append(html("section", { "data-tone": tone }, html("h1", {}, toned(data.verdict, "badge"), words), ...children, cut, links));
 };
 
@@ -138,12 +138,12 @@ const account = (failure, time) => {
     html("td", { class: "dim" }, index + 1),
     html("td", { class: "number" }, time(line.at_ns)),
     html("td", {}, line.host === "world" ? toned("fault", "warn") : line.host),
-    html("td", {}, line.text, line.first_wrong && toned(" ← first wrong step", "bad")));
-  const more = failure.count > 1 && `${count(failure.count)} in all, this is the first`;
+    html("td", {}, line.text, line.first_wrong && toned(" ← first violation", "bad")));
+  const more = failure.count > 1 && `${count(failure.count)} violations in total; this is the first`;
   return [facts([...failure.evidence, ["count", more]]), html("div", { class: "scroll" }, html("table", { class: "story" }, failure.story.map(row)))];
 };
 
 /** A line for each reason for which a check has exempted items. @param {Row[]} reasons @returns {Child} */
 function excuses(reasons) {
-  return html("div", {}, reasons.map(({ items, why }) => html("div", {}, `${count(items)}, as ${why}`)));
+  return html("div", {}, reasons.map(({ items, why }) => html("div", {}, `${count(items)}: ${why}`)));
 }

@@ -25,25 +25,25 @@ function errorTables(errors) {
   const kinds = errorKinds(errors);
   if (kinds.length === 0) return [];
   /** @type {Column} */
-  const kind = ["error", "A code in a response, or what happened instead of a response", (row) => row.error];
+  const kind = ["error", "The error code of a response, or a client-side error such as a timeout", (row) => row.error];
   /** @type {Column[]} */
   const numbers = [
-    ["times", "Once for each partition or group that had it, whether or not the client tried again", (row) => count(row.times)],
-    ["first", "When it first came", (row) => instant(row.first_ns)],
-    ["last", "When it last came", (row) => instant(row.last_ns)],
+    ["times", "Counted once per affected partition or group, even if the client retried", (row) => count(row.times)],
+    ["first", "The first occurrence", (row) => instant(row.first_ns)],
+    ["last", "The last occurrence", (row) => instant(row.last_ns)],
   ];
   return [
-    note("What the clients got in the whole run. They retry most of these; the key figure “errors” counts the records that failed in the end."),
+    note("Errors that clients received during the whole run. Clients retry most of them; the key metric “errors” counts only the records that finally failed."),
     table("", kinds, 3, [
       kind,
-      ["of", "The loads and programs that got it", (row) => row.loads.slice(0, 4).join(", ") + (row.loads.length > 4 ? ` and ${row.loads.length - 4} more` : "")],
-      ["how often", "On one scale", (row) => html("div", { class: "bar", style: `width: ${(100 * row.times) / kinds[0].times}%`, "data-tone": "warn" })],
+      ["clients", "The workloads and programs that received the error", (row) => row.loads.slice(0, 4).join(", ") + (row.loads.length > 4 ? ` and ${row.loads.length - 4} more` : "")],
+      ["how often", "Relative to the most frequent error", (row) => html("div", { class: "bar", style: `width: ${(100 * row.times) / kinds[0].times}%`, "data-tone": "warn" })],
       ...numbers,
     ]),
-    folded("By API and load, with the steps of handshakes", table("", errors, 3, [
+    folded("By API and workload, including expected handshake errors", table("", errors, 3, [
       kind,
-      ["API", "The kind of the request", (row) => row.api ?? "-"],
-      ["of", "The load or program that got it", (row) => row.load],
+      ["API", "The request type", (row) => row.api ?? "-"],
+      ["client", "The workload or program that received the error", (row) => row.load],
       ...numbers,
     ])),
   ];

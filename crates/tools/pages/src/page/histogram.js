@@ -46,7 +46,7 @@ function histograms(result) {
   const loads = [...new Set(rows.map((row) => row.load))];
   const choices = [
     { name: "all measured phases", rows },
-    ...(loads.length > 1 ? loads.map((load) => ({ name: `load ${load}`, rows: rows.filter((row) => row.load === load) })) : []),
+    ...(loads.length > 1 ? loads.map((load) => ({ name: `workload ${load}`, rows: rows.filter((row) => row.load === load) })) : []),
     ...rows.map((row) => ({ name: loads.length > 1 ? `${row.phase}, ${row.load}` : row.phase, rows: [row] })),
   ];
   const holder = html("div", { class: "plots" });
@@ -54,7 +54,7 @@ function histograms(result) {
   const draw = () => {
     const chosen = choices[select.selectedIndex].rows;
     holder.replaceChildren();
-    fill(holder, {}, [histogramChart("To the acknowledgement", summed(chosen, "latency_buckets")), histogramChart("To a consumer (e2e)", summed(chosen, "e2e_buckets"))]);
+    fill(holder, {}, [histogramChart("Produce latency", summed(chosen, "latency_buckets")), histogramChart("End-to-end latency", summed(chosen, "e2e_buckets"))]);
   };
   select.onchange = draw;
   draw();

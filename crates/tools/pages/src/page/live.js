@@ -105,37 +105,37 @@
     const all = partitionsOf(now);
     return [table("", all.slice(0, PARTITIONS_MAX), 1, [
       ["partition", "The topic and the number of the partition.", nameOf],
-      ["leader", "As the controller has committed it.", (it) => it.leader ?? toned("none", "bad")],
+      ["leader", "The leader according to the controller.", (it) => it.leader ?? toned("none", "bad")],
       ["in sync", "The ISR.", (it) => toned(it.isr.join(" "), it.isr.length < it.replicas.length ? "warn" : "")],
       ["replicas", "The preferred leader comes first.", (it) => it.replicas.join(" ")],
       ["high watermark", "Consumers can read up to this offset.", (it) => count(it.high_watermark)],
-      ["fault", "It lasts until it is healed.", (it) => it.leader && begin("Kill leader", { kill: `leader(${nameOf(it)})` })],
-    ]) || note("There is no topic yet. A client creates one, or the fault create_topic."),
+      ["fault", "The broker stays down until you heal the fault.", (it) => it.leader && begin("Kill leader", { kill: `leader(${nameOf(it)})` })],
+    ]) || note("There is no topic yet. Create one with a client or with the create_topic fault."),
     all.length > PARTITIONS_MAX && note(`These are the first ${PARTITIONS_MAX} of ${count(all.length)}.`)];
   };
 
   /** @type {(now: Row) => Child} */
   const groups = (now) => table("", now.groups, 1, [
-    ["group", "Its id.", (it) => it.name],
-    ["state", "At its coordinator.", (it) => toned(it.state, ["Stable", "Empty"].includes(it.state) ? "" : "warn")],
-    ["members", "How many it has.", (it) => it.members],
-    ["coordinator", "The broker that has its records.", (it) => it.coordinator ?? "-"],
-    ["lag", "The offsets between its commits and the high watermarks.", (it) => count(it.lag)],
+    ["group", "The group.id.", (it) => it.name],
+    ["state", "The group's state according to its coordinator.", (it) => toned(it.state, ["Stable", "Empty"].includes(it.state) ? "" : "warn")],
+    ["members", "The number of members.", (it) => it.members],
+    ["coordinator", "The broker that coordinates the group.", (it) => it.coordinator ?? "-"],
+    ["lag", "The high watermark minus the committed offset, summed over all partitions.", (it) => count(it.lag)],
   ]) || note("There is no consumer group yet.");
 
   /** @type {(now: Row) => Child[]} */
   const faults = (now) => [
     Object.assign(html("form", { class: "tools" },
       html("input", { "aria-label": "A fault as JSON", placeholder: '{"cut": "b1 | b2", "for": "10s"}', required: "" }),
-      html("button", {}, "Begin"), heal("Heal all", "all")),
+      html("button", {}, "Inject"), heal("Heal all", "all")),
     { onsubmit: (/** @type {Event} */ event) => (event.preventDefault(), order("POST", "faults", root.querySelector("input")?.value)) }),
     table("", [...now.faults].reverse(), 2, [
-      ["label", "Its name in requests.", (it) => it.label],
+      ["label", "The fault's name in the control API.", (it) => it.label],
       ["what", "What was done to which hosts.", (it) => it.what],
-      ["began", "In the time of the cluster.", (it) => instant(it.began_ns, 1)],
-      ["hits", "How often it has had an effect.", (it) => count(it.hits)],
+      ["began", "The time since the cluster started.", (it) => instant(it.began_ns, 1)],
+      ["hits", "How many times the fault took effect.", (it) => count(it.hits)],
       ["state", "An active fault can be healed.", (it) => (it.state === "active" ? heal("Heal", it.label) : it.state)],
-    ]) || note("There has been no fault yet."),
+    ]) || note("No fault has been injected yet."),
   ];
 
   /** @type {(now: Row) => Child[]} */
@@ -144,7 +144,7 @@
     const up = brokers.filter((/** @type {Row} */ it) => it.state === "up").length;
     const short = partitionsOf(now).filter((it) => !it.leader || it.isr.length < it.replicas.length).length;
     const lag = now.groups.reduce((/** @type {number} */ sum, /** @type {Row} */ it) => sum + (it.lag ?? 0), 0);
-    return [html("h1", {}, toned(hasEnded ? "ENDED" : now.whole ? "WHOLE" : "DEGRADED", "badge"), now.scenario), tiles([
+    return [html("h1", {}, toned(hasEnded ? "ENDED" : now.whole ? "HEALTHY" : "DEGRADED", "badge"), now.scenario), tiles([
       { name: "brokers up", value: `${up} of ${brokers.length}`, note: `controller ${now.controller ?? "none"}`, is_bad: up < brokers.length },
       { name: "partitions in sync", value: `${partitionsOf(now).length - short} of ${partitionsOf(now).length}`, note: "with a leader and a full ISR", is_bad: short > 0 },
       { name: "written", value: rate(now.recent.at(-1)?.written ?? 0), note: `${rate(now.recent.at(-1)?.fetched ?? 0)} fetched` },
@@ -184,8 +184,8 @@
         html("pre", {}, error), button("Close", () => ((error = ""), draw())))),
       html("section", { "data-tone": hasEnded ? "bad" : status.whole ? "good" : "warn" }, head(status)),
       hosts(status),
-      part("Throughput", chart(status, "Records a second", ["written", "fetched"])),
-      part("Lag", status.groups.length > 0 ? chart(status, "Offsets that are not committed", ["lag"]) : note("There is no consumer group yet.")),
+      part("Throughput", chart(status, "Records per second", ["written", "fetched"])),
+      part("Lag", status.groups.length > 0 ? chart(status, "Consumer lag", ["lag"]) : note("There is no consumer group yet.")),
       part("Faults", faults(status)),
       part("Partitions", partitions(status)),
       part("Groups", groups(status)),

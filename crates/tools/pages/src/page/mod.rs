@@ -4,6 +4,9 @@
 //! of a user becomes markup.
 
 mod lanes;
+mod messages;
+mod replica_logs;
+mod replica_state;
 mod timeline;
 
 use explain::diagnosis::Diagnosis;
@@ -57,6 +60,8 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     let title = format!("{} {} seed {}", result.verdict.word(), result.scenario, result.seed);
     let script = concat!(
         include_str!("timeline.js"),
+        include_str!("logs.js"),
+        include_str!("messages.js"),
         include_str!("percentiles.js"),
         include_str!("histogram.js"),
         include_str!("errors.js"),

@@ -21,18 +21,18 @@ function alarmCard(alarm, index) {
   document.body.append(html("section", { id: `alarm-${index}`, "data-tone": TONES[alarm.status] },
     html("h2", {}, `${alarm.status}${alarm.cause ? ` #${alarm.cause}` : ""}: ${alarm.fingerprint}`),
     facts([
-      ["claim", alarm.claim],
+      ["violation", alarm.claim],
       ["known", entry?.about],
-      ["ceiling", entry?.share],
-      ["last day", entry?.until],
-      ["no entry may cover", alarm.never_known],
+      ["allowed share of runs", entry?.share],
+      ["known until", entry?.until],
+      ["cannot be marked as known", alarm.never_known],
       ["simplest run", runLink(simplest, `${simplest.scenario}, seed ${simplest.seed}, after ${plural(simplest.faults, "fault")}`)],
       ["shrunk", shrunk && runLink(shrunk, shrunk.size)],
     ]),
-    alarm.status === "known" ? diagnosis && folded("The story of the simplest run", ...story) : story,
+    alarm.status === "known" ? diagnosis && folded("The failure timeline of the simplest run", ...story) : story,
     command((shrunk ?? alarm).command),
     shrunk && folded("The shrunk scenario", html("pre", {}, shrunk.scenario)),
-    alarm.proposal && folded("An entry for it", html("pre", {}, alarm.proposal)),
+    alarm.proposal && folded("Suggested entry for the known-failures file", html("pre", {}, alarm.proposal)),
     folded(plural(alarm.count, "run"), html("nav", {}, runs.map((run) => runLink(run, `${run.scenario} ${run.seed}`))))));
 }
 
@@ -40,29 +40,29 @@ function alarmCard(alarm, index) {
 const nightFigures = (night) => Object.entries(night.counts)
   .filter(([name, number]) => number > 0 || ["new", "known", "gone"].includes(name))
   .sort(([one], [two]) => Object.keys(TONES).indexOf(one) - Object.keys(TONES).indexOf(two))
-  .map(([name, number]) => ({ name: name === "above" ? "above a ceiling" : name, value: count(number), is_bad: number > 0 && TONES[name] === "bad" }));
+  .map(([name, number]) => ({ name: name === "above" ? "above the allowed share" : name, value: count(number), is_bad: number > 0 && TONES[name] === "bad" }));
 
 /** @param {Row} night */
 function nightSections(night) {
   /** @type {Record<string, Row[]>} */
   const { alarms, nights } = night;
-  section("Alarms", table("", alarms, 4, [
-    ["status", "new: without an entry; those of one number probably have one cause. above: more runs than its ceiling allows. expired: past its last day. gone: it has an entry or came the night before, and has no run now",
+  section("Failures", table("", alarms, 4, [
+    ["status", "new: not in the known-failures file; failures with the same number probably share a cause. above: more frequent than its entry allows. expired: its entry has expired. gone: known or seen in the previous sweep, but not seen in this sweep",
       (row) => toned(`${row.status}${row.cause ? `\u00a0#${row.cause}` : ""}`, TONES[row.status])],
-    ["fingerprint", "The rule of the first wrong step, and what had happened to its subject", (row) => (row.count > 0 ? html("a", { href: `#alarm-${alarms.indexOf(row)}` }, row.fingerprint) : row.fingerprint)],
-    ["about", "What its entry or its rule says", (row) => row.entry?.about ?? row.claim],
-    ["trend", "Its runs in the last nights, this one last", (row) => trendStrip(night, row)],
-    ["runs", "In this night", (row) => count(row.count)],
-    ["last seen", "The last earlier night that had it", (row) => row.last_seen ?? "-"],
-    ["last day", "Of its entry", (row) => row.entry?.until ?? "-"],
+    ["fingerprint", "The rule that was violated first, with a suffix for earlier events such as disk corruption", (row) => (row.count > 0 ? html("a", { href: `#alarm-${alarms.indexOf(row)}` }, row.fingerprint) : row.fingerprint)],
+    ["about", "The description in the known-failures file, or else the rule's message", (row) => row.entry?.about ?? row.claim],
+    ["trend", "The number of failing runs in recent nightly sweeps, oldest first", (row) => trendStrip(night, row)],
+    ["runs", "The number of failing runs in this sweep", (row) => count(row.count)],
+    ["last seen", "The most recent earlier sweep with this failure", (row) => row.last_seen ?? "-"],
+    ["known until", "The last day on which the known-failure entry applies", (row) => row.entry?.until ?? "-"],
   ]));
   alarms.forEach((alarm, index) => alarm.count > 0 && alarmCard(alarm, index));
-  section("Nights", nights.length > 1 && table("", [...nights].reverse(), 3, [
+  section("Nightly sweeps", nights.length > 1 && table("", [...nights].reverse(), 3, [
     ["day", "The latest comes first", (row) => row.day],
-    ["night", "Its verdict on that day", (row) => toned(row.colour, TONES[row.colour])],
+    ["verdict", "The verdict of that day's sweep", (row) => toned(row.colour, TONES[row.colour])],
     ["build", "The commit of simctl", (row) => row.commit],
-    ["runs", "Of all scenarios", (row) => count(row.runs)],
-    ["alarms", "The runs that did not pass", (row) => count(Object.values(row.alarms).reduce((sum, runs) => sum + runs, 0))],
-    ["fingerprints", "Of these runs", (row) => count(Object.keys(row.alarms).length)],
+    ["runs", "The number of runs across all scenarios", (row) => count(row.runs)],
+    ["failures", "The runs that did not pass", (row) => count(Object.values(row.alarms).reduce((sum, runs) => sum + runs, 0))],
+    ["fingerprints", "The number of distinct failures", (row) => count(Object.keys(row.alarms).length)],
   ]));
 }

@@ -29,89 +29,89 @@ function numbers(result) {
   return [
     table("Phases", phases.filter((row) => row.latency.samples > 0), 2, [
       ["phase", "A part of the scenario's timeline", (row) => (row.measured ? row.phase : toned(`${row.phase} (not measured)`, "dim"))],
-      ["load", "The clients that sent", (row) => row.load],
-      ["offered", "Records a second that were to be sent", perSecond("offered")],
-      ["throughput", "Records a second that were acknowledged within the phase", perSecond("acked_within")],
-      ["MB/s", "Millions of bytes of their values a second, before compression", (row) => megabytes((row.bytes_within * 1e9) / (row.end_ns - row.start_ns || 1))],
+      ["workload", "The producer workload", (row) => row.load],
+      ["offered", "Records per second that the workload was scheduled to send", perSecond("offered")],
+      ["throughput", "Records per second that were acknowledged within the phase", perSecond("acked_within")],
+      ["MB/s", "Megabytes of acknowledged record values per second, before compression", (row) => megabytes((row.bytes_within * 1e9) / (row.end_ns - row.start_ns || 1))],
       ["errors", "Records that failed, or never got a response", (row) => count(row.failed + row.unknown + row.unresolved)],
       ["p50", "Half of the records took at most this long, from the intended send to the acknowledgement", latency("latency", "p50_us")],
       ["p99", "99 % of the records took at most this long", latency("latency", "p99_us")],
       ["p99.9", "99.9 % of the records took at most this long", latency("latency", "p999_us")],
       ["max", "The slowest record; simctl why shows where its time went", latency("latency", "max_us")],
       ["e2e p99", "From the intended send to the arrival at a consumer, for 99 % of the records", latency("e2e", "p99_us")],
-      ["lag max", "The most records of the topic that its slowest reader had still to read", (row) => count(row.lag_max)],
-      ["expired", "Records that were deleted in the phase before a reader had read them", (row) => count(row.expired)],
+      ["lag max", "The highest lag of the topic's slowest consumer, in records", (row) => count(row.lag_max)],
+      ["expired", "Records that were deleted in the phase before a consumer had read them", (row) => count(row.expired)],
     ]),
     table("Busiest partitions", bounded(delivery.partitions, data.bounds.partitions).slice(0, PARTITIONS), 2, [
-      ["partition", "A hot one got more than 150 % of an even share", (row) => html("span", {}, row.partition, row.is_hot && toned(" hot", "warn"))],
-      ["records", "Its acknowledged records of the measured phases, on one scale", (row) =>
+      ["partition", "A hot partition received more than 150 % of an even share", (row) => html("span", {}, row.partition, row.is_hot && toned(" hot", "warn"))],
+      ["records", "Records acknowledged in the measured phases, relative to the busiest partition", (row) =>
         html("div", { class: "bar", style: `width: ${(100 * row.records) / busiest}%`, title: count(row.records), "data-tone": row.is_hot ? "warn" : "" })],
-      ["throughput", "These records a second", (row) => rate(row.records / seconds)],
-      ["MB/s", "Millions of bytes of their values a second, before compression", (row) => megabytes(row.bytes / seconds)],
-      ["share", "Its share of the records of its topic", (row) => percent(row.records / row.topic_records)],
-      ["if even", "The share of each partition if all got the same", (row) => percent(1 / row.topic_partitions)],
-      ["p99", "99 % of its records were acknowledged within this time", (row) => duration(row.p99_us * 1e3)],
-      ["e2e p99", "99 % of its records were at a consumer within this time", (row) => marked(row.e2e_p99_us && row.e2e_p99_us * 1e3, row.bound)],
+      ["throughput", "Acknowledged records per second", (row) => rate(row.records / seconds)],
+      ["MB/s", "Megabytes of acknowledged record values per second, before compression", (row) => megabytes(row.bytes / seconds)],
+      ["share", "The partition's share of the topic's records", (row) => percent(row.records / row.topic_records)],
+      ["if even", "The share of each partition if records were spread evenly", (row) => percent(1 / row.topic_partitions)],
+      ["p99", "99 % of the partition's records were acknowledged within this time", (row) => duration(row.p99_us * 1e3)],
+      ["e2e p99", "99 % of the partition's records reached a consumer within this time", (row) => marked(row.e2e_p99_us && row.e2e_p99_us * 1e3, row.bound)],
     ]),
     table("Faults", faults, 2, [
-      ["fault", "Its label in the scenario", (row) => row.label],
+      ["fault", "The fault's label in the scenario", (row) => row.label],
       ["what", "What was done to which hosts", (row) => row.what],
-      ["at", "When it began, counted from the start of the cluster", (row) => instant(row.start_ns)],
-      ["hits", "How often it had an effect; 0 means that it did not matter", (row) => count(row.hits)],
+      ["at", "When the fault began, counted from the start of the cluster", (row) => instant(row.start_ns)],
+      ["hits", "How many times the fault took effect", (row) => count(row.hits)],
       ["outage", "The longest time between two acknowledgements of a partition while a send waited", (row) => marked(row.unavailable_ns, row.bound.outage)],
-      ["no progress", "The longest time in which records of a partition waited and one of its readers read none", (row) => marked(row.no_progress_ns, row.bound.no_progress)],
-      ["recovered", "From its beginning until no partition or consumer stood still, and errors and p99 were as before for 2 s; - if that is not known", (row) =>
+      ["no progress", "The longest time for which a consumer read nothing from a partition that had unread records", (row) => marked(row.no_progress_ns, row.bound.no_progress)],
+      ["recovered", "The time from the start of the fault until no partition or consumer was stalled, and errors and p99 were back to normal for 2 s; - if unknown", (row) =>
         html("span", { title: row.recover_why_not ?? "" }, row.recover_ns === null && row.recover_after_ns ? `> ${duration(row.recover_after_ns)}` : duration(row.recover_ns))],
-      ["dip", "The lowest rate, compared with the rate before", (row) => `${Math.round(row.dip_bp / 100)} %`],
+      ["dip", "The largest drop in throughput, relative to the throughput before the fault", (row) => `${Math.round(row.dip_bp / 100)} %`],
       ["late records", "Records that took longer than any in the 5 s before the fault", (row) => count(row.delayed)],
     ]),
     table("Outages", bounded(result.outages, data.bounds.outages), 1, [
       ["cause", "What was wrong with the cluster meanwhile", (row) => html("div", {}, Array.from(row.causes, (cause) => html("div", {}, cause)))],
-      ["from", "The last acknowledgement before it", (row) => instant(row.from_ns)],
-      ["to", "The first acknowledgement after it", (row) => instant(row.to_ns)],
-      ["partitions", "Those that acknowledged nothing for more than 500 ms, of all that were written to", (row) => `${row.partitions} of ${row.of}`],
+      ["from", "The last acknowledgement before the outage", (row) => instant(row.from_ns)],
+      ["to", "The first acknowledgement after the outage", (row) => instant(row.to_ns)],
+      ["partitions", "Partitions that acknowledged nothing for more than 500 ms, out of all partitions that were written to", (row) => `${row.partitions} of ${row.of}`],
       ["longest", "The longest wait of one partition", (row) => marked(row.longest_ns, row.bound)],
     ]),
     table("Brokers", result.responses?.brokers ?? [], 2, [
       ["broker", "The host that the requests went to", (row) => row.broker],
-      ["API", "The kind of the requests", (row) => row.api],
-      ["requests", "Those of all loads and programs in the whole run, with retries", (row) => count(row.requests)],
+      ["API", "The request type", (row) => row.api],
+      ["requests", "Requests from all workloads and programs in the whole run, including retries", (row) => count(row.requests)],
       ["errors", "Responses with at least one error code", (row) => count(row.errors)],
       ["unanswered", "Requests that never got a response; they have no latency", (row) => count(row.unanswered)],
-      ["p50", "Half of the responses came within this time after their request was given to the connection", latency("latency", "p50_us")],
+      ["p50", "Half of the responses came within this time after their request was sent", latency("latency", "p50_us")],
       ["p99", "99 % of the responses came within this time", latency("latency", "p99_us")],
       ["max", "The slowest response", latency("latency", "max_us")],
     ]),
     table("Throttled", result.responses?.throttled ?? [], 1, [
-      ["of", "A load or program whose responses had a throttle time", (row) => row.load],
+      ["client", "A workload or program whose responses had a throttle time", (row) => row.load],
       ["throttled", "The time in which at least one of its connections had to wait", (row) => duration(row.throttled_ns)],
-      ["responses", "Those with a throttle time", (row) => count(row.responses)],
+      ["responses", "The number of responses with a throttle time", (row) => count(row.responses)],
       ["longest", "The longest throttle time", (row) => duration(row.longest_ns)],
     ]),
     table("Busy resources", Array.from(result.usage.resources).filter((row) => row.busy_bp >= 100), 3, [
       ["phase", "A measured part of the timeline", (row) => row.phase],
       ["machine", "A host, or a machine that hosts share", (row) => row.machine],
       ["resource", "All cores, the busiest task (it uses one core), the disk's transfers, its fsyncs, or the NIC", (row) => row.resource],
-      ["busy", "The share of the time in which it worked", (row) => toned(`${Math.floor(row.busy_bp / 100)} %`, row.busy_bp >= 7000 ? "bad" : "")],
-      ["wait", "The mean time that a job waited for it", (row) => duration(row.wait_ns)],
-      ["jobs", "Polls of tasks, transfers or fsyncs", (row) => count(row.jobs)],
+      ["busy", "The share of the time in which the resource was busy", (row) => toned(`${Math.floor(row.busy_bp / 100)} %`, row.busy_bp >= 7000 ? "bad" : "")],
+      ["wait", "The mean time that a job waited for the resource", (row) => duration(row.wait_ns)],
+      ["jobs", "The number of task executions, transfers or fsyncs", (row) => count(row.jobs)],
     ]),
-    table("Records by reader", bounded(delivery.readers, data.bounds.readers), 2, [
-      ["reader", "A consumer group, or a load without a group", (row) => row.reader],
-      ["topic", "What it reads", (row) => row.topic],
-      ["acknowledged", "Records that were acknowledged before the loads ended", (row) => count(row.acked)],
-      ["read", "It had read them by then", (row) => count(row.read)],
-      ["expired", "Retention or DeleteRecords removed them unread", (row) => toned(count(row.expired), row.expired > 0 ? "bad" : "")],
-      ["otherwise unread", "Compacted, lost, deleted with their topic, or written below its position", (row) => count(row.compacted + row.lost + row.deleted + row.skipped)],
-      ["lag", "It had still to read them", (row) => count(row.lag)],
-      ["e2e p99", "It had processed 99 % of the records within this time, in its worst measured phase", (row) => (row.e2e.samples > 0 ? marked(row.e2e.p99_us * 1e3, row.bound) : "-")],
+    table("Records by consumer", bounded(delivery.readers, data.bounds.readers), 2, [
+      ["consumer", "A consumer group, or a consumer workload without a group", (row) => row.reader],
+      ["topic", "The consumed topic", (row) => row.topic],
+      ["acknowledged", "Records that were acknowledged before the workloads ended", (row) => count(row.acked)],
+      ["read", "Records consumed before the workloads ended", (row) => count(row.read)],
+      ["expired", "Records that retention or DeleteRecords removed before they were consumed", (row) => toned(count(row.expired), row.expired > 0 ? "bad" : "")],
+      ["otherwise unread", "Records that were compacted, lost, deleted with their topic, or skipped by the consumer", (row) => count(row.compacted + row.lost + row.deleted + row.skipped)],
+      ["lag", "Records not yet consumed when the workloads ended", (row) => count(row.lag)],
+      ["e2e p99", "The consumer processed 99 % of the records within this time, in its worst measured phase", (row) => (row.e2e.samples > 0 ? marked(row.e2e.p99_us * 1e3, row.bound) : "-")],
     ]),
     table("Consumer groups", bounded(data.timeline.groups, data.bounds.groups), 1, [
-      ["group", "Its group.id", (row) => row.group],
-      ["lag max", "The most records that were acknowledged and that no member had read", (row) => count(row.lag_max)],
-      ["rebalances", "How often it shared out its partitions, the first time included", (row) => count(row.rebalances)],
+      ["group", "The group.id", (row) => row.group],
+      ["lag max", "The highest number of acknowledged records that the group had not yet consumed", (row) => count(row.lag_max)],
+      ["rebalances", "The number of rebalances, including the initial assignment", (row) => count(row.rebalances)],
       ["longest", "The longest rebalance", (row) => marked(row.longest_ns, row.bound?.rebalances)],
-      ["no progress", "The longest time in which records of a partition waited and the group read none", (row) => marked(row.no_progress_ns, row.bound?.no_progress)],
+      ["no progress", "The longest time for which the group read nothing from a partition that had unread records", (row) => marked(row.no_progress_ns, row.bound?.no_progress)],
     ]),
   ];
 }
@@ -120,15 +120,15 @@ function numbers(result) {
 function expectations(result) {
   return [
     table("", result.slo, 2, [
-      ["SLO", "As the scenario has it", (row) => row.expr],
-      ["verdict", "SLOs are not judged if an invariant broke", (row) =>
+      ["SLO", "The SLO as written in the scenario", (row) => row.expr],
+      ["verdict", "SLOs are not evaluated if an invariant was violated", (row) =>
         toned(row.verdict + (row.why ? `: ${row.why}` : ""), row.verdict === "met" ? "good" : row.verdict === "missed" ? "bad" : "dim")],
       ["value", "What was measured", (row) => toned(row.value, row.verdict === "missed" ? "bad" : "")],
       ["limit", "What was asked for", (row) => `${row.op} ${row.limit}`],
-      ["margin", "The distance to the limit as a share of it; negative if it was missed", (row) => (row.margin === null ? "-" : `${Math.round(row.margin * 100)} %`)],
-      ["samples", "The number of values behind the figure", (row) => count(row.samples)],
+      ["margin", "The headroom as a percentage of the limit; negative if the SLO was missed", (row) => (row.margin === null ? "-" : `${Math.round(row.margin * 100)} %`)],
+      ["samples", "The number of samples from which the value was computed", (row) => count(row.samples)],
     ]),
-    table("Events to reach", result.reached, 1, [
+    table("Required events", result.reached, 1, [
       ["event", "What must happen, or the run is inconclusive", (row) => row.what],
       ["times", "How often it happened", (row) => row.times || toned("never", "bad")],
       ["first", "When it first happened", (row) => (row.first_ns === null ? "-" : instant(row.first_ns))],
@@ -151,13 +151,13 @@ function checks(result) {
   const isAllExempt = (row) => row.outcome === "nothing-to-judge" && [...excused, ...byDesign].some(([slug]) => slug === row.slug);
   /** @type {Column[]} */
   const columns = [
-    ["check", "One invariant of Kafka, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
-    ["verdict", "A check that had nothing to judge, or exempted every item, has not held", (row) => row.outcome === "held" ? toned("✓ held", "good")
-      : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : isAllExempt(row) ? toned("exempted every item", "warn")
-      : toned(row.outcome.replaceAll("-", " "), "dim")],
-    ["of", "What it judged, or its first counterexample", (row) =>
+    ["check", "A Kafka invariant, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
+    ["verdict", "A check that had nothing to check, or exempted every item, does not count as passed", (row) => row.outcome === "held" ? toned("✓ held", "good")
+      : row.claim ? toned(row.allowed ? "violated, allowed" : "✗ violated", "bad") : isAllExempt(row) ? toned("exempted every item", "warn")
+      : toned(row.outcome === "not-judged" ? "not checked" : "nothing to check", "dim")],
+    ["details", "What was checked, or the first violation", (row) =>
       row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${row.unit}: ${count(row.judged)}`],
-    ["exempt", "The items that an observed event exempts, by reason. They are not among the judged ones", (row) =>
+    ["exempt", "Items to which the guarantee does not apply because of an observed event, such as an unclean election. They do not count as checked", (row) =>
       excuses(excused.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
     ["by design", "The items that Kafka removes or forgets on purpose, by reason", (row) =>
       excuses(byDesign.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
@@ -169,21 +169,21 @@ function checks(result) {
   return [
     table("", sorted.filter((row) => !held.includes(row) && !idle.includes(row)), 4, columns),
     held.length > 0 && folded(`✓ ${plural(held.length, "check")} held${exempt > 0 ? `, with ${plural(exempt, "exempt item")}` : ""}`, table("", held, 4, columns)),
-    idle.length > 0 && folded(`${plural(idle.length, "check")} had nothing to judge`, table("", idle, 4, columns)),
-    table("Not judged", notJudged, 2, [
-      ["check", "It says nothing about these items", (row) => row.slug],
-      ["why", "What the check cannot know, or the premise that is missing", (row) => row.why],
+    idle.length > 0 && folded(`${plural(idle.length, "check")} had nothing to check`, table("", idle, 4, columns)),
+    table("Not checked", notJudged, 2, [
+      ["check", "The check that skipped these items", (row) => row.slug],
+      ["why", "The missing information or unmet precondition", (row) => row.why],
       ["items", "How many items", (row) => count(row.items)],
     ]),
-    table("Processes that ended by themselves", [...result.crashes, ...result.stops], 3, [
+    table("Processes that crashed or exited", [...result.crashes, ...result.stops], 3, [
       ["host", "Where the process ran", (row) => row.host],
       ["verdict", "A process may stop if its disk fails", (row) => (result.crashes.includes(row) ? toned("crash", "bad") : "allowed")],
-      ["message", "Its last message", (row) => row.message],
+      ["message", "The last message of the process", (row) => row.message],
       ["at", "When it ended", (row) => instant(row.at_ns)],
     ]),
     table("Not recovered", result.stuck, 2, [
-      ["what", "What did not serve again in time", (row) => row.partition ?? "the cluster"],
-      ["why", "The class of the cause, and the cause", (row) => `${row.class === "bug" && !isBroken ? "no cause was seen" : row.class}${row.allowed ? " (allowed)" : ""}: ${row.why}`],
+      ["what", "The partition or cluster that did not become available again in time", (row) => row.partition ?? "the cluster"],
+      ["why", "The category and details of the cause", (row) => `${row.class === "bug" && !isBroken ? "no cause was seen" : row.class}${row.allowed ? " (allowed)" : ""}: ${row.why}`],
     ]),
   ];
 }
@@ -203,28 +203,28 @@ function program(program) {
   return [
     facts([
       ["instances", program.hosts.join(", ")],
-      ["broke", lines("broken")],
+      ["violated", lines("broken")],
       ["held", numbered("held")],
       ["counted", numbered("counts")],
-      ["not judged", lines("unjudged")],
+      ["not checked", lines("unjudged")],
     ]),
     ...Array.from(program.warnings, (text) => html("p", { class: "warning" }, text)),
     table("", reads, 2, [
-      ["read", "A topic that it has fetched", (row) => row.topic],
-      ["isolation", "Its isolation.level", (row) => (row.is_read_committed ? "read_committed" : "read_uncommitted")],
-      ["records", "With repetitions", (row) => count(row.records)],
+      ["read", "A topic that the program consumed", (row) => row.topic],
+      ["isolation", "The consumer's isolation.level", (row) => (row.is_read_committed ? "read_committed" : "read_uncommitted")],
+      ["records", "Records fetched, including duplicates", (row) => count(row.records)],
     ]),
     table("", groups, 3, [
-      ["group", "Its group.id", (row) => row.name],
-      ["protocol", "How its members get their partitions", (row) => row.protocol],
-      ["commits", "How it commits offsets", (row) => row.commits],
+      ["group", "The group.id", (row) => row.name],
+      ["protocol", "The rebalance protocol", (row) => row.protocol],
+      ["commits", "How the program commits offsets", (row) => row.commits],
       ["session", "How long a silent member keeps its partitions", (row) => duration(row.session_ms * 1e6)],
     ]),
     table("", writes, 2, [
-      ["written", "A topic that it has sent records to", (row) => row.topic],
+      ["written", "A topic that the program produced to", (row) => row.topic],
       ["how", "The settings of the producer", (row) =>
         row.is_transactional ? "in transactions" : row.is_idempotent ? "idempotent" : `acks=${row.acks < 0 ? "all" : row.acks}`],
-      ["records", "With retries", (row) => count(row.records)],
+      ["records", "Records sent, including retries", (row) => count(row.records)],
     ]),
   ];
 }
@@ -233,12 +233,12 @@ function program(program) {
 function stepLoads(ramp, index) {
   /** @type {(key: string) => (row: Row) => string} */
   const worst = (key) => (row) => (row[key] ? marked(row[key].micros * 1e3, row[key].is_lower_bound) : "-");
-  return table(`Loads in the steps of ${ramp.phase}`, data.step_loads[index], 1, [
-    ["load", "The clients that sent", (row) => row.load],
-    ["step", "Its number in the ramp", (row) => row.step],
-    ["p99", "Up to the acknowledgement, in the worst 250 ms of the step", worst("p99")],
-    ["e2e p99", "Up to the arrival at a consumer, in the worst 250 ms of the step", worst("e2e_p99")],
-    ["lag", "The records that the slowest reader had still to read at the end of the step", (row) => (row.lag === null ? "-" : count(row.lag))],
+  return table(`Workloads in the steps of ${ramp.phase}`, data.step_loads[index], 1, [
+    ["workload", "The producer workload", (row) => row.load],
+    ["step", "The step's number in the ramp", (row) => row.step],
+    ["p99", "Produce latency in the worst 250 ms of the step", worst("p99")],
+    ["e2e p99", "End-to-end latency in the worst 250 ms of the step", worst("e2e_p99")],
+    ["lag", "The lag of the slowest consumer at the end of the step", (row) => (row.lag === null ? "-" : count(row.lag))],
   ]);
 }
 
@@ -246,13 +246,13 @@ function stepLoads(ramp, index) {
 function steps(ramp, index) {
   return table(`Steps of ${ramp.phase}`, bounded(ramp.steps, data.bounds.steps[index]), 0, [
     ["offered", "The rate of the step", (row) => rate(row.offered_per_s)],
-    ["throughput", "Records a second that were acknowledged within it", (row) => rate(row.acked_per_s)],
-    ["MB/s", "Millions of bytes of their values a second, before compression", (row) => megabytes((row.acked_bytes * 1e9) / (row.end_ns - row.start_ns))],
-    ["of due", "Its acknowledgements as a share of the records that were to be sent in it", (row) => (row.due > 0 ? `${Math.floor((row.acked * 1e3) / row.due) / 10} %` : "-")],
-    ["p50", "Half of its records took at most this long; those without a response at its end count with their age", (row) => marked(row.latency.p50_us * 1e3, row.bound)],
-    ["p99", "99 % of its records took at most this long", (row) => marked(row.latency.p99_us * 1e3, row.bound)],
+    ["throughput", "Records per second that were acknowledged within the step", (row) => rate(row.acked_per_s)],
+    ["MB/s", "Megabytes of acknowledged record values per second, before compression", (row) => megabytes((row.acked_bytes * 1e9) / (row.end_ns - row.start_ns))],
+    ["of offered", "Acknowledged records as a share of the records scheduled in the step", (row) => (row.due > 0 ? `${Math.floor((row.acked * 1e3) / row.due) / 10} %` : "-")],
+    ["p50", "The median produce latency; records still unanswered at the end of the step count with the time they had waited", (row) => marked(row.latency.p50_us * 1e3, row.bound)],
+    ["p99", "99 % of the step's records took at most this long", (row) => marked(row.latency.p99_us * 1e3, row.bound)],
     ["busiest", "The resource that worked for the largest share of the time", (row) => row.busiest],
-    ["saturated", "Why the step was too much; two such steps in a row decide", (row) => toned(row.saturated, "bad")],
+    ["saturated", "Why the cluster could not sustain this rate; two saturated steps in a row mark the capacity limit", (row) => toned(row.saturated, "bad")],
   ]);
 }
 
@@ -276,26 +276,27 @@ function whatBroke(result) {
     failure && html("p", { class: "claim" }, `${data.failure.check} — ${failure.claim}`),
     failure ? !data.headline.reason.endsWith(failure.claim) && html("p", {}, data.headline.reason) : html("p", {}, html("strong", {}, data.headline.reason)),
     facts([
-      ["first wrong step", wrong && `at ${instant(wrong.at_ns)} ${wrong.host} ${wrong.text}`],
-      failure ? ["also broken", others.map((row) => row.slug).join(", ")] : ["broken", lines(others.map((row) => `${row.slug} — ${row.claim}`))],
+      ["first violation", wrong && `at ${instant(wrong.at_ns)} ${wrong.host} ${wrong.text}`],
+      failure ? ["also violated", others.map((row) => row.slug).join(", ")] : ["violated", lines(others.map((row) => `${row.slug} — ${row.claim}`))],
       ["not recovered", lines(stuck.filter((row) => !row.allowed).map((row) => `${row.partition ?? "the cluster"}: ${row.why}`))],
     ]),
     tiles(missed(result.slo)),
   ];
 }
 
-/** The key figures, their warnings, and what they depend on. @param {Row} result @returns {Child[]} */
-function runFigures(result) {
+/** The key figures, their warnings, and what they depend on. @param {Row} result @param {Child} chart @returns {Child[]} */
+function runFigures(result, chart = null) {
   const { build, conditions, usage } = result;
   const warnings = Array.from(data.headline.warnings, (text) => html("p", { class: "warning" }, text));
   return [
     tiles(data.headline.figures),
+    chart,
     ...warnings.slice(0, 4), warnings.length > 4 && folded(plural(warnings.length - 4, "more warning"), ...warnings.slice(4)),
     ...(usage.real ? [facts(usage.real.notes)] : [
       note([usage.themes && `themes ${usage.themes.join(", ")}`, conditions.timers && `timeouts ${conditions.timers}`,
         `hardware ${result.hardware}`, usage.machine && usage.trust].filter(Boolean).join(" · ")),
-      folded("What the figures depend on", facts([
-        ["hardware", `link ${duration(conditions.link_latency_ns)}, fsync ${duration(conditions.disk_fsync_ns)}, ${usage.machine ?? "CPU no time"}`],
+      folded("What the metrics depend on", facts([
+        ["hardware", `link ${duration(conditions.link_latency_ns)}, fsync ${duration(conditions.disk_fsync_ns)}, ${usage.machine ?? "no CPU costs"}`],
         ["compatibility mode", usage.whose?.sentence],
         ["run", `${duration(result.virtual_ns)} simulated, ${plural(result.events, "event")}`],
         ["build", `simctl ${build.version} (${build.commit})`],
@@ -308,18 +309,23 @@ function runPage() {
   const { result } = data;
   const { conditions, usage, windows } = result;
   const failure = data.failure?.failure;
-  // The story of a failure comes before all figures.
+  const overview = html("div");
+  // The failure timeline comes before all metrics.
   verdict(`${result.scenario}, seed ${result.seed}`,
     whatBroke(result),
     note([result.about, result.plant && `Injected bug: ${result.plant}.`].filter(Boolean).join(" ")),
-    !failure && runFigures(result),
+    !failure && runFigures(result, overview),
     command(data.command));
   const [parts, show] = timeline();
   if (failure) {
     /** @type {(ns: number) => Child} */
     const link = (ns) => Object.assign(html("a", { href: "#timeline" }, instant(ns)), { onclick: () => show(ns - 1e9, ns + 1e9) });
-    section("Failure", account(failure, link));
-    section("Key figures", runFigures(result));
+    section("Failure", account(failure, link).reverse());
+    if (data.timeline.replica_logs) showReplicaLogs(data.timeline.replica_logs, failure.story);
+    section("Key metrics", runFigures(result));
+  } else {
+    drawOverview(overview);
+    addEventListener("resize", () => drawOverview(overview));
   }
   for (const row of usage.programs ?? []) section(`Program ${row.name}`, program(row));
   if (!failure) section("SLOs", expectations(result));
@@ -337,14 +343,14 @@ function runPage() {
   section("Numbers", numbers(result));
   section("Checks", checks(result));
   if (failure) section("SLOs", expectations(result));
-  section("Look closer",
+  section("Next steps",
     !usage.real && [
       ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}${data.command_places ?? ""}`),
       command(`simctl replay ${data.token}${data.failure?.replay ?? ""}`),
       conditions.timers && command(`simctl why ${data.token} --slowest produce`),
     ],
     folded("The scenario as it was run", html("pre", {}, data.resolved)),
-    note("Every number of this page is in the JSON and CSV files beside it. simctl plot draws its curves together with those of other runs."));
+    note("Every number on this page is also in the JSON and CSV files in the same folder. Use simctl plot to overlay several runs."));
 }
 
 runPage();

@@ -20,5 +20,5 @@ verdict(data.title, Array.from(data.answer, (sentence) => html("p", {}, sentence
 section("Plots", plots());
 for (const it of data.tables) section(it.title, sheetTable(it));
 section("Conditions", Array.from(data.notes, note), note(`simctl ${data.build.version} (${data.build.commit})`),
-  note("Every number of this page is in the JSON and CSV files beside it."));
-section("What the figures mean", data.meanings.length > 0 && facts(data.meanings));
+  note("Every number on this page is also in the JSON and CSV files in the same folder."));
+section("What the metrics mean", data.meanings.length > 0 && facts(data.meanings));

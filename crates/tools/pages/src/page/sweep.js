@@ -15,7 +15,7 @@ function groupCard(group, index) {
     facts([
       ["fingerprint", group.fingerprint && html("code", {}, group.fingerprint)],
       ["found at", html("code", {}, group.site)],
-      ["broke later", group.later_checks.join(", ")],
+      ["violated later", group.later_checks.join(", ")],
       ["simplest run", runLink(simplest, `${simplest.scenario}, seed ${simplest.seed}, after ${plural(simplest.faults, "fault")}`)],
       ["shrunk", shrunk && runLink(shrunk, shrunk.size)],
     ]),
@@ -59,24 +59,24 @@ function distributions(scenario, failed) {
     `${it.name}: median ${it.shown.median}, worst ${it.shown.worst} (seed ${it.seed})${it.bounded_runs > 0 ? `; only a lower bound in ${plural(it.bounded_runs, "run")}` : ""}`,
     Array.from(it.percentiles, (value, index) => [value, index + 1]), [AXES[it.unit], (share) => `${share} %`]));
   const spread = figures.length > 0 && table("", figures, 1, [
-    ["figure", "Of the run, of a load or group, or of an SLO", (row) => html("span", { title: row.meaning }, row.name)],
-    ["median", "Half of the runs match or beat it; > marks a lower bound", (row) => row.shown.median],
-    ["p99", "99 % of the runs match or beat it", (row) => row.shown.p99],
-    ["worst", "Of all runs", (row) => row.shown.worst],
-    ["seed", "That of the worst run", (row) => String(row.seed)],
-    ["runs", "Those that have the figure", (row) => count(row.runs)],
-    ["lower bounds", "The runs that ended before the figure was known", (row) => toned(count(row.bounded_runs), row.bounded_runs > 0 ? "warn" : "dim")],
+    ["metric", "A metric of the whole run, a workload, a consumer group or an SLO", (row) => html("span", { title: row.meaning }, row.name)],
+    ["median", "Half of the runs were at least this good; > marks a lower bound", (row) => row.shown.median],
+    ["p99", "99 % of the runs were at least this good", (row) => row.shown.p99],
+    ["worst", "The worst value in any run", (row) => row.shown.worst],
+    ["seed", "The seed of the worst run", (row) => String(row.seed)],
+    ["runs", "The number of runs that measured this metric", (row) => count(row.runs)],
+    ["lower bounds", "The runs that ended before the metric's final value was known", (row) => toned(count(row.bounded_runs), row.bounded_runs > 0 ? "warn" : "dim")],
   ]);
   const { runs, of } = scenario.not_recovered;
   const parts = [spread,
-    runs > 0 && html("p", {}, `${count(runs)} of ${plural(of, "run")} did not recover from their last fault before the loads ended.`),
+    runs > 0 && html("p", {}, `${count(runs)} of ${plural(of, "run")} did not recover from their last fault before the workloads ended.`),
     html("div", { class: "columns" }, curves),
     note("Each curve shows the share of the runs with at most this value. With lower bounds the true curve may lie further right.")];
-  const caveat = note("Each seed has drawn its own cluster and loads. These figures help to find an extreme run; their medians describe no cluster.");
-  return [html("div", { class: "strip" }, strip), ...(scenario.has_swarm ? [folded("Figures of the random clusters", caveat, ...parts)] : parts)];
+  const caveat = note("Each seed generates a different cluster and workloads. Use these metrics to find extreme runs; the medians do not describe any one cluster.");
+  return [html("div", { class: "strip" }, strip), ...(scenario.has_swarm ? [folded("Metrics of the random clusters", caveat, ...parts)] : parts)];
 }
 
-/** In how many runs two kinds of faults both had an effect. @param {string[]} words @param {number[][]} pairs @returns {Child} */
+/** In how many runs two fault types both had an effect. @param {string[]} words @param {number[][]} pairs @returns {Child} */
 function faultPairs(words, pairs) {
   const seen = [...words.keys()].filter((index) => pairs[index][index] > 0);
   const most = Math.max(...pairs.flat());
@@ -89,9 +89,9 @@ function faultPairs(words, pairs) {
     label(14 * row + 18, 14 * row + 10, `${words[one]} ${count(pairs[one][one])}`),
   ]);
   const never = words.filter((_, index) => !seen.includes(index)).join(", ");
-  return seen.length > 0 && folded(`${seen.length} of ${words.length} kinds of faults had an effect`,
-    note("A number counts the runs with this fault. A cell stands for the runs with the faults of its row and its column; it is yellow if there was none."),
-    html("div", { class: "scroll" }, svg("svg", { width: 14 * seen.length + 190, height: 14 * seen.length }, rows)), never && note(`Never: ${never}`));
+  return seen.length > 0 && folded(`${seen.length} of ${words.length} fault types had an effect`,
+    note("Each number counts the runs with that fault type. Each cell shows how many runs combined the fault types of its row and column; yellow means none."),
+    html("div", { class: "scroll" }, svg("svg", { width: 14 * seen.length + 190, height: 14 * seen.length }, rows)), never && note(`Never took effect: ${never}`));
 }
 
 /** What a search for bugs has found and tried. @returns {Row[]} */
@@ -99,9 +99,9 @@ function searchFigures() {
   /** @type {{ faults: string[], fault_pairs: number[][], branches: Row[] }} */
   const { faults, fault_pairs, branches } = data.coverage;
   return [
-    { name: "groups of failures", value: count(data.groups.length), note: "by their first wrong step", is_bad: data.groups.length > 0 },
-    { name: "kinds of faults", value: `${fault_pairs.filter((row, index) => row[index] > 0).length} of ${faults.length}`, note: "had an effect" },
-    { name: "branches", value: `${branches.filter((it) => it.runs > 0).length} of ${branches.length}`, note: "of the broker's rare ones were reached" },
+    { name: "distinct failures", value: count(data.groups.length), note: "grouped by first violation", is_bad: data.groups.length > 0 },
+    { name: "fault types", value: `${fault_pairs.filter((row, index) => row[index] > 0).length} of ${faults.length}`, note: "had an effect" },
+    { name: "branches", value: `${branches.filter((it) => it.runs > 0).length} of ${branches.length}`, note: "rare broker code paths were reached" },
   ];
 }
 
@@ -126,50 +126,50 @@ function sweepPage() {
     html("p", {}, html("strong", {}, `${sum((it) => it.totals.pass)} of ${sum((it) => it.runs)} runs passed`,
       !night && groups.length > 0 && `; the others are in ${plural(groups.length, "group")}`, !isWhole && `. ${sum((it) => it.planned)} were planned`)),
     tiles(night ? nightFigures(night) : keyFigures(scenarios)),
-    facts([["night", night && `${night.headline}; by ${night.file} on ${night.day}`], ["canary", data.canary], ["unseen bugs", data.rarity], ["corpus", data.corpus], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
+    facts([["nightly sweep", night && `${night.headline}; compared with ${night.file} on ${night.day}`], ["canary", data.canary], ["unseen bugs", data.rarity], ["corpus", data.corpus], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
     data.commands.length > 2 ? folded("Commands", ...data.commands.map(command)) : data.commands.map(command));
   if (night) nightSections(night);
   else section("Failures", table("", groups, 3, [
-    ["group", "Runs whose first wrong step was found by the same rule of this check", (row) => html("a", { href: `#group-${row.id}` }, `#${groups.indexOf(row) + 1}\u00a0${row.check}`)],
-    ["first wrong step", "What the rule says in the group's first run", (row) => row.claim],
-    ["faults in all runs", "The kinds of faults that had an effect before that step in every run of the group", (row) => row.common_faults.join(", ") || "-"],
+    ["group", "Runs in which the same rule was violated first", (row) => html("a", { href: `#group-${row.id}` }, `#${groups.indexOf(row) + 1}\u00a0${row.check}`)],
+    ["first violation", "The violation message of the group's first run", (row) => row.claim],
+    ["faults in all runs", "The fault types that had an effect before the first violation in every run of the group", (row) => row.common_faults.join(", ") || "-"],
     ["runs", "The size of the group", (row) => count(row.count)],
-    ["simplest", "The seed with the fewest faults before that step", (row) => runLink(row.simplest, `seed ${row.simplest.seed}`)],
+    ["simplest", "The seed with the fewest faults before the first violation", (row) => runLink(row.simplest, `seed ${row.simplest.seed}`)],
   ]));
   if (!night) groups.forEach(groupCard);
   /** @type {(name: string, meaning: string) => Column} */
   const total = (name, meaning) => [name, meaning, (row) => toned(count(row.totals[name]), row.totals[name] === 0 ? "dim" : name === "pass" ? "good" : "bad")];
   const failed = groups.flatMap((group) => group.runs);
   section("Runs", table("", scenarios, 1, [
-    ["scenario", "Its name, options and timeouts", (row) => html("span", {}, `${row.name} ${row.options} `, row.timers && toned(`timeouts ${row.timers}${row.hardware ? `, hardware ${row.hardware.join(": ")}` : ""}${row.whose ? `; compatibility mode: ${row.whose.sentence}` : ""}`, "dim"))],
+    ["scenario", "The scenario's name, options and timeouts", (row) => html("span", {}, `${row.name} ${row.options} `, row.timers && toned(`timeouts ${row.timers}${row.hardware ? `, hardware ${row.hardware.join(": ")}` : ""}${row.whose ? `; compatibility mode: ${row.whose.sentence}` : ""}`, "dim"))],
     total("pass", "Every invariant held, and every SLO was met"),
-    total("fail", "An invariant was broken, or a process crashed"),
+    total("fail", "An invariant was violated, or a process crashed"),
     total("slo", "An SLO was missed"),
-    total("inconclusive", "Nothing was judged, or an event to reach did not happen"),
-    total("nondeterministic", "A second run of the seed had another trace"),
+    total("inconclusive", "Nothing was checked, or a required event did not happen"),
+    total("nondeterministic", "A second run of the seed produced a different trace"),
     total("hung", "The run did not end within --timeout"),
     total("bug", "simctl itself failed"),
-    ["run twice", "Seeds whose two traces were compared", (row) => count(row.run_twice)],
-  ]), scenarios.flatMap((it) => (scenarios.length === 1 ? distributions(it, failed) : folded(`Seeds and figures of ${it.name} ${it.options}`, ...distributions(it, failed)))));
+    ["run twice", "Seeds that were run twice to check determinism", (row) => count(row.run_twice)],
+  ]), scenarios.flatMap((it) => (scenarios.length === 1 ? distributions(it, failed) : folded(`Seeds and metrics of ${it.name} ${it.options}`, ...distributions(it, failed)))));
   const unused = data.checks.filter((/** @type {Row} */ row) => row.judged === 0).length;
-  section("Checks", data.checks.length > 0 && folded(`What ${plural(data.checks.length, "check")} judged${unused > 0 ? `; ${unused} of them nothing` : ""}`, table("", data.checks, 2, [
-    ["check", "One invariant of Kafka", (row) => row.slug],
-    ["exempt", "The items that an observed event exempts, by reason", (row) => excuses(row.excused)],
+  section("Checks", data.checks.length > 0 && folded(`What ${plural(data.checks.length, "check")} verified${unused > 0 ? `; ${unused} had nothing to check` : ""}`, table("", data.checks, 2, [
+    ["check", "A Kafka invariant", (row) => row.slug],
+    ["exempt", "Items to which the guarantee does not apply because of an observed event, such as an unclean election", (row) => excuses(row.excused)],
     ["by design", "The items that Kafka removes or forgets on purpose, by reason", (row) => excuses(row.by_design)],
-    ["unjudged", "The items of which the check cannot know whether they keep the invariant", (row) => excuses(row.unjudged)],
-    ["judged", "The other items of the runs in which it held", (row) => (row.judged > 0 ? count(row.judged) : toned("none", "warn"))],
+    ["not checked", "Items for which the check had too little information", (row) => excuses(row.unjudged)],
+    ["checked", "Items verified in the runs in which the check passed", (row) => (row.judged > 0 ? count(row.judged) : toned("none", "warn"))],
   ])));
   section("Coverage",
-    html("div", { class: "columns" }, curve("Branches reached after so many runs", data.coverage.discovery, [count, count])),
+    html("div", { class: "columns" }, curve("Rare code paths reached, by number of runs", data.coverage.discovery, [count, count])),
     faultPairs(data.coverage.faults, data.coverage.fault_pairs),
-    folded(`${branches.filter((it) => it.runs > 0).length} of ${branches.length} branches worth reaching were reached`,
+    folded(`${branches.filter((it) => it.runs > 0).length} of ${branches.length} rare code paths were reached`,
       table("", [...branches].sort((one, two) => one.runs - two.runs), 2, [
-        ["branch", "A place in the broker that a sweep should reach; the rarest come first", (row) => row.name],
+        ["branch", "A code path in the broker that a sweep should reach; the rarest come first", (row) => row.name],
         ["meaning", "What happens there", (row) => row.about],
         ["runs", "How many runs reached it", (row) => (row.runs > 0 ? count(row.runs) : toned("never", "warn"))],
         ["first", "The scenario and the seed that first reached it", (row) => row.first?.join(" ")],
       ])),
-    note("Every number of this page is in the JSON file of the same name."));
+    note("Every number on this page is also in the JSON file of the same name."));
 }
 
 sweepPage();

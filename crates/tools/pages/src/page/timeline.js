@@ -1,6 +1,6 @@
-// Draws a run over time: charts and lanes on one axis, and the messages around a failure.
+// Draws a run over time: charts and lanes on one axis.
 
-/** @typedef {[values: (number | null)[], name: string, colour: string]} Curve */
+/** @typedef {[values: (number | null)[], name: string, colour: string, lowerBounds?: number[]]} Curve */
 /** @typedef {{ ticks: number[], share: (value: number) => number, show: (value: number) => string }} Scale `share` places a value between the bottom (0) and the top (1). */
 /** @typedef {{ from: number, to: number, tone: string, text: string, hosts?: string[] }} Span */
 
@@ -46,12 +46,12 @@ class Drawing {
   body = svg("g", { "clip-path": "url(#window)" });
 
   /** @param {number} width @param {number} from @param {number} to */
-  constructor(width, from, to) {
+  constructor(width, from, to, left = 190) {
     this.width = width;
     /** Whether the name of a lane needs a row of its own. */
     this.isNarrow = width < 640;
     /** The width of the names. */
-    this.left = this.isNarrow ? 76 : 190;
+    this.left = this.isNarrow ? 76 : left;
     this.from = from;
     this.to = to;
     this.nsPerPixel = (to - from) / (width - this.left);
@@ -144,19 +144,28 @@ class Drawing {
     for (const tick of ticks) {
       this.names.append(stroke(`M${this.left} ${y(tick)}H${this.width}`, "line"), label(this.left - 8, y(tick) + 4, show(tick), END));
     }
-    for (const [values, , colour] of curves) {
-      const steps = values.map((value, at) => value === null ? ""
-        : `${at > 0 && values[at - 1] !== null ? "L" : "M"}${this.x(at * step)} ${y(value)}H${this.x((at + 1) * step)}`);
-      this.body.append(stroke(steps.join(""), colour, { "stroke-width": 1.4 }));
+    /** @type {(values: (number | null)[]) => string} */
+    const path = (values) => values.map((value, at) => value === null ? ""
+      : `${at > 0 && values[at - 1] !== null ? "L" : "M"}${this.x(at * step)} ${y(value)}H${this.x((at + 1) * step)}`).join("");
+    for (const [values, , colour, lowerBounds = []] of curves) {
+      const bounds = new Set(lowerBounds);
+      this.body.append(stroke(path(values.map((value, at) => (bounds.has(at) ? null : value))), colour, { "stroke-width": 1.4 }));
+      if (bounds.size === 0) continue;
+
+      // The true value lies somewhere in the shaded area above a lower bound.
+      const areas = lowerBounds.map((at) => `M${this.x(at * step)} ${top - 6}V${y(values[at] ?? 0)}H${this.x((at + 1) * step)}V${top - 6}Z`);
+      this.body.append(svg("path", { d: areas.join(""), fill: `var(--${colour})`, "fill-opacity": 0.15 }),
+        stroke(path(values.map((value, at) => (bounds.has(at) ? value : null))), colour, { "stroke-dasharray": "4 4" }));
     }
-    this.advance(height + 18, (ns) => curves.map(([values, name]) => {
+    this.advance(height + 18, (ns) => curves.map(([values, name, , lowerBounds]) => {
       const value = values[Math.floor(ns / step)] ?? null;
-      return `${name}: ${value === null ? "-" : show(value)}`;
+      const mark = lowerBounds?.includes(Math.floor(ns / step)) ? "> " : "";
+      return `${name}: ${value === null ? "-" : mark + show(value)}`;
     }));
   }
 
-  /** The scales fit the window. @param {Span[]} faults */
-  charts(faults) {
+  /** The scales fit the window. An overview has only the throughput. @param {Span[]} faults */
+  charts(faults, isOverview = false) {
     const measured = data.timeline.series;
     const points = (this.to - this.from) / measured.step_ns;
     // A steady rate would be a thick band. Who zooms in sees each point as it was measured.
@@ -174,15 +183,18 @@ class Drawing {
     /** @type {(title: string, curves: Curve[]) => void} */
     const latencies = (title, curves) => {
       const values = this.visible(...curves.map(([values]) => values));
-      if (values.length > 0) this.chart(title, curves, faults, logScale(values));
+      const remark = curves.some(([, , , lowerBounds]) => lowerBounds?.length) ? "dashed: lower bound" : "";
+      if (values.length > 0) this.chart(title, curves, faults, logScale(values), remark);
     };
     /** @type {Curve[]} */
     const counts = [[series.offered_per_s, "offered", "idle"], [series.consumed_per_s, "consumed", "c2"], [series.errors_per_s, "errors", "bad"], [series.acked_per_s, "acknowledged", "c0"]];
-    this.chart("Throughput", counts.filter(([values]) => values.some(Boolean)), faults, rates(series.offered_per_s), isSmoothed ? "smoothed; zoom in for each point" : "");
+    this.chart("Throughput", counts.filter(([values]) => values.some(Boolean)), faults, rates(series.offered_per_s), isSmoothed ? `smoothed${isOverview ? "" : "; zoom in for raw values"}` : "");
+    if (isOverview) return;
     const [bytes, records] = [series.bytes_per_s, series.acked_per_s].map((values) => this.visible(values).reduce((sum, value) => sum + value, 0));
     const offeredBytes = (usualTop(this.visible(series.offered_per_s)) * bytes) / (records || 1);
     this.chart("MB/s", [[series.bytes_per_s, "acknowledged", "c0"]], faults, linearScale(offeredBytes, megabytes));
-    latencies("Latency", [[series.e2e_p99_us, "e2e p99", "c2"], [series.max_us, "max", "idle"], [series.p99_us, "p99", "c1"], [series.p50_us, "p50", "c0"]]);
+    latencies("Latency", [[series.e2e_p99_us, "e2e p99", "c2", series.e2e_bounds], [series.max_us, "max", "idle", series.latency_bounds],
+      [series.p99_us, "p99", "c1", series.latency_bounds], [series.p50_us, "p50", "c0", series.latency_bounds]]);
     if (readers.length > 0) {
       this.chart("Consumer lag", each(readers, "lag"), faults, linearScale(Math.max(0, ...this.visible(...readers.map((row) => row.lag))), brief));
     }
@@ -196,9 +208,9 @@ class Drawing {
     }
     if (loads.length < 2) return;
     for (const load of loads) {
-      this.chart(fitted(`Load ${load.name}`, 260), [[load.offered_per_s, "offered", "idle"], [load.acked_per_s, "acknowledged", "c0"]], faults, rates(load.offered_per_s));
+      this.chart(fitted(`Workload ${load.name}`, 260), [[load.offered_per_s, "offered", "idle"], [load.acked_per_s, "acknowledged", "c0"]], faults, rates(load.offered_per_s));
     }
-    latencies("p99 of each load", each(loads, "p99_us"));
+    latencies("p99 by workload", loads.map((row, index) => [row.p99_us, row.name, `c${index}`, row.latency_bounds]));
   }
 
   /** The points of a lane's curve that the window shows. @type {(lane: Row) => [number, number][]} */
@@ -246,7 +258,7 @@ class Drawing {
 
   /** The lines of a story as numbers. Those of one instant stand side by side. @param {Row[]} lines */
   story(lines) {
-    this.names.append(label(this.left - 8, this.y + 13, "story", END));
+    this.names.append(label(this.left - 8, this.y + 13, "steps", END));
     const seen = lines.filter((line) => this.from <= line.at_ns && line.at_ns <= this.to);
     const pitch = Math.min(18, (this.width - this.left) / seen.length);
     let x = this.left + 9 - pitch;
@@ -265,15 +277,37 @@ class Drawing {
 /** The ten seconds before a failure, and the rest of its story. @type {(failure: Row) => [number, number]} */
 const aroundFailure = (failure) => [failure.at_ns - 1e10, Math.max(failure.at_ns, failure.story.at(-1)?.at_ns ?? 0) + 1e9];
 
+/** @type {() => Span[]} */
+const phaseSpans = () => Array.from(data.result.windows, (it) =>
+  ({ from: it.start_ns, to: it.end_ns, tone: it.measured ? "b1" : "idle", text: it.name }));
+
+/** @type {() => Span[]} */
+const faultSpans = () => Array.from(data.result.measured.faults, (it) =>
+  ({ from: it.start_ns, to: it.end_ns, tone: it.hits > 0 ? "warn" : "idle", text: it.what, hosts: it.hosts }));
+
+/** Draws the throughput of all phases, for the head of the page. @param {HTMLElement} holder */
+function drawOverview(holder) {
+  const phases = phaseSpans();
+  const drawing = new Drawing(Math.max(holder.clientWidth, 280), 0, phases[phases.length - 1].to, 76);
+  drawing.charts(faultSpans().filter((span) => span.tone === "warn"), true);
+  if (drawing.y === 0) return;
+
+  drawing.band(phases);
+  const { width, x, y, ticks, names, body } = drawing;
+  body.removeAttribute("clip-path");
+  const axis = ticks.filter((ns) => x(ns) < width - 20).map((ns) => label(x(ns), y + 13, `${ns / 1e9}s`, MIDDLE));
+  holder.replaceChildren(svg("svg", { viewBox: `0 0 ${width} ${y + 20}`, role: "img", "aria-label": "Throughput over time" }, names, body, axis));
+}
+
 /** The timeline, and a function that shows a window of it. @returns {[Child[], (from: number, to: number) => void]} */
 function timeline() {
   /** @type {Record<string, Row[]>} */
-  const { windows, faults: faultRows, lanes } = { ...data.result, ...data.result.measured, ...data.timeline };
+  const { lanes } = data.timeline;
   const [end, failure] = [data.result.virtual_ns, data.failure?.failure];
-  const phases = windows.map((it) => ({ from: it.start_ns, to: it.end_ns, tone: it.measured ? "b1" : "idle", text: it.name }));
+  const phases = phaseSpans();
   const loadsEnd = phases[phases.length - 1].to;
-  phases.push({ from: loadsEnd, to: end, tone: "idle", text: "healing and final reading" });
-  const faults = faultRows.map((it) => ({ from: it.start_ns, to: it.end_ns, tone: it.hits > 0 ? "warn" : "idle", text: it.what, hosts: it.hosts }));
+  phases.push({ from: loadsEnd, to: end, tone: "idle", text: "recovery and final checks" });
+  const faults = faultSpans();
   const effective = faults.filter((span) => span.tone === "warn");
   const partitions = [...new Set(lanes.filter((lane) => lane.section === "partitions").map((lane) => lane.name))];
   let hidden = partitions.slice(4).filter((name) => name !== failure?.partition);
@@ -314,12 +348,12 @@ function timeline() {
     failure?.at_ns && button("Failure", () => show(...aroundFailure(failure))),
     button("Zoom out", () => show(2 * shownFrom - shownTo, 2 * shownTo - shownFrom)),
     hidden.length > 0 && more,
-    toned("Drag to zoom, point for values. ◆ truncation or disk error. Underlined: a fault of this host. Grey fault: no effect. All high watermarks have one scale.", "dim"));
+    toned("Drag to zoom, hover for values. ◆ truncation or disk error. Underlined: a fault on this host. Grey fault: no effect. All high watermarks use the same scale.", "dim"));
   const leftOut = data.timeline.lanes_left_out;
   const curves = data.timeline.series.curves_left_out;
   return [[tools, holder, tip,
-    leftOut > 0 && note(`${plural(leftOut, "lane")} had no room; simctl replay prints their events.`),
-    curves > 0 && note(`The curves of ${count(curves)} of the loads and readers had no room; see timeseries.csv and lag.csv.`)], show];
+    leftOut > 0 && note(`${plural(leftOut, "lane")} did not fit on this page; simctl replay prints their events.`),
+    curves > 0 && note(`The curves of ${count(curves)} workloads and consumers are not shown; see timeseries.csv and lag.csv.`)], show];
 }
 
 /**
@@ -357,51 +391,4 @@ function follow(plot, drawing, cursor, tip, show) {
     [start, tip.hidden] = [null, true];
     cursor.setAttribute("width", "0");
   };
-}
-
-/** A column for each host, a row for each message and event. @param {Row} failure @returns {[Child[], () => void]} */
-function sequence(failure) {
-  /** @type {Record<string, Row[]>} */
-  const { events, messages } = data.timeline.around;
-  const all = [...events, ...messages].sort((one, two) => one.at_ns - two.at_ns);
-  const wrong = events.find((it) => it.id === failure.first_wrong) ?? events.find((it) => it.at_ns === failure.at_ns && /^(panics|gives up)/.test(it.text));
-  const kinds = new Set(["events", ...messages.map((it) => it.api).sort()]);
-  const holder = html("div", { class: "scroll tall", tabindex: 0 });
-  const draw = () => {
-    const rows = all.filter((row) => row === wrong || kinds.has(row.api ?? "events"));
-    const hosts = [...new Set(rows.flatMap((row) => (row.api ? [row.from, row.to] : [row.host])))];
-    hosts.sort((one, two) => Number(/^[bc]\d/.test(two)) - Number(/^[bc]\d/.test(one)) || one.localeCompare(two, "en", { numeric: true }));
-    const width = Math.max(holder.clientWidth - 16, 100 + 72 * hosts.length, 900);
-    /** @type {(host: string) => number} */
-    const x = (host) => 90 + ((hosts.indexOf(host) + 0.5) * (width - 100)) / hosts.length;
-    const height = 22 * rows.length + 10;
-    const parts = rows.flatMap((row, index) => {
-      const y = 22 * index + 16;
-      const time = label(80, y + 4, instant(row.at_ns, 6), END);
-      if (row.api) {
-        const [from, to] = [x(row.from), x(row.to) + (row.from === row.to ? 24 : 0)];
-        const back = from < to ? -6 : 6;
-        const text = `${row.api}${row.is_answer ? " response" : ""}${row.text && `: ${row.text}`}`;
-        return [time, stroke(`M${from} ${y + 4}H${to}`, "c0", { "stroke-dasharray": row.is_answer ? "4 3" : "none" }), stroke(`M${to + back} ${y + 1}l${-back} 3l${back} 3`, "c0"),
-          label(Math.min(from, to) + 8, y, [fitted(text, width - Math.min(from, to) - 8), svg("title", {}, `${text} (${count(row.bytes)} B)`)], { class: "dim halo" })];
-      }
-      const [at, isRight] = [x(row.host), x(row.host) > width * 0.55];
-      return [time, svg("circle", { cx: at, cy: y, r: 3.5, fill: "var(--text)" }),
-        label(at + (isRight ? -9 : 9), y + 4, row === wrong ? `first wrong step: ${row.text}` : row.text, { class: "halo", "text-anchor": isRight ? "end" : "start" }),
-        row === wrong && box(0, y - 10, width, 20, "bad", 0.2)];
-    });
-    holder.replaceChildren(
-      svg("svg", { class: "sticky", width, height: 24 }, hosts.map((host) => label(x(host), 16, host, { "text-anchor": "middle", "font-weight": 600 }))),
-      svg("svg", { width, height }, stroke(hosts.map((host) => `M${x(host)} 0V${height}`).join(""), "line"), parts));
-    holder.scrollTop = 22 * (wrong ? rows.indexOf(wrong) : rows.filter((row) => row.at_ns < failure.at_ns).length) - 360;
-  };
-  const choices = [...kinds].map((kind) => {
-    const onchange = () => {
-      if (!kinds.delete(kind)) kinds.add(kind);
-      draw();
-    };
-    return html("label", {}, Object.assign(html("input", { type: "checkbox", checked: "" }), { onchange }), kind);
-  });
-  const about = note("Up to 250 ms before and after the failure. A message stands at the time at which it left; it need not have arrived.");
-  return [[about, html("div", { class: "tools" }, choices), holder], draw];
 }

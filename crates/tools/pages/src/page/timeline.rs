@@ -2,10 +2,8 @@
 
 use std::cmp::Reverse;
 
-use audit::event::describe;
-use collections::StableSort;
 use explain::diagnosis::Diagnosis;
-use explain::played::{AROUND, RecordedRun};
+use explain::played::RecordedRun;
 use protocol::run_time::Time;
 use report::RunResult;
 use report::measure::{BIN_NS, Bin, GroupRow, GroupSize, Latency};
@@ -14,17 +12,15 @@ use report::svg::SERIES;
 use serde_json::{Value, json};
 
 use super::lanes::lanes;
+use super::messages::around;
+use super::replica_logs::replica_logs;
 
 /// The most points of a curve.
 const POINTS: u64 = 2_000;
-/// The most messages, and the most events, before a failure.
-const MAX_BEFORE: usize = 400;
-/// The same after it.
-const MAX_AFTER: usize = 100;
 
-pub fn timeline(played: &RecordedRun, failure: Option<&Diagnosis>) -> Value {
+pub fn timeline(played: &RecordedRun, diagnosis: Option<&Diagnosis>) -> Value {
     let result = &played.result;
-    let failure = failure.map(|diagnosis| &diagnosis.failure);
+    let failure = diagnosis.map(|diagnosis| &diagnosis.failure);
     let (lanes, left_out) = lanes(played, failure);
     json!({
         "schema_version": 1,
@@ -32,7 +28,8 @@ pub fn timeline(played: &RecordedRun, failure: Option<&Diagnosis>) -> Value {
         "groups": result.measured.groups.iter().map(group).collect::<Value>(),
         "lanes": lanes,
         "lanes_left_out": left_out,
-        "around": failure.and_then(|failure| failure.at_ns).map(|at_ns| around(played, Time(at_ns))),
+        "around": diagnosis.and_then(|diagnosis| around(played, diagnosis)),
+        "replica_logs": diagnosis.and_then(|diagnosis| replica_logs(played, diagnosis)),
     })
 }
 
@@ -54,6 +51,7 @@ fn series(result: &RunResult) -> Value {
             "offered_per_s": grid.rate(&own, |bin| bin.offered),
             "acked_per_s": grid.rate(&own, |bin| bin.acked),
             "p99_us": worst(&own, |bin| Some(sampled(&bin.latency)?.p99_us)),
+            "latency_bounds": find_lower_bounds(&own, |bin| &bin.latency),
         })
     });
     let delivery = &result.delivery;
@@ -75,11 +73,18 @@ fn series(result: &RunResult) -> Value {
         "p99_us": worst(&all, |bin| Some(sampled(&bin.latency)?.p99_us)),
         "max_us": worst(&all, |bin| Some(sampled(&bin.latency)?.max_us)),
         "e2e_p99_us": worst(&all, |bin| Some(sampled(&bin.e2e)?.p99_us)),
+        "latency_bounds": find_lower_bounds(&all, |bin| &bin.latency),
+        "e2e_bounds": find_lower_bounds(&all, |bin| &bin.e2e),
         "loads": loads.collect::<Value>(),
         "readers": readers.collect::<Value>(),
         "groups": groups.collect::<Value>(),
         "curves_left_out": all_loads.saturating_sub(SERIES.len()) + delivery.readers.len().saturating_sub(SERIES.len()),
     })
+}
+
+/// The indexes of the points with unfinished records, whose latencies are only lower bounds.
+fn find_lower_bounds(points: &[Vec<&Bin>], latency: fn(&Bin) -> &Latency) -> Vec<usize> {
+    (0..points.len()).filter(|index| points[*index].iter().any(|bin| latency(bin).censored > 0)).collect()
 }
 
 /// As many groups as there are colours, those with the highest lag first.
@@ -168,34 +173,4 @@ fn group(row: &GroupRow) -> Value {
         "longest_ns": row.rebalances.iter().map(|it| it.end_ns - it.start_ns).max(),
         "no_progress_ns": row.stalls.iter().map(|it| it.length_ns).max(),
     })
-}
-
-/// The items that are nearest to a time.
-fn near<T>(items: &[T], at: Time, time: fn(&T) -> Time) -> &[T] {
-    let middle = items.partition_point(|item| time(item) <= at);
-    &items[middle.saturating_sub(MAX_BEFORE)..items.len().min(middle + MAX_AFTER)]
-}
-
-/// The events and messages around a time.
-fn around(played: &RecordedRun, at: Time) -> Value {
-    let time = at.0.saturating_sub(AROUND)..at.0 + AROUND;
-    let events: Vec<_> = played.events().into_iter().filter(|event| time.contains(&event.at_ns)).collect();
-    let events = near(&events, at, |event| Time(event.at_ns)).iter();
-    let events =
-        events.map(|it| json!({ "at_ns": it.at_ns, "id": it.id, "host": *it.host, "text": describe(&it.what) }));
-    let mut messages: Vec<_> =
-        played.transcript.messages().filter(|it| time.contains(&it.message.sent.at_ns)).collect();
-    messages.stable_sort_by_key(|it| it.message.sent);
-    let messages = near(&messages, at, |it| Time(it.message.sent.at_ns)).iter().map(|it| {
-        json!({
-            "at_ns": it.message.sent.at_ns,
-            "from": it.from,
-            "to": it.to,
-            "api": it.exchange.api.name(),
-            "is_answer": it.is_response,
-            "bytes": it.message.bytes,
-            "text": it.message.content.text(&[]),
-        })
-    });
-    json!({ "events": events.collect::<Value>(), "messages": messages.collect::<Value>() })
 }

@@ -62,7 +62,7 @@ fn a_journal_repeats_the_verdict_without_the_program_and_no_file_has_the_command
     workdir.run(&format!("replay {token}"), 2, "name it by its folder");
     let build = token.split(':').nth(4).unwrap();
     workdir.write(&format!("{run}/token.txt"), &token.replace(build, "0000000"));
-    workdir.run(&format!("replay {run}"), 2, "it is that of another run");
+    workdir.run(&format!("replay {run}"), 2, "it was recorded for another run");
 }
 
 #[test]

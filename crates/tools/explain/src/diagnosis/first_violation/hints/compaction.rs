@@ -46,7 +46,7 @@ pub fn of_key(run: &RunIndex<'_>, subject: &Subject) -> Option<FirstViolation> {
             && is_committed(new, send, cleaning.at)
             && has_kept(run, cleaning, old)
         {
-            return hint(format!("has cleaned past offset {new}, and kept offset {old}, which has the same key"));
+            return hint(format!("compacted past offset {new}, but kept offset {old}, which has the same key"));
         }
     }
     None
@@ -63,7 +63,7 @@ pub fn of_marker(run: &RunIndex<'_>, marker: &Written, offsets: RangeInclusive<i
     for cleaning in run.cleanings(&marker.partition).filter(|it| it.removes(marker.offset)) {
         if let Some(kept) = offsets.clone().find(|offset| has_kept(run, cleaning, *offset)) {
             let why =
-                format!("removes the marker at offset {}, and keeps offset {kept} of its transaction", marker.offset);
+                format!("removes the marker at offset {}, but keeps offset {kept} of its transaction", marker.offset);
             let line = Line::of_cleaning(cleaning, &[kept, marker.offset], Class::Pinned);
             return Some(FirstViolation::new(line, why, Some(marker)));
         }

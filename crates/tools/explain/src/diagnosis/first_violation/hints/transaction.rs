@@ -35,7 +35,7 @@ pub fn unmarked_offsets(run: &RunIndex<'_>, group: &Focus, subject: &Subject) ->
     for record in run.written(group) {
         let is_of_transaction = record.kind == "OffsetCommit" && record.lost.is_none() && record.producer.is_some();
         if is_of_transaction && record.content.partitions().any(matters) && run.marker_of(record).is_none() {
-            let why = "writes an offset of a transaction that never gets a marker";
+            let why = "writes a transactional offset commit that is never followed by a commit or abort marker";
             hints.push(FirstViolation::new(Line::of_written(record, Class::Pinned), why, None));
         }
     }
@@ -105,9 +105,9 @@ fn late_batch(run: &RunIndex<'_>, states: &[&Written], append: &Append<'_>) -> O
     let ends_it =
         |marker: &&Written| marker.at > state.at && marker.exists_at(line.at) && marker.offset < *offsets.start();
     let why = if !state.content.partitions().any(|it| it == *partition) {
-        format!("appends a batch, although the state is {} without {partition}", state_name(state))
+        format!("appends a batch, although the transaction (state {}) does not include {partition}", state_name(state))
     } else if phase(state) != Some(TransactionPhase::Ongoing) && run.markers(*producer, partition).iter().any(ends_it) {
-        "appends a batch behind the marker of its transaction".to_owned()
+        "appends a batch after the end marker of its transaction".to_owned()
     } else {
         return None;
     };
@@ -120,7 +120,7 @@ fn late_marker(run: &RunIndex<'_>, states: &[&Written], append: &Append<'_>) -> 
     let marker = run.marker(append.producer, (append.partition, last), END)?;
     let state = state_at(states, marker.at)?;
     if phase(state).and_then(TransactionPhase::outcome) != marker.marker && marker.at > append.line.at {
-        let why = format!("ends the batch at offset {last} with a marker while the state is {}", state_name(state));
+        let why = format!("writes a marker for offset {last} while the transaction's state is {}", state_name(state));
         return Some(FirstViolation::new(Line::of_written(marker, Class::Pinned), why, Some(state)));
     }
     compaction::of_marker(run, marker, append.offsets.clone())
