@@ -63,8 +63,14 @@ fn find_hold(past: &Past<'_>, partition: &TopicPartition, time: &Range<Time>) ->
             )
             && advance.at_ns - last_copy.at_ns > OUTAGE_NS
         {
-            let time = last_copy.at()..advance.at();
-            if was_undisturbed(past, partition, maximal_isr, &time) && has_outsider(past, partition, &time) {
+            // If the replica left the ISR after the append, the wait until then had another cause.
+            let copied = last_copy.at()..advance.at();
+            let last_change = past.milestones(copied.start, copied.end).iter().rfind(|event| is_of(event, partition));
+            let time = last_change.unwrap_or(last_copy).at()..advance.at();
+            if time.end.0 - time.start.0 > OUTAGE_NS
+                && was_undisturbed(past, partition, maximal_isr, &copied)
+                && has_outsider(past, partition, &time)
+            {
                 let setting = Some(Setting::Node { property: LAG_PROPERTY });
                 let reason = Reason::Timer { host: advance.host.clone(), timer: LAG, setting, owner: "" };
                 return Some(Wait { time, reason });
@@ -74,10 +80,12 @@ fn find_hold(past: &Past<'_>, partition: &TopicPartition, time: &Range<Time>) ->
     None
 }
 
-/// Whether the partition's state stayed the same, and no fault affected the ISR members or the links between them.
+/// Whether the ISR members kept their roles, and no fault affected them or the links between them.
 fn was_undisturbed(past: &Past<'_>, partition: &TopicPartition, isr: &[NodeId], time: &Range<Time>) -> bool {
-    let has_changed = past.milestones(time.start, time.end).iter().any(|event| {
-        is_of(event, partition) || (isr.contains(&event.node) && matches!(event.what, Observation::ProcessEnded { .. }))
+    let has_changed = past.milestones(time.start, time.end).iter().any(|event| match event.what {
+        Observation::ReplicaRole { .. } => isr.contains(&event.node) && is_of(event, partition),
+        Observation::ProcessEnded { .. } => isr.contains(&event.node),
+        _ => false,
     });
     let mut effects = past.effects(time.start, time.end).iter();
     !has_changed && !effects.any(|effect| isr.contains(&past.node(effect.from)) && isr.contains(&past.node(effect.to)))
