@@ -55,7 +55,7 @@ fn a_stuck_partition_has_its_replicas_its_waits_and_the_brokers_error() {
     let run = format!("canary --seed 1 --plant stray_log_adopted --set {faults}");
     tells(&Workdir::new(), &format!("{run} --set expect.safety=['progress']"), &phrases);
     // With all checks a rule sees it earlier.
-    tells(&Workdir::new(), &run, &["work-done/role", "partition orders~2/0", "it has not opened its log"]);
+    tells(&Workdir::new(), &run, &["work-done/role", "partition orders~2/0", message("work-done/role")]);
 }
 
 #[test]

@@ -169,7 +169,7 @@ fn the_report_of_a_run_has_the_line_below_the_outage_and_the_slo() {
 fn a_leader_that_waits_for_a_replica_outside_the_isr_is_named_instead_of_the_producers_timeout() {
     let sets = "--set cluster.conduct=kafka --set topics.orders.partitions=6 --set load.shop.request_timeout='4s' \
                 --set cluster.config={'log.dirs'='/a,/b','metadata.log.dir'='/m','replica.lag.time.max.ms'=4000} \
-                --set load.shop.rate='30/s' --set load.shop.keys='seq'";
+                --set load.shop.rate='5/s' --set load.shop.keys='seq'";
     waits("outage", "{at='8s',fail_disk='b2',dir='/b'}", sets, &[("`replica.lag.time.max.ms`", 3.5..6.1)]);
 }
 

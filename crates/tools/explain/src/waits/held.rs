@@ -23,16 +23,16 @@ use crate::waits::reason::Reason;
 const LAG_PROPERTY: &str = "replica.lag.time.max.ms";
 const LAG: Timer = Timer::of(TimerKind::Silence, LAG_PROPERTY, "a replica that left the ISR but was recently in sync");
 
-/// Attributes a client's timeouts to the leader's wait, for as long as that wait lasted.
+/// Attributes request timeouts to the leader's wait, for as long as that wait lasted.
 pub fn reattribute(past: &Past<'_>, partition: &TopicPartition, account: &mut Account) {
-    if !account.waits.iter().any(is_client_timeout) {
+    if !account.waits.iter().any(is_request_timeout) {
         return;
     }
     let Some(hold) = find_hold(past, partition, &account.time) else { return };
 
     for wait in std::mem::take(&mut account.waits) {
         let held = wait.time.start.max(hold.time.start)..wait.time.end.min(hold.time.end);
-        if held.is_empty() || !is_client_timeout(&wait) {
+        if held.is_empty() || !is_request_timeout(&wait) {
             account.waits.push(wait);
             continue;
         }
@@ -43,8 +43,8 @@ pub fn reattribute(past: &Past<'_>, partition: &TopicPartition, account: &mut Ac
     account.waits.retain(|wait| !wait.time.is_empty());
 }
 
-fn is_client_timeout(wait: &Wait) -> bool {
-    matches!(wait.reason, Reason::Timer { setting: Some(Setting::Load { key: "request.timeout.ms", .. }), .. })
+fn is_request_timeout(wait: &Wait) -> bool {
+    matches!(wait.reason, Reason::Timer { timer, .. } if timer.property == Some("request.timeout.ms"))
 }
 
 fn is_of(event: &Stamped, partition: &TopicPartition) -> bool {
