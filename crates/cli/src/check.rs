@@ -8,7 +8,7 @@ use clap::Args;
 use computer::exit::USAGE;
 use history::counted;
 use scenario::units::show_duration;
-use scenario::{Reading, Rejection, Severity, property_names};
+use scenario::{Problems, Reading, Rejection, Scenario, Severity, Source, property_names};
 use search::nightly::known::is_known_path;
 use server::paths::typed;
 
@@ -16,8 +16,13 @@ use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::nightly::read_known;
 use crate::arguments::values::{day, set};
 use crate::shared::estimate::Estimate;
+use crate::shared::excerpt::clip;
 use crate::shared::load::{load, load_any};
 use crate::shared::terminal::Terminal;
+
+/// How many lines of diagnostics the default output has at most, with errors and without.
+const ERROR_LINES: usize = 46;
+const WARNING_LINES: usize = 22;
 
 /// `simctl check`.
 #[derive(Args, Debug)]
@@ -40,6 +45,9 @@ pub struct CheckArguments {
     /// For files of known alarms: the date; by default that in UTC
     #[arg(long, value_name = "DAY", value_parser = day)]
     pub today: Option<NaiveDate>,
+    /// Print every problem, and a summary of each file
+    #[arg(short, long)]
+    pub verbose: bool,
 }
 
 /// Activates the injected bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
@@ -65,33 +73,73 @@ pub fn read_all_with(
     sets: &[String],
     terminal: &mut Terminal,
 ) -> Option<Vec<Reading>> {
-    let mut readings = Vec::new();
-    let mut errors = 0;
-    let mut warnings = 0;
-    for file in files {
-        let (problems, source) = match load(file, sets) {
-            Ok(reading) => {
-                let found = (reading.problems.clone(), reading.source.clone());
-                readings.push(reading);
-                found
+    let findings = Findings::read(load, files, sets);
+    for (problems, source) in &findings.problems {
+        terminal.error(&problems.render(source, terminal.colour_err()));
+    }
+    if findings.count(Severity::Error) == 0 {
+        return Some(findings.readings);
+    }
+    terminal.error(&findings.refusal());
+    None
+}
+
+/// The valid scenarios among some files, and the problems of each file that has any.
+#[derive(Default)]
+struct Findings {
+    readings: Vec<Reading>,
+    problems: Vec<(Problems, Source)>,
+}
+
+impl Findings {
+    fn read(load: fn(&Path, &[String]) -> Result<Reading, Box<Rejection>>, files: &[PathBuf], sets: &[String]) -> Self {
+        let mut findings = Self::default();
+        for file in files {
+            match load(file, sets) {
+                Ok(reading) => {
+                    findings.problems.push((reading.problems.clone(), reading.source.clone()));
+                    findings.readings.push(reading);
+                }
+                Err(rejection) => findings.problems.push((rejection.problems, rejection.source)),
             }
-            Err(rejection) => (rejection.problems, rejection.source),
+        }
+        findings.problems.retain(|(problems, _)| !problems.list.is_empty());
+        findings
+    }
+
+    fn count(&self, severity: Severity) -> usize {
+        let all = self.problems.iter().flat_map(|(problems, _)| &problems.list);
+        all.filter(|problem| problem.severity == severity).count()
+    }
+
+    fn refusal(&self) -> String {
+        let errors = counted(self.count(Severity::Error), "problem");
+        let warnings = match self.count(Severity::Warning) {
+            0 => String::new(),
+            count => format!(" and {}", counted(count, "warning")),
         };
-        let count = |severity| problems.list.iter().filter(|problem| problem.severity == severity).count();
-        errors += count(Severity::Error);
-        warnings += count(Severity::Warning);
-        if !problems.list.is_empty() {
-            let text = problems.render(&source, terminal.colour_err());
-            terminal.error(&text);
+        format!("{errors}{warnings}, nothing was run          exit {USAGE}")
+    }
+
+    /// Prints the problems that fit into `max_lines`, errors first, and at least one.
+    fn print_first(&self, max_lines: usize, terminal: &mut Terminal) {
+        let mut remaining = self.count(Severity::Error) + self.count(Severity::Warning);
+        let mut lines = 0;
+        for severity in [Severity::Error, Severity::Warning] {
+            for (problems, source) in &self.problems {
+                for problem in problems.list.iter().filter(|problem| problem.severity == severity) {
+                    let text = Problems { list: vec![problem.clone()] }.render(source, terminal.colour_err());
+                    if lines > 0 && lines + text.lines().count() > max_lines {
+                        terminal.error(&format!("and {remaining} more; add -v to see them"));
+                        return;
+                    }
+                    terminal.error(&text);
+                    lines += text.lines().count();
+                    remaining -= 1;
+                }
+            }
         }
     }
-    if errors == 0 {
-        return Some(readings);
-    }
-    let many = if errors == 1 { "problem" } else { "problems" };
-    let more = if warnings > 0 { format!(" and {warnings} warnings") } else { String::new() };
-    terminal.error(&format!("{errors} {many}{more}, nothing was run          exit {USAGE}"));
-    None
 }
 
 /// Runs the command.
@@ -118,27 +166,61 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
             None => code = USAGE,
         }
     }
+
+    if terminal.is_brief(arguments.verbose) {
+        return Ok(code.max(check_briefly(&files, &arguments.sets, terminal)?));
+    }
+
     let Some(readings) = read_all_with(load_any, &files, &arguments.sets, terminal) else { return Ok(USAGE) };
-    for (file, reading) in files.iter().zip(&readings) {
-        let scenario = &reading.scenario;
-        let length = scenario.phase_starts().last().copied().unwrap_or(0);
-        let drawn = if scenario.is_drawn() { ", the rest as the seed draws it" } else { "" };
-        let timers = if scenario.needs_cluster() {
-            format!(", timeouts {}", scenario.cluster.timers.word())
-        } else {
-            String::new()
-        };
-        let line = format!(
-            "ok  {}  {} hosts, {} loads, {} faults, {} at most{drawn}{timers}",
-            file.display(),
-            scenario.cluster.hosts().len(),
-            scenario.loads.len(),
-            scenario.faults.len(),
-            show_duration(length)
-        );
-        terminal.print(&line)?;
-        let of_seed = if scenario.is_drawn() { " with seed 1" } else { "" };
-        terminal.print(&format!("    {}{of_seed}", Estimate::of(scenario).here().text()))?;
+    for (file, Reading { scenario, .. }) in files.iter().zip(&readings) {
+        terminal.print(&format!("ok  {}  {}\n    {}", file.display(), outline(scenario), cost(scenario)))?;
     }
     Ok(code)
+}
+
+/// Prints the answer, and then as many problems as fit on one screen.
+fn check_briefly(files: &[PathBuf], sets: &[String], terminal: &mut Terminal) -> io::Result<u8> {
+    let findings = Findings::read(load_any, files, sets);
+    if findings.count(Severity::Error) > 0 {
+        terminal.error(&findings.refusal());
+        findings.print_first(ERROR_LINES, terminal);
+        return Ok(USAGE);
+    }
+
+    let warnings = match findings.count(Severity::Warning) {
+        0 => String::new(),
+        count => format!(", with {}", counted(count, "warning")),
+    };
+    match &findings.readings[..] {
+        [] => {}
+        [Reading { scenario, .. }] => {
+            terminal.print(&clip(&format!("ok  {}{warnings}", files[0].display())))?;
+            terminal.print(&format!("    {}\n    {}", outline(scenario), cost(scenario)))?;
+        }
+        all => terminal.print(&format!("ok  {} scenarios are valid{warnings}; add -v to list them", all.len()))?,
+    }
+    findings.print_first(WARNING_LINES, terminal);
+    Ok(0)
+}
+
+fn outline(scenario: &Scenario) -> String {
+    let length = scenario.phase_starts().last().copied().unwrap_or(0);
+    let mut parts = vec![
+        counted(scenario.cluster.hosts().len(), "host"),
+        counted(scenario.loads.len(), "load"),
+        counted(scenario.faults.len(), "fault"),
+        format!("{} at most", show_duration(length)),
+    ];
+    if scenario.is_drawn() {
+        parts.push("the rest is generated from the seed".to_owned());
+    }
+    if scenario.needs_cluster() {
+        parts.push(format!("timeouts {}", scenario.cluster.timers.word()));
+    }
+    parts.join(", ")
+}
+
+fn cost(scenario: &Scenario) -> String {
+    let seed = if scenario.is_drawn() { " with seed 1" } else { "" };
+    format!("{}{seed}", Estimate::of(scenario).here().text())
 }

@@ -5,10 +5,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use computer::exit::UNFIT;
+use history::counted;
 use real_cluster::clean::{CleanError, finish};
 use real_cluster::manifest::{Entries, Manifest};
 use server::paths::typed;
 
+use crate::shared::excerpt::excerpt;
 use crate::shared::terminal::Terminal;
 
 /// `simctl clean`.
@@ -27,6 +29,9 @@ pub struct CleanArguments {
     /// Print what the manifests list; change nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// Print every run and every step in full
+    #[arg(short, long)]
+    pub verbose: bool,
 }
 
 /// Runs the command.
@@ -34,27 +39,55 @@ pub fn clean(arguments: &CleanArguments, terminal: &mut Terminal) -> io::Result<
     let paths = Manifest::all(&arguments.out);
     if paths.is_empty() {
         terminal.print(&format!("nothing to clean: {} has no manifest", arguments.out.display()))?;
+        return Ok(0);
     }
-    let mut code = 0;
-    for path in paths {
-        match clean_one(&path, arguments.dry_run) {
-            Ok(what) => terminal.print(&format!("{}: {what}", path.display()))?,
+
+    let is_brief = terminal.is_brief(arguments.verbose);
+    let mut cleaned = 0;
+    let mut outcomes = Vec::new();
+    let mut errors = Vec::new();
+    for (index, path) in paths.iter().enumerate() {
+        terminal.progress(&format!("run {} of {}", index + 1, paths.len()));
+        let name = if is_brief { path.strip_prefix(&arguments.out).unwrap_or(path) } else { path }.display();
+        match clean_one(path, arguments.dry_run) {
+            Ok(steps) => {
+                cleaned += usize::from(steps.is_some());
+                let line =
+                    format!("{name}: {}", steps.as_deref().unwrap_or("skipped, because the run is still active"));
+                if !is_brief {
+                    terminal.print(&line)?;
+                }
+                outcomes.push(line);
+            }
             Err(why) => {
-                terminal.error(&format!("error: {}: {why}", path.display()));
-                code = UNFIT;
+                if !is_brief {
+                    terminal.error(&format!("error: {name}: {why}"));
+                }
+                errors.push(format!("{name}: {why}"));
             }
         }
     }
-    Ok(code)
+
+    if is_brief {
+        let verb = if arguments.dry_run { "would clean up" } else { "cleaned up" };
+        terminal.print(&format!("{verb} {cleaned} of {}", counted(paths.len(), "run")))?;
+        for line in excerpt("error: ", &errors, 20) {
+            terminal.error(&line);
+        }
+        for line in excerpt("  ", &outcomes, 28) {
+            terminal.print(&line)?;
+        }
+    }
+    Ok(if errors.is_empty() { 0 } else { UNFIT })
 }
 
-/// Returns what has become of the run of a manifest, in words.
-fn clean_one(path: &Path, is_dry_run: bool) -> Result<String, CleanError> {
-    match Manifest::open(path)? {
-        None => Ok("its run goes on, and is left alone".to_owned()),
-        Some(manifest) if is_dry_run => Ok(format!("would {}", plan(&manifest.entries))),
-        Some(manifest) => runtime::os::run(".", None, async |env| finish(&env, manifest).await),
+/// Cleans up after the run of a manifest, and describes the steps. `None` if the run is still active.
+fn clean_one(path: &Path, is_dry_run: bool) -> Result<Option<String>, CleanError> {
+    let Some(manifest) = Manifest::open(path)? else { return Ok(None) };
+    if is_dry_run {
+        return Ok(Some(format!("would {}", plan(&manifest.entries))));
     }
+    runtime::os::run(".", None, async |env| finish(&env, manifest).await).map(Some)
 }
 
 fn plan(entries: &Entries) -> String {

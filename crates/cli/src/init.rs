@@ -17,6 +17,7 @@ use server::paths::typed;
 use crate::arguments::target::On;
 use crate::arguments::values::{ValueError, time};
 use crate::shared::answers::racks;
+use crate::shared::excerpt::{clip, excerpt};
 use crate::shared::terminal::Terminal;
 
 const HEADING: &str = "A running cluster";
@@ -52,6 +53,9 @@ pub struct InitArguments {
     /// Fetch records for sizes, keys and codecs; none is written
     #[arg(long, requires = "from", help_heading = HEADING)]
     pub sample_records: bool,
+    /// With --from: print every assumed value with its reason
+    #[arg(short, long)]
+    pub verbose: bool,
 }
 
 fn cluster(text: &str) -> Result<On, ValueError> {
@@ -132,6 +136,7 @@ fn init_from(arguments: &InitArguments, from: &On, file: &Path, terminal: &mut T
     options.groups.clone_from(&arguments.groups);
     options.may_sample = arguments.sample_records;
 
+    let is_brief = terminal.is_brief(arguments.verbose);
     let whole_s = options.watch.as_secs();
     let mut has_begun = false;
     let mut show = |progress: Progress| {
@@ -139,8 +144,13 @@ fn init_from(arguments: &InitArguments, from: &On, file: &Path, terminal: &mut T
             has_begun = true;
             let brokers = counted(progress.brokers, "broker");
             let topics = counted(progress.topics, "topic");
-            let groups = counted(progress.groups, "group");
-            terminal.error(&format!("watching {from} for {whole_s}s: {brokers}, {topics}, {groups}"));
+            let groups = if progress.has_offline_coordinators {
+                "group coordinators offline".to_owned()
+            } else {
+                counted(progress.groups, "group")
+            };
+            let line = format!("watching {from} for {whole_s}s: {brokers}, {topics}, {groups}");
+            terminal.error(&if is_brief { clip(&line) } else { line });
         }
         terminal.progress(&format!("         {}s of {whole_s}s", progress.watched.as_secs()));
     };
@@ -154,12 +164,38 @@ fn init_from(arguments: &InitArguments, from: &On, file: &Path, terminal: &mut T
     if let Err(error) = create(file, &described.text) {
         return Ok(refuse(file, &error, terminal));
     }
-    terminal.print(&summary(&described, &shell_word(&file.display().to_string())))?;
+
+    let file = shell_word(&file.display().to_string());
+    let mut lines = if is_brief { brief_summary(&described, &file) } else { full_summary(&described, &file) };
+    for (index, command) in next_commands(&described, &file).iter().enumerate() {
+        lines.push(format!("{:<9}{command}", if index == 0 { "next" } else { "" }));
+    }
+    terminal.print(&lines.join("\n"))?;
     Ok(0)
 }
 
-/// What was seen, assumed and left out, and what to do next.
-fn summary(described: &Description, file: &str) -> String {
+/// At most 23 lines, which leaves room for the next commands. The comments in the file have the details.
+fn brief_summary(described: &Description, file: &str) -> Vec<String> {
+    let mut keys: Vec<&str> = Vec::new();
+    for assumption in &described.assumptions {
+        if !keys.contains(&assumption.key.as_str()) {
+            keys.push(&assumption.key);
+        }
+    }
+    let values = counted(described.assumptions.len(), "value");
+    let assumed = format!("{values}; review the lines marked `# assumed` in the file: {}", keys.join(", "));
+
+    let mut lines = vec![format!("written  {file}")];
+    lines.extend(excerpt("seen     ", std::slice::from_ref(&described.summary), 2));
+    lines.extend(excerpt("warning  ", &described.warnings, 6));
+    lines.extend(excerpt("scale    ", report::Scale::of(&described.scenario).sentence().as_slice(), 4));
+    lines.extend(excerpt("assumed  ", &[assumed], 4));
+    lines.extend(excerpt("left out ", &described.left_out, 6));
+    lines
+}
+
+/// Everything that was seen, assumed and left out.
+fn full_summary(described: &Description, file: &str) -> Vec<String> {
     let mut lines = vec![format!("written  {file}")];
     let mut add = |title: &str, texts: &[String]| {
         for (index, text) in texts.iter().enumerate() {
@@ -170,13 +206,11 @@ fn summary(described: &Description, file: &str) -> String {
         }
     };
     add("seen", std::slice::from_ref(&described.summary));
+    add("warning", &described.warnings);
     add("scale", report::Scale::of(&described.scenario).sentence().as_slice());
     add("assumed", &assumed(&described.assumptions));
     add("left out", &described.left_out);
-    for (index, command) in next_commands(described, file).iter().enumerate() {
-        lines.push(format!("{:<9}{command}", if index == 0 { "next" } else { "" }));
-    }
-    lines.join("\n")
+    lines
 }
 
 /// One sentence for all values with one key and one reason.

@@ -52,6 +52,9 @@ pub const EXIT_CODES: &[ExitCode] = &[
 /// Which code several runs have together.
 pub const SEVERAL_RUNS: &str = "Several runs end with the first of 70, 5, 1, 4, 3, 0 that one of them has.";
 
+const VERBOSE: &str =
+    "WAVETANK_VERBOSE=1  Print the full tables instead of a one-screen summary, for example in scripts";
+
 /// The program with its help arranged. What it accepts stays the same.
 pub fn arrange(program: Command) -> Command {
     let limits: Vec<Arg> = program.get_arguments().filter(|option| option.is_global_set()).cloned().collect();
@@ -61,6 +64,8 @@ pub fn arrange(program: Command) -> Command {
         end.push_str(&format!("\n  {code:>3}  {meaning}"));
     }
     end.push_str(&format!("\n  {SEVERAL_RUNS}"));
+    end.push_str(&format!("\n\nEnvironment:\n  {VERBOSE}"));
+
     // A command's own copy of an option takes the place of the program's.
     let with_limits = |command: Command| {
         let is_hidden = WITHOUT_LIMITS.contains(&command.get_name());

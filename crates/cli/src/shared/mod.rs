@@ -3,6 +3,7 @@
 pub mod answers;
 pub mod commands;
 pub mod estimate;
+pub mod excerpt;
 pub mod load;
 pub mod run_report;
 pub mod subject;

@@ -581,3 +581,71 @@ fn the_profile_of_kafka_has_its_prices_on_the_usual_server() {
     assert_eq!(kafka.hardware.costs.of("b1", "disk"), usual.hardware.costs.of("b1", "disk"));
     assert_eq!(crate::good(&kafka.resolved()).resolved(), kafka.resolved());
 }
+
+#[test]
+fn an_unquoted_name_with_dots_gets_its_quoted_form() {
+    for (table, expected) in [
+        ("[topics.orders.v1]\npartitions = 1", r#"topics."orders.v1""#),
+        ("[topics.shop.orders.v1]", r#"topics."shop.orders.v1""#),
+        ("[topics]\na.b.replicas = 1", r#"topics."a.b""#),
+        ("[topics.a.b.config]\n'retention.ms' = 1", r#"topics."a.b""#),
+        ("[swarm.topics.a.b]\npartitions = [1, 2]", r#"swarm.topics."a.b""#),
+        ("[load.a.b]\nconsume = 'orders'", r#"load."a.b""#),
+        ("[program.a.b]\ninstances = 2", r#"program."a.b""#),
+        ("[security]\nprotocol = 'SSL'\nquotas.a.b.producer_byte_rate = 1", r#"security.quotas."a.b""#),
+        ("[cluster.racks]\neu.west = ['b1']", r#""eu.west""#),
+        ("[topics.orders.config]\nmin.insync.replicas = 1", r#""min.insync.replicas""#),
+        ("[load.readers.config]\nmax.poll.records = 1", r#""max.poll.records""#),
+    ] {
+        let (report, _) = problems(&format!("{GOOD}{table}"));
+        assert!(report.contains(&format!("did you mean `{expected}`?")), "{table}\n{report}");
+    }
+
+    for mistake in ["retention.ms = 1", "confg = { 'retention.ms' = 1 }"] {
+        let (report, codes) = problems_with("partitions = 6", mistake);
+        assert!(codes == [code::UNKNOWN_KEY] && !report.contains("must be quoted"), "{report}");
+    }
+}
+
+#[test]
+fn a_phase_rate_on_a_load_points_to_the_phase() {
+    for rate in ["max", "sustainable", "70% of capacity"] {
+        let (report, _) = problems_with("2k/s", rate);
+        assert!(report.contains(&format!("timeline.phases.PHASE.rate={rate}")), "{report}");
+    }
+
+    let advice = ["load.writers.rate=phase", "timeline.phases.warmup.rate=max"].map(str::to_owned);
+    assert!(read("test.toml", GOOD.as_bytes(), &advice).is_ok());
+}
+
+fn with_directories(config: &str, faults: &str) -> String {
+    GOOD.replace(r#""min.insync.replicas" = 2"#, config).replace("faults = [", &format!("faults = [{faults}"))
+}
+
+#[test]
+fn disk_faults_on_different_directories_are_not_duplicates() {
+    for fault in ["stall_disk = 'b1'", "slow_disk = 'b1', fsync = '1s'", "fail_disk = 'b1'"] {
+        let codes = |second: &str| {
+            let line = |label, dir| format!("{{ at = '6s', for = '1s', label = '{label}', dir = '{dir}', {fault} }},");
+            problems(&with_directories("'log.dirs' = '/a,/b'", &(line("one", "/b") + &line("two", second)))).1
+        };
+        assert!(codes("/a").is_empty(), "{fault}");
+        assert_eq!(codes("/b"), [code::IN_VAIN], "{fault}");
+    }
+}
+
+#[test]
+fn a_metadata_directory_is_a_separate_disk_if_a_fault_names_a_directory() {
+    let config = "'log.dirs' = '/a', 'metadata.log.dir' = '/m'";
+    let fault = "stall_disk = 'b1', dir = '/m', for = '1s'";
+    let scenario = good(&with_directories(config, &format!("{{ at = '6s', {fault} }},")));
+    assert_eq!(Vec::from_iter(node::layout(&scenario, "b1").all()), ["/m", "/a"]);
+
+    let mut properties = node::properties(&scenario, "b1");
+    node::confine_directories(&mut properties, "root");
+    assert_eq!([&properties["metadata.log.dir"], &properties["log.dirs"]], ["root/0", "root/1"]);
+
+    let mut running = good(&with_directories(config, ""));
+    assert!(running.add_fault(fault, 0).unwrap_err().to_string().contains("only one simulated disk"));
+    assert_eq!(node::layout(&running, "b1").all().count(), 1);
+}

@@ -10,10 +10,12 @@ use protocol::Uuid;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
-use crate::fault::Action;
+use crate::fault::{Action, Target};
 use crate::model::shape::FuzzerKind;
 use crate::model::{Scenario, Timers};
 use crate::parse::property::{OF_DIRECTORIES, OF_SOCKETS, range_in_worlds};
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::term::NodeTerm;
 
 /// The port for clients and other brokers.
 pub const PORT: u16 = 9092;
@@ -125,10 +127,32 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     properties.extend(scenario.cluster.config.clone());
     properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
     properties.retain(|name, _| range_in_worlds(name).is_none() && !OF_SOCKETS.contains(&name.as_str()));
-    if !is_broker(host) || layout_in(&properties).for_replicas.len() < 2 {
+    if is_broker(host) && has_several_disks(scenario, host, &layout_in(&properties)) {
+        properties.entry(LOG_DIRS.to_owned()).or_insert_with(|| DEVICE.to_owned());
+    } else {
         properties.retain(|name, _| !OF_DIRECTORIES.contains(&name.as_str()));
     }
     properties
+}
+
+/// Whether the directories of a broker are simulated as separate disks.
+///
+/// A single data directory shares its disk with `metadata.log.dir` unless a fault needs to tell them apart. Separating
+/// them in every scenario would change the traces of stored runs.
+fn has_several_disks(scenario: &Scenario, host: &str, layout: &Layout) -> bool {
+    if layout.for_replicas.len() > 1 {
+        return true;
+    }
+    if layout.all().count() == 1 {
+        return false;
+    }
+
+    let mut configs = scenario.cluster.host_config.values().chain([&scenario.cluster.config]);
+    let has_jbod_broker = configs.any(|config| layout_in(config).for_replicas.len() > 1);
+    scenario.faults.iter().filter(|fault| fault.details.dir.is_some()).any(|fault| match fault.action.target() {
+        Target::Hosts([Spanned { value: NodeTerm::Host(target), .. }]) if target == host => true,
+        _ => !has_jbod_broker,
+    })
 }
 
 /// The directories of a host. Each is a disk of that name in a simulated world.
@@ -143,7 +167,7 @@ fn layout_in(properties: &BTreeMap<String, String>) -> Layout {
 /// Puts the directories of a node below `root`. A real process must not use the paths that a scenario names.
 pub fn confine_directories(properties: &mut BTreeMap<String, String>, root: &str) {
     let layout = layout_in(properties);
-    if layout.for_replicas.len() < 2 {
+    if layout.all().count() < 2 {
         properties.insert(LOG_DIRS.to_owned(), root.to_owned());
         return;
     }

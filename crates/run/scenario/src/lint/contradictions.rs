@@ -218,9 +218,34 @@ fn does_it_already(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<
         return None;
     }
     let what = words(&now.line.action);
-    let same = before.iter().find(|act| act.covers(now) && words(&act.line.action) == what)?;
+    let same = before
+        .iter()
+        .find(|act| act.covers(now) && includes_scope(act.line, now.line) && words(&act.line.action) == what)?;
     let title = format!("`{}` does what another fault does already", now.line.label);
     Some((title, format!("{} until {}", same.since(), show_duration(same.to))))
+}
+
+/// Whether `outer` applies to every directory, file, partition and message that `inner` applies to.
+fn includes_scope(outer: &FaultLine, inner: &FaultLine) -> bool {
+    fn includes<T: PartialEq>(outer: Option<T>, inner: Option<T>) -> bool {
+        outer.is_none() || outer == inner
+    }
+    fn value<T>(key: Option<&Spanned<T>>) -> Option<&T> {
+        key.map(|key| &key.value)
+    }
+
+    // Without `dir` and `of`, `fail_disk` picks one directory, whereas other faults apply to all.
+    let picks_directory = matches!(outer.action, Action::Directory(_));
+    let outer = &outer.details;
+    let inner = &inner.details;
+    if picks_directory && outer.dir.is_none() && outer.of.is_none() {
+        return inner.dir.is_none() && inner.of.is_none();
+    }
+
+    includes(value(outer.dir.as_ref()), value(inner.dir.as_ref()))
+        && includes(value(outer.of.as_ref()), value(inner.of.as_ref()))
+        && includes(outer.files.as_ref(), inner.files.as_ref())
+        && includes(outer.with, inner.with)
 }
 
 fn makes_no_link_slower(scenario: &Scenario, now: &ActiveFault<'_>) -> Option<Reason> {
@@ -249,7 +274,7 @@ fn makes_no_disk_slower(scenario: &Scenario, before: &[ActiveFault<'_>], now: &A
     for (operation, new) in new.iter().enumerate().filter_map(|(at, new)| Some((at, (*new)?))) {
         let others = before.iter().filter(|act| act.covers(now)).filter_map(|act| {
             let (host, slow) = slow_disk(scenario, &act.line.action)?;
-            if host != name {
+            if host != name || !includes_scope(act.line, now.line) {
                 return None;
             }
             Some((slow[operation]?, Some(act)))

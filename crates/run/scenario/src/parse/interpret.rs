@@ -1,6 +1,7 @@
 //! Makes a scenario of a document whose values have been set.
 
 use crate::model::Scenario;
+use crate::parse::dotted_names;
 use crate::parse::include::{self, Files, Refused};
 use crate::parse::precedence;
 use crate::parse::reader;
@@ -25,6 +26,9 @@ pub(crate) fn interpret(
     let mut scenario = if problems.has_errors() { None } else { reader::read(root, problems, source) };
     if let Some(scenario) = &mut scenario {
         precedence::in_scenario(scenario, changes, problems);
+    }
+    if problems.has_errors() {
+        dotted_names::suggest_quotes(root, &[], problems);
     }
     Ok(scenario)
 }

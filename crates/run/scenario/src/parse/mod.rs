@@ -5,6 +5,7 @@
 
 pub(crate) mod client_properties;
 pub(crate) mod configs;
+mod dotted_names;
 pub(crate) mod include;
 pub(crate) mod interpret;
 pub(crate) mod key;

@@ -56,7 +56,7 @@ struct View {
 
 impl NodeDisks {
     pub fn add(&self, host: HostId, layout: Layout) {
-        if layout.for_replicas.len() > 1 {
+        if layout.all().count() > 1 {
             let broker = Broker {
                 layout,
                 offline: SortedSet::new(),

@@ -62,3 +62,42 @@ expect.slo = ["throughput >= 99k/s", "throughput <= 101k/s", "lag >= 190000", "l
     assert_eq!(workdir.json("results/runs/large/1/result.json")["usage"]["scale"]["records"], 1_000);
     assert!(workdir.read("results/runs/large/1/scenario.resolved.toml").contains(r#"rate = "100k/s""#));
 }
+
+#[test]
+fn a_share_group_is_imported_and_the_summary_fits_one_screen() {
+    let workdir = Workdir::new();
+    let (_broker, on) = foreign(&workdir);
+    let from = on.replace("--on", "--from");
+    let queue = r#"load.r = { consume = "orders", group = "workers", clients = 2, protocol = "share" }
+timeline.phases = [{ name = "work", for = "10min" }]"#;
+    workdir.write("app.toml", &scenario(1, queue));
+
+    let application = Process::start(&workdir, &format!("run app.toml {on} --run app"));
+    wait_until(|| {
+        drop(std::fs::remove_file(workdir.path("cluster.toml")));
+        assert!(workdir.screen(&format!("init {from} --watch 1s"), 0, 29).starts_with("written  cluster.toml"));
+        words(&workdir.read("cluster.toml")).contains(r#"workers" clients = 2 protocol = "share""#)
+    });
+    assert!(workdir.screen("clean --dry-run", 0, 30).starts_with("would clean up 0 of 1 run"));
+
+    drop(application);
+    assert!(workdir.screen("clean --dry-run", 0, 30).starts_with("would clean up 1 of 1 run"));
+}
+
+#[test]
+fn check_prints_its_answer_first_and_fits_one_screen() {
+    let workdir = Workdir::new();
+    workdir.screen("init first.toml", 0, 30);
+    assert!(workdir.screen("check first.toml", 0, 30).starts_with("ok  first.toml"));
+    assert!(workdir.screen(&format!("check {}", "first.toml ".repeat(20)), 0, 30).starts_with("ok  20 scenarios"));
+
+    let mut text = workdir.read("first.toml");
+    for number in 0..20 {
+        text.push_str(&format!("unknown{number} = 1\n"));
+    }
+    workdir.write("bad.toml", &text);
+    let output = crate::program::with_default_output().arg("check").arg(workdir.path("bad.toml")).output().unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(errors.starts_with("20 problems") && errors.contains("more; add -v"), "{errors}");
+    assert!(errors.lines().count() <= 50, "{errors}");
+}

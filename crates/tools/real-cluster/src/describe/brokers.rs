@@ -10,7 +10,7 @@ use futures_util::stream::{self, StreamExt};
 use protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeConfigsRequest, DescribeGroupsRequest, DescribeLogDirsRequest,
     DescribeProducersRequest, FetchRequest, ListGroupsRequest, ListOffsetsRequest, MetadataRequest, MetadataResponse,
-    OffsetFetchRequest,
+    OffsetFetchRequest, ShareGroupDescribeRequest,
 };
 use protocol::{Monotonic, Request};
 use runtime::{Address, Env};
@@ -36,6 +36,7 @@ impl Reads for DescribeLogDirsRequest {}
 impl Reads for DescribeProducersRequest {}
 impl Reads for ListGroupsRequest {}
 impl Reads for ListOffsetsRequest {}
+impl Reads for ShareGroupDescribeRequest {}
 /// It names no topic, so it creates none.
 impl Reads for MetadataRequest {}
 impl Reads for FetchRequest {

@@ -38,6 +38,8 @@ pub struct Description {
     pub scenario: Scenario,
     /// What was seen, in a sentence.
     pub summary: String,
+    /// Problems that were observed in the cluster.
+    pub warnings: Vec<String>,
     pub assumptions: Vec<Assumption>,
     /// The parts of the cluster that the scenario lacks.
     pub left_out: Vec<String>,
@@ -70,6 +72,7 @@ pub fn description(name: &str, observed: &Observed) -> Result<Description, Descr
                     text,
                     scenario: reading.scenario,
                     summary,
+                    warnings: warnings(observed),
                     assumptions,
                     left_out,
                     writer,
@@ -103,14 +106,43 @@ fn summary(observed: &Observed) -> String {
     for topic in topics() {
         rate += super::traffic::Traffic::of(topic).rate;
     }
+
+    let active = observed.groups.iter().filter(|group| pace::is_alive(group)).count();
+    let groups = match (active, observed.offline_coordinators) {
+        (_, 0) => counted(active, "active group"),
+        (0, _) => "groups unknown".to_owned(),
+        _ => format!("at least {}", counted(active, "active group")),
+    };
     format!(
-        "{}{racks}, {} with {}, {} at work; records at {}",
+        "{}{racks}, {} with {}, {groups}; records produced at {}",
         counted(observed.brokers.len(), "broker"),
         counted(topics().count(), "topic"),
         counted(topics().map(|topic| topic.partitions.len()).sum::<usize>(), "partition"),
-        counted(observed.groups.iter().filter(|group| pace::is_alive(group)).count(), "group"),
         report::rate(rate)
     )
+}
+
+fn warnings(observed: &Observed) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if observed.offline_coordinators > 0 {
+        warnings.push(format!(
+            "group coordinators are offline ({} of __consumer_offsets without a leader), so groups may be missing; \
+             import again when the cluster has recovered",
+            counted(observed.offline_coordinators, "partition")
+        ));
+    }
+
+    for group in &observed.groups {
+        if let Some(shortfall) = pace::shortfall(group) {
+            warnings.push(format!(
+                "group {} is falling behind: it consumes {}, but its partitions receive {}",
+                printable(&group.name),
+                report::rate(shortfall.consumed),
+                report::rate(shortfall.produced)
+            ));
+        }
+    }
+    warnings
 }
 
 struct Draft<'a> {
@@ -127,7 +159,7 @@ struct Draft<'a> {
 impl Draft<'_> {
     fn left_out(&self) -> Vec<String> {
         const UNSEEN_SHOWN: usize = 8;
-        let Selection { topics_left_out, groups_left_out, .. } = self.selection;
+        let Selection { topics_left_out, groups_left_out, share_groups_left_out, .. } = self.selection;
         let mut parts: Vec<String> = self.observed.unseen.iter().take(UNSEEN_SHOWN).cloned().collect();
         if self.observed.unseen.len() > UNSEEN_SHOWN {
             parts.push(format!("{} more of that kind", self.observed.unseen.len() - UNSEEN_SHOWN));
@@ -137,6 +169,7 @@ impl Draft<'_> {
         for (names, what) in [
             (topics_left_out, "topics for which a simulation has no room (--topic picks them)"),
             (groups_left_out, "groups without room, or whose topics have no load here (--group picks them)"),
+            (share_groups_left_out, "share groups, which cannot be simulated with `scale.records` above 1"),
             (&idle, "groups without members and without new commits"),
         ] {
             if !names.is_empty() {
@@ -164,6 +197,9 @@ impl Draft<'_> {
         self.document.write_comment(
             "Correct the values that are marked as assumed. The manual's docs/guides/import.md explains each.",
         );
+        for warning in warnings(observed) {
+            self.document.write_comment(&format!("Warning: {warning}"));
+        }
         for part in left_out {
             self.document.write_comment(&format!("Left out: {part}"));
         }

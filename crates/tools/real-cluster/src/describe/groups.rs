@@ -5,9 +5,10 @@ use std::time::Duration;
 use collections::{SortedMap, SortedSet, StableSort};
 use protocol::messages::consumer_group_describe_response::DescribedGroup as ModernGroup;
 use protocol::messages::describe_groups_response::DescribedGroup as ClassicGroup;
+use protocol::messages::share_group_describe_response::DescribedGroup as ShareGroup;
 use protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerProtocolAssignment, ConsumerProtocolSubscription, DescribeGroupsRequest,
-    ListGroupsRequest, OffsetFetchRequest, OffsetFetchResponse,
+    ListGroupsRequest, OffsetFetchRequest, OffsetFetchResponse, ShareGroupDescribeRequest,
 };
 use protocol::versioned;
 
@@ -20,6 +21,7 @@ use super::observed::{Commit, Group, Member, Membership, Partition, Track, Unrea
 pub struct Listing {
     coordinator: i32,
     is_modern: bool,
+    is_share: bool,
     /// Whether its members can be described. Those of Kafka Streams' own protocol only have offsets.
     has_members: bool,
 }
@@ -27,7 +29,7 @@ pub struct Listing {
 #[derive(Default)]
 pub struct Listings {
     pub consumers: SortedMap<String, Listing>,
-    /// The groups that commit no offsets, like those of Connect's workers and share groups.
+    /// The groups that consume nothing, like those of Connect's workers.
     pub others: SortedSet<String>,
     pub failure: Option<Unread>,
 }
@@ -46,10 +48,11 @@ pub async fn list(brokers: &Brokers<'_>) -> Listings {
         };
         for group in &response.groups {
             let name = group.group_id.to_string();
-            if matches!(group.protocol_type.as_str(), "consumer" | "streams" | "") {
+            if matches!(group.protocol_type.as_str(), "consumer" | "share" | "streams" | "") {
                 let is_modern = group.group_type.eq_ignore_ascii_case("consumer");
-                let has_members = group.protocol_type.as_str() == "consumer";
-                all.consumers.insert(name, Listing { coordinator: reply.broker, is_modern, has_members });
+                let is_share = group.protocol_type.as_str() == "share";
+                let has_members = is_share || group.protocol_type.as_str() == "consumer";
+                all.consumers.insert(name, Listing { coordinator: reply.broker, is_modern, is_share, has_members });
             } else {
                 all.others.insert(name);
             }
@@ -75,7 +78,7 @@ pub struct WatchedGroup {
 impl WatchedGroup {
     pub fn new(name: String, listing: Listing) -> Self {
         let mut followed = Self {
-            group: Group { name, no_offsets: Some(Unread::NoResponse), ..Group::default() },
+            group: Group { name, is_share: listing.is_share, no_offsets: Some(Unread::NoResponse), ..Group::default() },
             listing,
             undescribed: if listing.has_members { Some(Unread::NoResponse) } else { None },
             committed: None,
@@ -172,26 +175,33 @@ impl WatchedGroup {
 pub async fn describe(brokers: &Brokers<'_>, listings: &Listings, groups: &mut [WatchedGroup]) {
     let mut classic = Vec::new();
     let mut modern = Vec::new();
+    let mut share = Vec::new();
     for followed in groups.iter_mut() {
         if let Some(listing) = listings.consumers.get(&followed.group.name) {
             followed.listing = *listing;
         }
-        let Listing { coordinator: broker, is_modern, has_members } = followed.listing;
+        let Listing { coordinator: broker, is_modern, is_share, has_members } = followed.listing;
         let names = vec![followed.group.name.as_str().into()];
         if is_modern {
             modern.push(Addressed {
                 broker,
                 request: ConsumerGroupDescribeRequest { group_ids: names, ..Default::default() },
             });
+        } else if is_share {
+            let request = ShareGroupDescribeRequest { group_ids: names, ..Default::default() };
+            share.push(Addressed { broker, request });
         } else if has_members {
             classic.push(Addressed { broker, request: DescribeGroupsRequest { groups: names, ..Default::default() } });
         }
     }
     let mut classic = brokers.ask_all(&classic).await.into_iter();
     let mut modern = brokers.ask_all(&modern).await.into_iter();
+    let mut share = brokers.ask_all(&share).await.into_iter();
     for followed in groups {
         let described = if followed.listing.is_modern {
             modern.next().map(|reply| reply.response.and_then(|it| of_modern(it.groups.first())))
+        } else if followed.listing.is_share {
+            share.next().map(|reply| reply.response.and_then(|it| of_share(it.groups.first())))
         } else if followed.listing.has_members {
             classic.next().map(|reply| reply.response.and_then(|it| of_classic(it.groups.first())))
         } else {
@@ -242,13 +252,26 @@ fn of_modern(group: Option<&ModernGroup>) -> Result<Membership, Unread> {
     Ok(Membership { members, is_modern: true, assignor: group.assignor_name.to_string() })
 }
 
+fn of_share(group: Option<&ShareGroup>) -> Result<Membership, Unread> {
+    let group = group.ok_or(Unread::NoResponse)?;
+    Unread::check(group.error_code)?;
+
+    let mut members = Vec::new();
+    for described in &group.members {
+        let topics = described.subscribed_topic_names.iter().map(ToString::to_string).collect();
+        members.push(Member { topics, ..Member::default() });
+    }
+    Ok(Membership { members, ..Membership::default() })
+}
+
 /// Reads the ends of the groups' topics, and then their offsets.
 pub async fn read_offsets(brokers: &Brokers<'_>, groups: &mut [WatchedGroup]) {
+    let mut groups: Vec<&mut WatchedGroup> = groups.iter_mut().filter(|it| !it.group.is_share).collect();
     let topics: SortedSet<&str> = groups.iter().flat_map(|it| &it.group.topics).map(String::as_str).collect();
     let partitions = ByLeader::of(brokers, |topic, _| topics.contains(topic));
     let ends: SortedMap<Partition, Listed> = logs::offsets(brokers, &partitions, logs::END).await;
     let mut requests = Vec::new();
-    for followed in groups.iter() {
+    for followed in &groups {
         let request =
             OffsetFetchRequest { group_id: followed.group.name.as_str().into(), topics: None, ..Default::default() };
         requests.push(Addressed { broker: followed.listing.coordinator, request });

@@ -60,6 +60,12 @@ pub fn offsets_replicas(metadata: &MetadataResponse) -> Option<u32> {
     replicas_of(metadata.topics.iter().find(|topic| topic.name.as_deref() == Some(OFFSETS_TOPIC))?)
 }
 
+/// How many partitions of `__consumer_offsets` have no leader. ListGroups omits their groups without an error.
+pub fn offline_coordinators(metadata: &MetadataResponse) -> usize {
+    let offsets = metadata.topics.iter().filter(|topic| topic.name.as_deref() == Some(OFFSETS_TOPIC));
+    offsets.flat_map(|topic| &topic.partitions).filter(|partition| partition.leader_id < 0).count()
+}
+
 /// A partition that is being moved has more for a while.
 fn replicas_of(topic: &MetadataResponseTopic) -> Option<u32> {
     topic.partitions.iter().map(|partition| partition.replica_nodes.len().max(1) as u32).min()

@@ -262,7 +262,6 @@ impl Loads<'_> {
         let selection = self.selection;
         let topics: Vec<&Kept<'_>> = selection.read_by(group).collect();
         let name = self.document.load("read", &group.name);
-        self.first_reader.get_or_insert_with(|| name.clone());
         let names: Vec<&str> = topics.iter().map(|kept| kept.topic.name.as_str()).collect();
         let consume = if let [only] = names[..] { quoted(only) } else { list(&names) };
         let missing: Vec<&str> = group.topics.iter().map(String::as_str).filter(|it| !names.contains(it)).collect();
@@ -275,14 +274,23 @@ impl Loads<'_> {
         self.document.write_value("group", quoted(&group.name));
         let each = self.members(group, &topics);
         self.write_racks();
-        self.write_protocol(group);
-        let pace = pace::pace(group);
-        self.commit(group, pace);
-        self.process(group, pace, &topics, each);
         let per_second: f64 = topics.iter().map(|kept| kept.traffic.rate).sum();
         if per_second > 0.0 && self.is_quiet(per_second) {
             self.quiet.push(name.clone());
         }
+
+        if group.is_share {
+            self.document.write_value("protocol", "\"share\"");
+            let why = "a share group's processing time, backlog and group configs are not read; enter your own";
+            self.document.write_assumed("process", time(assumed_process_s(per_second)), why);
+            return;
+        }
+
+        self.first_reader.get_or_insert_with(|| name.clone());
+        self.write_protocol(group);
+        let pace = pace::pace(group);
+        self.commit(group, pace);
+        self.process(group, pace, &topics, each);
         if !matches!(pace, Pace::AtMost { .. }) || pace::backlog(group) as f64 > PAUSE_MAX_S * per_second {
             self.write_backlog(name, pace::backlog(group), per_second);
         }
@@ -415,7 +423,7 @@ impl Loads<'_> {
                     None => format!("no member committed new offsets twice; {ADVICE}"),
                 };
                 let per_second: f64 = topics.iter().map(|kept| kept.traffic.rate).sum();
-                let seconds = (0.5 / per_second).min(PROCESS_MAX_S);
+                let seconds = assumed_process_s(per_second);
                 self.document.write_assumed("process", time(seconds), &why);
                 seconds
             }
@@ -445,6 +453,11 @@ impl Loads<'_> {
             self.backlogs.push(Backlog { load, pause: Duration::from_secs_f64(seconds) });
         }
     }
+}
+
+/// A processing time with which a single consumer keeps up with this rate.
+fn assumed_process_s(per_second: f64) -> f64 {
+    (0.5 / per_second).min(PROCESS_MAX_S)
 }
 
 fn whole_size(bytes: f64) -> f64 {

@@ -46,6 +46,8 @@ pub struct Observed {
     pub settings: Result<Settings, Unread>,
     /// The replicas that `__consumer_offsets` has, if it is visible.
     pub offsets_replicas: Option<u32>,
+    /// How many partitions of `__consumer_offsets` had no leader when the groups were listed.
+    pub offline_coordinators: usize,
     pub topics: Vec<Topic>,
     pub groups: Vec<Group>,
     /// Why logs have no sizes, if some have none.
@@ -135,6 +137,8 @@ pub struct Sample {
 #[derive(Clone, Debug, Default)]
 pub struct Group {
     pub name: String,
+    /// Whether it is a share group (KIP-932), which commits no offsets.
+    pub is_share: bool,
     /// As they were last.
     pub membership: Membership,
     /// Those that it subscribes to; without members, those for which it has offsets.

@@ -83,6 +83,28 @@ pub fn pace(group: &Group) -> Pace {
     }
 }
 
+/// The rates of a group whose lag grows, in offsets per second.
+pub struct Shortfall {
+    pub consumed: f64,
+    pub produced: f64,
+}
+
+/// `None` unless busy members were measured, and the lag of the whole group grew.
+pub fn shortfall(group: &Group) -> Option<Shortfall> {
+    let Pace::Measured { .. } = pace(group) else { return None };
+
+    let mut consumed = 0.0;
+    let mut growth = 0.0;
+    for track in group.tracks.iter().filter(|track| track.is_current) {
+        let work = Work::of(track, |_, _| true);
+        if work.seconds > 0.0 {
+            consumed += work.done / work.seconds;
+            growth += work.growth / work.seconds;
+        }
+    }
+    if growth > STEADY * consumed { Some(Shortfall { consumed, produced: consumed + growth }) } else { None }
+}
+
 /// The usual time between two commits, if these had enough records to show it. An idle member commits nothing new.
 pub fn commit_interval(group: &Group) -> Option<Duration> {
     let mut times = Vec::new();

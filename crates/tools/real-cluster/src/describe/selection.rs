@@ -52,6 +52,8 @@ pub struct Selection<'a> {
     pub records: u64,
     pub topics_left_out: Vec<&'a str>,
     pub groups_left_out: Vec<&'a str>,
+    /// A scaled scenario cannot have share groups.
+    pub share_groups_left_out: Vec<&'a str>,
 }
 
 impl<'a> Selection<'a> {
@@ -117,8 +119,15 @@ impl<'a> Selection<'a> {
             }
         }
 
-        let mut selection =
-            Self { topics, groups: Vec::new(), rest, records, topics_left_out, groups_left_out: Vec::new() };
+        let mut selection = Self {
+            topics,
+            groups: Vec::new(),
+            rest,
+            records,
+            topics_left_out,
+            groups_left_out: Vec::new(),
+            share_groups_left_out: Vec::new(),
+        };
         selection.take_groups(alive);
         selection
     }
@@ -130,7 +139,12 @@ impl<'a> Selection<'a> {
         let mut members = 0;
         for group in alive {
             let own = group.membership.members.len().clamp(1, MEMBERS_MAX);
-            if self.read_by(group).next().is_some() && self.groups.len() < GROUPS_MAX && members + own <= MEMBERS_MAX {
+            if group.is_share && self.records > 1 {
+                self.share_groups_left_out.push(&group.name);
+            } else if self.read_by(group).next().is_some()
+                && self.groups.len() < GROUPS_MAX
+                && members + own <= MEMBERS_MAX
+            {
                 members += own;
                 self.groups.push(group);
             } else {

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use collections::{SortedMap, SortedSet};
 use protocol::batch::Codec;
+use protocol::messages::MetadataResponse;
+use protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 
 use super::draft::{Description, description};
 use super::groups::{Listing, WatchedGroup};
@@ -47,6 +49,7 @@ fn cluster(brokers: i32, topics: Vec<Topic>, groups: Vec<Group>) -> Observed {
         voters: vec![1_000, 1_001, 1_002],
         settings: Ok(Settings::new()),
         offsets_replicas: None,
+        offline_coordinators: 0,
         topics,
         groups,
         no_sizes: None,
@@ -279,4 +282,40 @@ fn a_large_cluster_keeps_its_traffic_its_racks_and_its_weakest_topic() {
         }
     }
     assert!((written / real - 1.0).abs() < 0.01 && written / (scenario.scale.records as f64) < 500.0, "{written}");
+}
+
+#[test]
+fn a_share_group_is_imported_unless_the_scenario_is_scaled() {
+    let with_rate = |rate| {
+        let workers = Group { is_share: true, ..group("workers", "t", &[], 3) };
+        cluster(3, vec![topic("t", &[rate], 200)], vec![workers])
+    };
+    let found = described(&with_rate(50), &[r#"group = "workers" clients = 3"#, r#"protocol = "share""#]);
+    assert_eq!(found.reader, None, "the suggested commands need a consumer group");
+    described(&with_rate(50_000), &["Left out: share groups"]);
+}
+
+#[test]
+fn offline_coordinators_are_not_reported_as_zero_groups() {
+    let partitions = [-1, 0, -1].map(|leader_id| MetadataResponsePartition { leader_id, ..Default::default() });
+    let topics = ["__consumer_offsets", "t"].map(|name| MetadataResponseTopic {
+        name: Some(name.into()),
+        partitions: partitions.clone().into_iter().collect(),
+        ..Default::default()
+    });
+    let metadata = MetadataResponse { topics: topics.into_iter().collect(), ..Default::default() };
+
+    let mut observed = cluster(3, vec![topic("t", &[50], 200)], Vec::new());
+    observed.offline_coordinators = super::layout::offline_coordinators(&metadata);
+    described(&observed, &["groups unknown", "Warning: group coordinators are offline (2 partitions"]);
+}
+
+#[test]
+fn only_a_group_whose_lag_grows_gets_a_warning() {
+    let warnings = |per_second| {
+        let reader = Reader { rate: 60.0, backlog: 2_000.0, per_second };
+        described(&cluster(3, vec![topic("t", &[60], 200)], vec![group("g", "t", &[reader], 0)]), &[]).warnings
+    };
+    assert_eq!(warnings(10.0), ["group g is falling behind: it consumes 10/s, but its partitions receive 60/s"]);
+    assert!(warnings(60.0).is_empty() && warnings(80.0).is_empty());
 }

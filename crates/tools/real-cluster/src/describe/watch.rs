@@ -26,6 +26,8 @@ pub struct Progress {
     pub brokers: usize,
     pub topics: usize,
     pub groups: usize,
+    /// Whether `groups` may be too low, because group coordinators are offline.
+    pub has_offline_coordinators: bool,
 }
 
 pub async fn watch(
@@ -39,7 +41,14 @@ pub async fn watch(
     let mut topics = layout::topics(&brokers.metadata);
     check_patterns("topic", &options.topics, &Vec::from_iter(topics.iter().map(|topic| topic.name.as_str())))?;
     let mut unseen = Vec::new();
-    let mut groups = find_groups(&brokers, options, &mut unseen).await?;
+    let offline_coordinators = layout::offline_coordinators(&brokers.metadata);
+    let mut groups = match find_groups(&brokers, options, &mut unseen).await {
+        Err(DescribeError::NoMatch { what, pattern, .. }) if offline_coordinators > 0 => {
+            let advice = "some group coordinators are offline, so their groups cannot be listed".to_owned();
+            return Err(DescribeError::NoMatch { what, pattern, advice });
+        }
+        found => found?,
+    };
     narrow(options, &mut topics, &mut groups);
     layout::read_topic_settings(&brokers, &mut topics).await;
     let settings = layout::broker_settings(&brokers).await;
@@ -58,6 +67,7 @@ pub async fn watch(
                 brokers: hosts.len(),
                 topics: topics.len(),
                 groups: groups.len(),
+                has_offline_coordinators: offline_coordinators > 0,
             });
             groups::read_offsets(&brokers, &mut groups).await;
             rounds += 1;
@@ -99,6 +109,7 @@ pub async fn watch(
         voters: survey.voters.iter().map(|voter| voter.0).collect(),
         settings,
         offsets_replicas: layout::offsets_replicas(&brokers.metadata),
+        offline_coordinators,
         topics,
         groups: seen_groups,
         no_sizes,

@@ -196,6 +196,21 @@ impl<'a> Description<'a> {
         true
     }
 
+    /// Whether the file's directories matter: it has several for data, or a fault names one with `dir`.
+    fn needs_directories(&self) -> bool {
+        if self.count("log.dirs") >= Some(2) {
+            return true;
+        }
+
+        let Some(TomlValue::List(faults)) = self.own(&["timeline", "faults"]) else { return false };
+        let has_dir = |fault: &TomlNode| match &fault.value {
+            TomlValue::Table(keys) => tree::find(keys, &["dir"]).is_some(),
+            _ => false,
+        };
+        let sets_own = |table: &&str| self.own(&["cluster", table, "log.dirs"]).is_some();
+        faults.iter().any(has_dir) && !tree::keys(self.root, &["cluster"]).iter().any(sets_own)
+    }
+
     /// What all nodes take of one node's properties. Values without effect, such as passwords, reach no report.
     fn config(&mut self, problems: &mut Problems) -> Vec<Entry> {
         if self.settings.is_empty() {
@@ -206,7 +221,7 @@ impl<'a> Description<'a> {
         for (name, value) in self.settings.iter().filter(|(name, _)| name.value != "broker.rack").cloned() {
             match property::check(PropertyOf::Node, &name.value, &value.value) {
                 Err(PropertyProblem::Ours) => {}
-                _ if property::OF_DIRECTORIES.contains(&name.value.as_str()) && self.count("log.dirs") < Some(2) => {}
+                _ if property::OF_DIRECTORIES.contains(&name.value.as_str()) && !self.needs_directories() => {}
                 Err(PropertyProblem::Idle(_))
                     if self.takes_security() && property::is_of_security_table(&name.value) => {}
                 Err(PropertyProblem::Idle(_)) => idle.push(name),

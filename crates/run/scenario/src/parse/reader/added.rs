@@ -1,5 +1,8 @@
 //! Reads what is added to a scenario while it runs: a fault, an event to wait for, a program.
 
+use config::directories::Layout;
+
+use crate::derived::node;
 use crate::fault::{self, TriggerEvent};
 use crate::lint;
 use crate::model::Scenario;
@@ -40,7 +43,13 @@ impl Scenario {
             if line.label == line.action.word() {
                 line.label = self.free_label(line.action.word());
             }
+            let layouts = self.broker_layouts();
             self.faults.push(line);
+            if self.broker_layouts() != layouts {
+                let advice = "list several directories in `log.dirs`, or put this fault in the scenario file";
+                cx.conflict(entry.node.span.clone(), "the running brokers have only one simulated disk", advice);
+                return None;
+            }
             lint::last_fault(self, cx.problems, cx.source);
             Some(())
         });
@@ -48,6 +57,10 @@ impl Scenario {
             self.faults.truncate(before);
         }
         added
+    }
+
+    fn broker_layouts(&self) -> Vec<Layout> {
+        self.cluster.broker_hosts().iter().map(|host| node::layout(self, host)).collect()
     }
 
     /// The second `kill` is called `kill-2`.

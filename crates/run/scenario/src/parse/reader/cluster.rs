@@ -131,7 +131,7 @@ pub(super) fn write(cluster: &mut Cluster, store: &Store) -> Vec<String> {
 }
 
 pub(super) fn read_topic(entry: &Entry, root: &[Entry], cx: &mut Context<'_>) -> Option<Topic> {
-    let mut fields = Fields::of(entry, format!("[topics.{}]", entry.key), cx.problems)?;
+    let mut fields = Fields::of(entry, format!("[topics.{}]", toml_text::key(&entry.key)), cx.problems)?;
     fields.later(&["count"]);
     fields.hint("min_insync", "config = { \"min.insync.replicas\" = 2 }");
     fields.hint("min_insync_replicas", "config = { \"min.insync.replicas\" = 2 }");

@@ -114,9 +114,12 @@ fn parse_rate(text: &str) -> Result<(RateSource, Option<u64>), ParseError> {
     match text {
         "phase" => Ok((RateSource::Phases, None)),
         _ if text.starts_with("steps") => Ok((RateSource::Steps(formula::steps(text)?), None)),
-        _ if text.contains("..") => {
-            Err(ParseError::new(code::BAD_RATE, 0..text.len(), "a ramp is the `rate` of a phase")
-                .label("write `rate = \"phase\"` here"))
+        _ if matches!(text, "max" | "sustainable") || text.ends_with("capacity") || text.contains("..") => {
+            let title = format!("`{text}` is only valid as the `rate` of a phase");
+            let mut error = ParseError::new(code::BAD_RATE, 0..text.len(), title)
+                .label("set this rate to `phase`, and set `rate` in the first phase");
+            error.notes.push(format!("--set load.NAME.rate=phase --set 'timeline.phases.PHASE.rate={text}'"));
+            Err(error)
         }
         _ => Ok((RateSource::Fixed, Some(units::rate(text)?))),
     }

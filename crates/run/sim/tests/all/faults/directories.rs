@@ -26,3 +26,11 @@ fn no_bad_start_of_one_broker_loses_a_record() {
         assert_eq!(run.0.stops.len(), refusals, "{mistake}: {:?}", run.0.stops);
     }
 }
+
+#[test]
+fn a_single_data_directory_stalls_without_the_metadata_directory() {
+    let disks = r#", "log.dirs" = "/a", "metadata.log.dir" = "/m""#;
+    let fault = r#"at = "storm", stall_disk = "leader(orders/0)", dir = "/a", for = "1s""#;
+    let run = with_config(disks, &[fault], &[], 4, 1);
+    assert!(run.slowest_ms("storm") > 500, "{} ms", run.slowest_ms("storm"));
+}
