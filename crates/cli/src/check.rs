@@ -27,22 +27,22 @@ const WARNING_LINES: usize = 22;
 /// `simctl check`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl check scenarios/*.toml       exit code 0 if all are good, 2 if not
-  simctl check swarm.known.toml       a file of known alarms, by the end of its name
+  simctl check scenarios/*.toml       exit code 0 if all are valid, 2 if not
+  simctl check swarm.known.toml       validate a known-failures file (*.known.toml)
   simctl check --properties           the Kafka properties that `config` may set")]
 pub struct CheckArguments {
-    /// Scenario files, or names of those that `simctl list` shows
+    /// Scenario files, or scenario names from `simctl list`
     #[arg(required_unless_present = "properties", value_name = "FILE", value_parser = typed())]
     pub files: Vec<PathBuf>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by its path
+    /// Override a Kafka property on all nodes, or a scenario key
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// List the Kafka properties that this version supports
     #[arg(long)]
     pub properties: bool,
-    /// For files of known alarms: the date; by default that in UTC
+    /// The date for expiring known failures [default: today in UTC]
     #[arg(long, value_name = "DAY", value_parser = day)]
     pub today: Option<NaiveDate>,
     /// Print every problem, and a summary of each file
@@ -162,7 +162,7 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
         };
         let plans: Vec<PathBuf> = known.entries.into_iter().map(|entry| entry.plan).collect();
         match read_all_with(load_any, &plans, &arguments.sets, terminal) {
-            Some(_) => terminal.print(&format!("ok  {}  {}", file.display(), counted(plans.len(), "known alarm")))?,
+            Some(_) => terminal.print(&format!("ok  {}  {}", file.display(), counted(plans.len(), "known failure")))?,
             None => code = USAGE,
         }
     }

@@ -16,17 +16,17 @@ use crate::shared::terminal::Terminal;
 /// `simctl clean`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl clean                   remove what real runs have left, for example after kill -9
+  simctl clean                   remove what real runs left behind, for example after kill -9
   simctl clean --dry-run         only list it
   simctl clean --out elsewhere   for runs with this --out
 
-It ends their faults, and deletes their topics, groups and local data.
-Runs that go on are left alone. The exit code is 6 if something is left.")]
+This heals the faults of those runs, and deletes their topics, groups and local data.
+Active runs are skipped. The exit code is 6 if something could not be removed.")]
 pub struct CleanArguments {
-    /// The folder for reports that the runs had
+    /// The report folder that the runs used
     #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
     pub out: PathBuf,
-    /// Print what the manifests list; change nothing
+    /// Print what would be cleaned up; change nothing
     #[arg(long)]
     pub dry_run: bool,
     /// Print every run and every step in full
@@ -38,7 +38,8 @@ pub struct CleanArguments {
 pub fn clean(arguments: &CleanArguments, terminal: &mut Terminal) -> io::Result<u8> {
     let paths = Manifest::all(&arguments.out);
     if paths.is_empty() {
-        terminal.print(&format!("nothing to clean: {} has no manifest", arguments.out.display()))?;
+        terminal
+            .print(&format!("nothing to clean: no unfinished real runs are recorded in {}", arguments.out.display()))?;
         return Ok(0);
     }
 
@@ -91,7 +92,8 @@ fn clean_one(path: &Path, is_dry_run: bool) -> Result<Option<String>, CleanError
 }
 
 fn plan(entries: &Entries) -> String {
-    let mut steps: Vec<String> = entries.faults.iter().map(|it| format!("end {} of {}", it.word, it.host)).collect();
+    let mut steps: Vec<String> =
+        entries.faults.iter().map(|it| format!("heal the {} fault on {}", it.word, it.host)).collect();
     steps.extend(entries.topics.keys().map(|name| format!("delete the topic {name} if it exists")));
     steps.extend(entries.bootstrap.first().map(|at| format!("delete the groups {}* at {at}", entries.prefix)));
     steps.extend(entries.scratch.iter().map(|path| format!("remove {}", path.display())));

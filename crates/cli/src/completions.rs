@@ -10,7 +10,7 @@ use crate::shared::terminal::Terminal;
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl completions bash > ~/.local/share/bash-completion/completions/simctl
-  simctl completions zsh > ~/.zfunc/_simctl               a folder of your fpath
+  simctl completions zsh > ~/.zfunc/_simctl               a folder in your fpath
   simctl completions fish > ~/.config/fish/completions/simctl.fish")]
 pub struct CompletionsArguments {
     /// The shell

@@ -30,24 +30,24 @@ use crate::shared::terminal::Terminal;
   simctl explain results/runs/swarm/7 --around 20s --node b2 also what b2 did at that time
   simctl explain scenarios/swarm.toml --seed 7               the cluster and its faults
   simctl explain scenarios/swarm.toml --seed 7 -o plan.toml  the same as a file, to change and run
-  simctl run plan.toml --seed 7                              the same run as of swarm.toml
+  simctl run plan.toml --seed 7                              the same run as with swarm.toml
   simctl explain scenarios/leader-failover.toml              every value, with the defaults")]
 pub struct ExplainArguments {
-    /// A scenario file, a name that `simctl list` shows, or the folder or token of a run
+    /// A scenario file, a name from `simctl list`, or a run's folder or token
     #[arg(value_name = "FILE|RUN", value_parser = typed())]
     pub file: PathBuf,
-    /// The seed whose plan is printed
+    /// Print the cluster and faults that this seed generates
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by its path
+    /// Override a Kafka property on all nodes, or a scenario key
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// Write to this file instead of standard output
     #[arg(short, long, value_name = "FILE", value_parser = typed())]
     pub out: Option<PathBuf>,
-    /// Of a run: also show the events of the 250 ms before and after this time
+    /// For a run: also show the events within 250 ms of this time
     #[arg(long, value_name = "TIME", value_parser = instant, conflicts_with = "out")]
     pub around: Option<u64>,
     /// Show only the events of these hosts
@@ -72,7 +72,7 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
         None => {
             if scenario.is_drawn() {
                 terminal.error(&format!(
-                    "note: {} leaves much to the seed; `simctl explain {} --seed 7` shows the plan of one",
+                    "note: {} has random parts; `simctl explain {} --seed 7` shows what seed 7 generates",
                     scenario.name,
                     file.display()
                 ));
@@ -93,7 +93,7 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
     }
     let seed = arguments.seed.map_or(String::new(), |seed| format!(" --seed {seed}"));
     let run = command(scenario, &format!("{}{seed}", out.display()));
-    terminal.print(&format!("{} is written; to run it: {run}", out.display()))?;
+    terminal.print(&format!("wrote {}; to run it: {run}", out.display()))?;
     Ok(0)
 }
 
@@ -103,7 +103,8 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
     let subject =
         SubjectArguments { run: file.clone(), seed: *seed, sets: sets.clone(), ..SubjectArguments::default() };
     if out.is_some() {
-        return Ok(terminal.refuse("--out writes the plan of a scenario; that of a run is its scenario.resolved.toml"));
+        return Ok(terminal
+            .refuse("--out needs a scenario, not a run; the run's plan is already in its scenario.resolved.toml"));
     }
     if around.is_some() {
         let window = ReplayArguments { subject, around: *around, trace: node.clone(), ..ReplayArguments::default() };
@@ -178,9 +179,9 @@ fn head(scenario: &Scenario, plan: &Plan, seed: u64, arguments: &ExplainArgument
             if list.is_empty() { "nothing".to_owned() } else { list.join(", ") }
         };
         text.push_str("#\n");
-        text.push_str(&wrapped("strikes", &names(&plan.taken)));
+        text.push_str(&wrapped("injects", &names(&plan.taken)));
         text.push_str(&wrapped("left out", &names(&plan.left_out)));
-        let pace = format!("{}, stretched by {}.{:03}", chaos.every, plan.pace / 1_000, plan.pace % 1_000);
+        let pace = format!("{}, multiplied by {}.{:03}", chaos.every, plan.pace / 1_000, plan.pace % 1_000);
         text.push_str(&wrapped("every", &pace));
     }
     if !plan.drawn.is_empty() {
@@ -190,8 +191,9 @@ fn head(scenario: &Scenario, plan: &Plan, seed: u64, arguments: &ExplainArgument
     }
     if scenario.chaos.is_some() {
         text.push_str(&format!(
-            "#\n# A line `within_budget` is left out if `keep = \"{}\"` or `max_concurrent` forbids it when it is\n\
-             # due, or if it would have no effect. Host terms are resolved at that time, too.\n",
+            "#\n# A `within_budget` fault is skipped if `keep = \"{}\"` or `max_concurrent` forbids it when it \
+             is\n# due, or if it would have no effect. Targets such as `controller` are also resolved at that \
+             time.\n",
             plan.scenario.expect.keep
         ));
     }
@@ -207,7 +209,7 @@ fn wrapped(name: &str, list: &str) -> String {
 /// Why a plan was not written.
 #[derive(Debug, thiserror::Error)]
 enum WriteError {
-    #[error("that is the scenario itself")]
+    #[error("that would overwrite the scenario itself")]
     SameFile,
     #[error(transparent)]
     Io(#[from] io::Error),

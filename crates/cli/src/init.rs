@@ -20,37 +20,37 @@ use crate::shared::answers::racks;
 use crate::shared::excerpt::{clip, excerpt};
 use crate::shared::terminal::Terminal;
 
-const HEADING: &str = "A running cluster";
+const HEADING: &str = "Import a running cluster";
 
 /// `simctl init`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl init first.toml         then: simctl check first.toml, simctl run first.toml --seed 42
-  simctl init --from kafka:broker1:9092                     watch it for a minute; write cluster.toml
+  simctl init --from kafka:broker1:9092                     observe for a minute; write cluster.toml
   simctl init shop.toml --from kafka:broker1:9092 --topic 'shop.*' --sample-records
 
-With --from it only reads: it creates no topic, joins no group and commits nothing.
+--from is read-only: it creates no topic, joins no group and commits nothing.
 The exit code is 6 if the cluster cannot be read.")]
 pub struct InitArguments {
-    /// The file to write; an existing file is not changed
+    /// The file to write; an existing file is never overwritten
     #[arg(value_name = "FILE", value_parser = typed(), required_unless_present = "from")]
     pub file: Option<PathBuf>,
-    /// Describe this cluster; FILE is cluster.toml by default
+    /// Import this cluster; FILE defaults to cluster.toml
     #[arg(long, value_name = "kafka:HOST:PORT", value_parser = cluster, help_heading = HEADING)]
     pub from: Option<On>,
-    /// TLS and SASL, in a client.properties of Kafka
+    /// A client.properties with TLS and SASL settings
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "from", help_heading = HEADING)]
     pub command_config: Option<PathBuf>,
-    /// How long to watch its rates and groups [default: 1m]
+    /// How long to observe traffic and groups [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = watch, requires = "from", help_heading = HEADING)]
     pub watch: Option<Duration>,
-    /// Only these topics and their groups; * is any text
+    /// Only these topics and their groups; * is a wildcard
     #[arg(long = "topic", value_name = "PATTERN", requires = "from", help_heading = HEADING)]
     pub topics: Vec<String>,
-    /// Only these groups and their topics; * is any text
+    /// Only these groups and their topics; * is a wildcard
     #[arg(long = "group", value_name = "PATTERN", requires = "from", help_heading = HEADING)]
     pub groups: Vec<String>,
-    /// Fetch records for sizes, keys and codecs; none is written
+    /// Fetch records to measure sizes, keys and codecs; none is saved
     #[arg(long, requires = "from", help_heading = HEADING)]
     pub sample_records: bool,
     /// With --from: print every assumed value with its reason
@@ -99,8 +99,8 @@ fn create(file: &Path, text: &str) -> io::Result<()> {
 /// Says why a file cannot be written, and returns the exit code.
 fn refuse(file: &Path, error: &io::Error, terminal: &mut Terminal) -> u8 {
     let why = match error.kind() {
-        io::ErrorKind::AlreadyExists => "it is there already, and is not written over".to_owned(),
-        io::ErrorKind::NotFound => "there is no such folder".to_owned(),
+        io::ErrorKind::AlreadyExists => "the file already exists and was not overwritten".to_owned(),
+        io::ErrorKind::NotFound => "the parent folder does not exist".to_owned(),
         _ => error.to_string(),
     };
     terminal.refuse_output(&format!("{}: {why}", file.display()), error)

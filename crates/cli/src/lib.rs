@@ -88,7 +88,7 @@ pub fn main(
     }
     let mut terminal = Terminal::new();
     if cli.command.expand_patterns() {
-        terminal.error("note: there is no folder `scenarios` here, so these are the scenarios that come with simctl");
+        terminal.error("note: no `scenarios` folder found here; using the built-in scenarios");
     }
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| dispatch(cli.command, &mut terminal)));
     computer::lock::release_claims();
@@ -100,7 +100,7 @@ pub fn main(
             BUG
         }
         Err(_) => {
-            terminal.error("error: this is a bug of simctl; the lines above show its place");
+            terminal.error("error: this is a bug in simctl; the lines above show where it occurred");
             BUG
         }
     };

@@ -19,17 +19,17 @@ use crate::shared::terminal::Terminal;
 /// `simctl list`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl list                    every scenario in scenarios/, else those in the program
-  simctl list --show power-loss  print one, as a file to begin with
+  simctl list                    every scenario in scenarios/, or else the built-in ones
+  simctl list --show power-loss  print a scenario to use as a starting point
   simctl list --tag nightly      those with a tag
   simctl list --plants           the bugs that `simctl run --plant` can inject
-  simctl list --rules            the names of the rules, as fingerprints have them
+  simctl list --rules            the rule names that appear in failure fingerprints
   simctl list --probes           the rare code paths that a scenario's `reach` can name")]
 pub struct ListArguments {
     /// List only scenarios with this tag
     #[arg(long, value_name = "TAG")]
     pub tag: Option<String>,
-    /// The folder of the scenarios
+    /// The scenario folder
     #[arg(default_value = "scenarios", value_name = "DIR", value_parser = typed())]
     pub folder: PathBuf,
     /// Print this scenario instead
@@ -41,7 +41,7 @@ pub struct ListArguments {
     /// List the rare code paths that `reach` can name instead
     #[arg(long, conflicts_with = "plants")]
     pub probes: bool,
-    /// List the rules of all checks instead; `!` marks those of records
+    /// List the rules of all checks instead; `!` marks rules about records
     #[arg(long, conflicts_with_all = ["plants", "probes"])]
     pub rules: bool,
 }

@@ -9,16 +9,16 @@ use server::paths::typed;
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct ClusterOptions {
-    /// A node's server.properties: the cluster that it describes
+    /// Simulate the cluster that this server.properties describes
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub config: Option<PathBuf>,
     /// The number of brokers
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=99))]
     pub brokers: Option<u32>,
-    /// The hardware: the name of a profile, or its file
+    /// The hardware profile: a built-in name or a file
     #[arg(long, value_name = "NAME")]
     pub profile: Option<String>,
-    /// For an OpenMessaging workload: the file of a Kafka driver
+    /// The Kafka driver file for an OpenMessaging workload
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub driver: Option<PathBuf>,
 }

@@ -9,16 +9,16 @@ use super::values::size;
 /// The commands of programs. They may hold secrets, so no message and no file has them.
 #[derive(Args, Clone, Debug, Default)]
 pub struct CommandArguments {
-    /// The command of another program, as a line for `sh`
+    /// The shell command of an additional program
     #[arg(long = "program", value_name = "NAME=COMMAND")]
     pub programs: Vec<String>,
-    /// A line for `sh` that must succeed before the programs start
+    /// A shell command that must succeed before the programs start
     #[arg(long, value_name = "COMMAND")]
     pub prepare: Option<String>,
-    /// A line for `sh` that must succeed when the programs have ended
+    /// A shell command that must succeed after the programs exit
     #[arg(long, value_name = "COMMAND")]
     pub verify: Option<String>,
-    /// End a run with programs that needs more
+    /// The memory limit of a run with programs
     #[arg(long, value_name = "SIZE", value_parser = size, default_value = "2GiB")]
     pub memory: u64,
     /// The program and its arguments

@@ -37,20 +37,23 @@ const fn exit(code: u8, meaning: &'static str) -> ExitCode {
 }
 
 pub const EXIT_CODES: &[ExitCode] = &[
-    exit(Verdict::Pass.exit_code(), "every invariant held and every SLO was met; or the command has done its work"),
-    exit(Verdict::Safety.exit_code(), "an invariant was broken, or a process crashed"),
-    exit(USAGE, "bad usage or a bad scenario; nothing ran"),
-    exit(Verdict::Slo.exit_code(), "safe, but an SLO was missed; or `compare --gate` found a regression"),
-    exit(Verdict::Inconclusive.exit_code(), "inconclusive: too little happened, or too little could be judged"),
-    exit(Verdict::Nondeterminism.exit_code(), "the same seed gave another trace"),
+    exit(Verdict::Pass.exit_code(), "success: every invariant held and every SLO was met"),
+    exit(Verdict::Safety.exit_code(), "an invariant was violated, or a process crashed"),
+    exit(USAGE, "invalid arguments or an invalid scenario; nothing was run"),
+    exit(
+        Verdict::Slo.exit_code(),
+        "no invariant was violated, but an SLO was missed or `compare --gate` found a regression",
+    ),
+    exit(Verdict::Inconclusive.exit_code(), "inconclusive: too little happened, or too little could be checked"),
+    exit(Verdict::Nondeterminism.exit_code(), "nondeterminism: two runs with the same seed produced different traces"),
     exit(UNFIT, "real brokers could not be run or cleaned up, or this machine could not be measured"),
-    exit(BUG, "a bug of simctl, a run that did not end, or a report that could not be written"),
-    exit(OUT_OF_TIME, "a sweep ran out of its `--budget`, and its runs had passed until then"),
+    exit(BUG, "a bug in simctl, a run that did not finish, or a report that could not be written"),
+    exit(OUT_OF_TIME, "a sweep used up its `--budget`; all completed runs passed"),
     exit(INTERRUPTED, "interrupted"),
 ];
 
 /// Which code several runs have together.
-pub const SEVERAL_RUNS: &str = "Several runs end with the first of 70, 5, 1, 4, 3, 0 that one of them has.";
+pub const SEVERAL_RUNS: &str = "With several runs, the most severe code is returned, in the order 70, 5, 1, 4, 3, 0.";
 
 const VERBOSE: &str =
     "WAVETANK_VERBOSE=1  Print the full tables instead of a one-screen summary, for example in scripts";

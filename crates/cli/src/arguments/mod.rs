@@ -42,17 +42,17 @@ use limits::Limits;
 #[derive(Args, Debug)]
 #[command(
     version = computer::program::version(),
-    about = "Runs a Kafka-protocol cluster in a simulated world, injects faults, and checks its invariants",
+    about = "Simulates a Kafka-protocol cluster, injects faults, and checks its invariants",
     after_help = "Examples:
   simctl run leader-failover --seed 42                  run one scenario, in any folder
   simctl init first.toml                                write a first scenario of your own
   simctl check first.toml                               find the mistakes in it
   simctl size mine.toml                                 how many consumers meet its SLOs
-  simctl whatif --set broker.session.timeout.ms=3000    what a setting makes better and worse
+  simctl whatif --set broker.session.timeout.ms=3000    what a setting improves or worsens
   simctl test -- python3 app.py                         your own program under ordinary faults
   simctl sweep swarm --seeds 300                        random clusters under random faults
   simctl run kip-101 --seed 28 --plant trunc_to_hw      watch a historical bug lose a record
-  simctl shrink results/runs/latest                     the smallest scenario that fails like it
+  simctl shrink results/runs/latest                     reduce a failure to a minimal scenario
   simctl serve                                          a real broker at 127.0.0.1:9092",
     arg_required_else_help = true
 )]
@@ -84,26 +84,26 @@ pub enum Command {
     Run(RunArguments),
     /// Run a scenario with many seeds or values, and group the failures by cause
     Sweep(SweepArguments),
-    /// Run your own program against a cluster with faults, and name its mistakes
+    /// Run your own program against a cluster with faults, and report its bugs
     Test(TestArguments),
-    /// Join the shards of a sweep or a run into one report: `report merge`
+    /// Merge the shards of a sweep or a run into one report: `report merge`
     #[command(subcommand)]
     Report(ReportCommand),
-    /// Make the smallest scenario that fails like a given run
+    /// Reduce a failed run to the smallest scenario that fails the same way
     Shrink(ShrinkArguments),
-    /// Make a run again, and print its events and messages in a window of time
+    /// Replay a run, and print the events and messages in a time window
     Replay(ReplayArguments),
-    /// Show where the time of a slow record went, wait by wait
+    /// Break down the latency of a slow record
     Why(WhyArguments),
-    /// Compare the figures of stored runs or sweeps; a gate against regressions
+    /// Compare the metrics of stored runs or sweeps, and detect regressions
     Compare(CompareArguments),
-    /// Draw stored runs over time, together in one SVG file
+    /// Plot the metrics of stored runs over time in one SVG file
     Plot(PlotArguments),
-    /// Show what a change of a setting makes better and worse under ordinary faults
+    /// Show what a setting change improves or worsens under common faults
     Whatif(WhatifArguments),
-    /// Show which failures of hosts and racks a cluster survives
+    /// Show which host and rack failures a cluster survives
     Survive(SurviveArguments),
-    /// Find the least number of consumers, partitions or brokers that meets the SLOs
+    /// Find the fewest consumers, partitions or brokers that meet the SLOs
     Size(SizeArguments),
     /// Measure a scenario on modelled hardware and on real brokers, side by side
     Bench(BenchArguments),
@@ -111,17 +111,17 @@ pub enum Command {
     Calibrate(CalibrateArguments),
     /// Test the checks themselves: how many seeds does it take to find an injected bug?
     Hunt(HuntArguments),
-    /// Remove what interrupted runs have left on real clusters
+    /// Remove what interrupted runs left behind on real clusters
     Clean(CleanArguments),
-    /// Check a recorded history of your clients for lost, repeated or reordered records
+    /// Check a recorded client history for lost, duplicated or reordered records
     Judge(JudgeArguments),
-    /// Find the mistakes in scenario files, without running them
+    /// Validate scenario files without running them
     Check(CheckArguments),
-    /// Show why a run failed; or print a scenario with its defaults, or the plan of a seed
+    /// Show why a run failed, a scenario's defaults, or what a seed generates
     Explain(ExplainArguments),
     /// List the scenarios by subject, each with its description
     List(ListArguments),
-    /// Write a first scenario, or that of a running cluster
+    /// Write a starter scenario, or import one from a running cluster
     Init(InitArguments),
     /// Print the JSON schema of scenario files, for editors
     #[command(after_help = "Examples:
@@ -129,11 +129,11 @@ pub enum Command {
 
 Taplo and Even Better TOML use it for a file that begins with: #:schema ./scenario.schema.json")]
     Schema,
-    /// Print the script with which a shell completes commands and options
+    /// Print a shell completion script
     Completions(CompletionsArguments),
     /// Start real brokers, like `wavetank-broker`; or a simulated cluster (--control)
     Serve(ServeArguments),
-    /// Give commands to the cluster of `serve --control`: faults, waits, its state
+    /// Control a `serve --control` cluster: inject faults, wait for events, show status
     Ctl(CtlArguments),
 }
 

@@ -17,13 +17,13 @@ use crate::shared::terminal::Terminal;
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct NightlyOptions {
-    /// Fail only for alarms that this file does not cover
+    /// Fail only on failures that this file does not list
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub known: Option<PathBuf>,
-    /// With --known: the file of past nights, to read and to extend
+    /// With --known: the sweep history file to read and update
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "known")]
     pub nights: Option<PathBuf>,
-    /// With --known: the date, like 2027-01-30; by default that in UTC
+    /// With --known: today's date, like 2027-01-30 [default: UTC]
     #[arg(long, value_name = "DAY", value_parser = day, requires = "known")]
     pub today: Option<NaiveDate>,
 }

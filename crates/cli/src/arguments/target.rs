@@ -61,19 +61,19 @@ pub struct TargetArguments {
     /// sim, local (real brokers on this machine), or kafka:HOST:PORT
     #[arg(long, value_name = "TARGET", value_parser = On::read, help_heading = HEADING)]
     pub on: Option<On>,
-    /// The commands that begin and end faults on a cluster of `--on kafka:`
+    /// Commands that inject and heal faults for `--on kafka:`
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub hooks: Option<PathBuf>,
-    /// The commands that start another broker than ours for `--on local`
+    /// Commands that start a different broker for `--on local`
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub broker: Option<PathBuf>,
-    /// TLS and SASL for `--on kafka:`, in a client.properties of Kafka
+    /// A client.properties with TLS and SASL for `--on kafka:`
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub command_config: Option<PathBuf>,
-    /// What all names on `--on kafka:` begin with, like team-a.
+    /// Topic and group name prefix for `--on kafka:`, like team-a.
     #[arg(long, value_name = "TEXT", value_parser = prefix, requires = "on", help_heading = HEADING)]
     pub prefix: Option<String>,
-    /// The most bytes of records that a run writes [default: 1GiB on kafka:]
+    /// Limit on the record bytes produced [default: 1GiB on kafka:]
     #[arg(long, value_name = "SIZE", value_parser = size, requires = "on", help_heading = HEADING)]
     pub max_bytes: Option<u64>,
 }
@@ -110,31 +110,31 @@ pub enum Generator {
 pub struct RealArguments {
     #[command(flatten)]
     pub target: TargetArguments,
-    /// Leave out the faults that the target cannot do
+    /// Skip the faults that the target does not support
     #[arg(long, requires = "on", help_heading = HEADING)]
     pub skip_faults: bool,
     /// Print what the run would create, write and do; change nothing
     #[arg(long, requires = "on", help_heading = HEADING)]
     pub dry_run: bool,
-    /// Keep counts instead of each record: auto (high rates), on or off
+    /// Track counts, not each record: auto (high rates), on or off
     #[arg(long, value_name = "WORD", requires = "on", hide_possible_values = true, help_heading = HEADING)]
     pub generator: Option<Generator>,
-    /// Make this share of the load; `simctl report merge` joins the shares
+    /// Run one shard of the workload; see `simctl report merge`
     #[arg(long, value_name = "K/N", value_parser = Shard::read, requires_all = ["run", "start_at"], help_heading = HEADING)]
     pub shard: Option<Shard>,
-    /// The name of the run in its prefix, wavetank-ID-; drawn if not given
+    /// The run id in the name prefix wavetank-ID- [default: random]
     #[arg(long, value_name = "ID", value_parser = run_id, requires = "on", help_heading = HEADING)]
     pub run: Option<String>,
     /// When the phases begin: 2027-01-05T09:30:00Z, or seconds since 1970
     #[arg(long, value_name = "TIME", value_parser = date, requires = "on", help_heading = HEADING)]
     pub start_at: Option<Timestamp>,
-    /// Watch: show figures until Ctrl-C, which gives the verdict
+    /// Show live metrics until Ctrl-C, then print the verdict
     #[arg(long, requires = "on", conflicts_with_all = ["shard", "generator"], help_heading = HEADING)]
     pub until_interrupted: bool,
-    /// How often a watch shows figures and runs its checks [default: 10s]
+    /// How often to show live metrics and run checks [default: 10s]
     #[arg(long, value_name = "TIME", value_parser = interval, requires = "until_interrupted", help_heading = HEADING)]
     pub every: Option<Duration>,
-    /// Serve the figures of a watch to Prometheus here, at /metrics
+    /// Serve live Prometheus metrics at this address, under /metrics
     #[arg(long, value_name = "HOST:PORT", value_parser = address, requires = "until_interrupted", help_heading = HEADING)]
     pub metrics: Option<Address>,
 }

@@ -10,51 +10,51 @@ use scenario::units::ParseError;
 /// Why the value of an option cannot be read.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ValueError {
-    #[error("a share is from 0% to 100%, like 5%")]
+    #[error("expected a percentage from 0% to 100%, like 5%")]
     Share,
-    #[error("there is no figure `{key}`; {advice}")]
+    #[error("unknown metric `{key}`; {advice}")]
     UnknownMetric { key: String, advice: String },
-    #[error("the form is 5%, FIGURE=5% or FIGURE=any")]
+    #[error("expected 5%, METRIC=5% or METRIC=any")]
     Allowance,
-    #[error("a number from 1 on, or `all`")]
+    #[error("expected a positive integer or `all`")]
     AtMost,
-    #[error("a number from 1 on")]
+    #[error("expected a positive integer")]
     AtLeastOne,
-    #[error("a time longer than 0, like 90s")]
+    #[error("expected a positive duration, like 90s")]
     ZeroTime,
     #[error("{}", .0.title)]
     Time(ParseError),
-    #[error("{}; a time is like 20.114s", .0.title)]
+    #[error("{}; expected a time like 20.114s", .0.title)]
     Instant(ParseError),
-    #[error("{}; a size is like 64GiB", .0.title)]
+    #[error("{}; expected a size like 64GiB", .0.title)]
     Size(ParseError),
-    #[error("the form is TOPIC/PARTITION@OFFSET, like orders/0@1500")]
+    #[error("expected TOPIC/PARTITION@OFFSET, like orders/0@1500")]
     Record,
-    #[error("a day is like 2027-01-30")]
+    #[error("expected a date like 2027-01-30")]
     Day,
-    #[error("the form is A..B")]
+    #[error("expected A..B")]
     Window,
     #[error(transparent)]
     Number(#[from] std::num::ParseIntError),
-    #[error("the form is trace:HASH, 8 to 32 hexadecimal digits")]
+    #[error("expected trace:HASH, with 8 to 32 hexadecimal digits")]
     Trace,
-    #[error("the form is KEY=VALUE, like load.writers.rate=4k/s")]
+    #[error("expected KEY=VALUE, like load.writers.rate=4k/s")]
     Set,
-    #[error("a target is sim, local or kafka:HOST:PORT, like kafka:localhost:9092")]
+    #[error("expected sim, local or kafka:HOST:PORT, like kafka:localhost:9092")]
     Target,
-    #[error("a cluster is kafka:HOST:PORT, like kafka:localhost:9092")]
+    #[error("expected kafka:HOST:PORT, like kafka:localhost:9092")]
     Cluster,
-    #[error("the time is from 1s to 1h, like 1m")]
+    #[error("expected a duration from 1s to 1h, like 1m")]
     Watch,
-    #[error("an id has 1 to 40 letters and digits, like night7")]
+    #[error("expected 1 to 40 letters and digits, like night7")]
     RunId,
-    #[error("a prefix has 1 to 100 letters, digits, `.`, `_` and `-`, like team-a.")]
+    #[error("expected 1 to 100 letters, digits, `.`, `_` and `-`, like team-a.")]
     Prefix,
-    #[error("the time is from 100ms to 10min")]
+    #[error("expected a duration from 100ms to 10min")]
     Interval,
-    #[error("an address is like 127.0.0.1:9404, or 0.0.0.0:9404 for all interfaces")]
+    #[error("expected an address like 127.0.0.1:9404, or 0.0.0.0:9404 for all interfaces")]
     Address,
-    #[error("a time is like 2027-01-05T09:30:00Z, or what `date +%s` prints")]
+    #[error("expected a timestamp like 2027-01-05T09:30:00Z, or Unix time in seconds")]
     Date,
 }
 

@@ -12,8 +12,8 @@ pub fn page() -> String {
     program.build();
     let mut page = "# Commands\n\n".to_owned();
     page += &paragraph(
-        "Every command of `simctl`, with its options and examples. `simctl help COMMAND` prints the same. [Errors and \
-         exit codes](docs/reference/generated/errors.md) says how a command can end.",
+        "Every command of `simctl`, with its options and examples. `simctl help COMMAND` prints the same. [Errors \
+         and exit codes](docs/reference/generated/errors.md) lists the exit codes.",
     );
     let mut rows = Vec::new();
     for Group { heading, commands } in GROUPS {
@@ -31,7 +31,8 @@ pub fn page() -> String {
         }
     }
     page += "## Limits of a simulated run\n\n";
-    page += &paragraph("Every command accepts these options. They have an effect on those that name them above.");
+    page +=
+        &paragraph("Every command accepts these options, but they only affect the commands that mention them above.");
     page + &options(&limits)
 }
 

@@ -47,18 +47,19 @@ pub fn page() -> String {
     let mut page = "# Errors and exit codes\n\n## Exit codes\n\n".to_owned();
     page += &table(&["code", "meaning"], &exits);
     page += &paragraph(&format!(
-        "{SEVERAL_RUNS} Real brokers (`simctl serve` without `--control`, and `wavetank-broker`) end with 0 if they \
-         stopped in good order, 1 if they could not start or go on, and 2 for bad usage. The page of \
-         [commands](docs/reference/generated/commands.md) says where another command gives a code a meaning of its own."
+        "{SEVERAL_RUNS} Real brokers (`simctl serve` without `--control`, and `wavetank-broker`) exit with 0 after \
+         a clean shutdown, 1 if they could not start or continue, and 2 for invalid arguments. \
+         [Commands](docs/reference/generated/commands.md) notes where a command gives a code a special meaning."
     ));
     page += "## Errors\n\n";
     page += &paragraph(
-        "Every command that reads a scenario reports all its problems at once, each with a code, its place, and what \
-         may have been meant. `simctl check FILE` does only that. After an error nothing runs, and the exit code is 2.",
+        "Every command that reads a scenario reports its problems together, each with a code, a location and, where \
+         possible, a suggestion. `simctl check FILE` validates a scenario without running it. If there is an error, \
+         nothing runs and the exit code is 2.",
     );
     page += &table(&["code", "what is wrong"], &errors);
     page += "## Warnings\n\n";
-    page += &paragraph("A warning points at its line and stops nothing. Some codes are both an error and a warning.");
+    page += &paragraph("A warning does not prevent the run. Some codes can be either an error or a warning.");
     page + &table(&["code", "what may be wrong"], &warnings)
 }
 

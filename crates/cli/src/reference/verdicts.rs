@@ -29,8 +29,8 @@ pub fn page() -> String {
     page += "## Exit causes\n\n";
     page += &paragraph(
         "A simulated node that exits by itself fails the run, unless a fault explains the exit. Besides the causes \
-         below, a node may exit over a partition that a fault damaged or removed, or refuse to start with another \
-         node's log directory. A panic always fails the run.",
+         below, a node may exit because of a partition that a fault damaged or removed, or refuse to start with \
+         another node's log directory. A panic always fails the run.",
     );
     page + &table(&["cause", "the exit is expected"], &rows(EXIT_CAUSES, "ExitCause", " Expected "))
 }

@@ -26,7 +26,11 @@ fn without_programs(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
     let Some(program) = reading.scenario.programs.first() else { return Ok(reading) };
     reading
         .problems
-        .error(code::NOT_TOGETHER, program.name.span.clone(), "this command cannot run a scenario with a program")
+        .error(
+            code::NOT_TOGETHER,
+            program.name.span.clone(),
+            "this command cannot run a scenario that has a [program] table",
+        )
         .label(format!("run it with `simctl test {} -- COMMAND`", shell_word(&reading.source.path)));
     Err(Box::new(Rejection { problems: reading.problems, source: reading.source }))
 }
@@ -48,11 +52,15 @@ fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Re
         return read_text(read, name, text, sets);
     }
     if is_known_path(path) {
-        let advice = format!("give it to a sweep: --known {}", shell_word(&name));
-        return Err(Rejection::unreadable(&name, "this is the name of known alarms, not of a scenario", Some(advice)));
+        let advice = format!("pass it to `simctl sweep` with --known {}", shell_word(&name));
+        return Err(Rejection::unreadable(
+            &name,
+            "this is a known-failures file (*.known.toml), not a scenario",
+            Some(advice),
+        ));
     }
     if path.is_dir() {
-        let inside = format!("give its files: {}", path.join("*.toml").display());
+        let inside = format!("pass the files in it: {}", path.join("*.toml").display());
         return Err(Rejection::unreadable(&name, "this is a folder, not a scenario", Some(inside)));
     }
     let bytes = input::read(path, input::SCENARIO_MAX).map_err(|error| match error.kind() {
@@ -65,10 +73,10 @@ fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Re
             Rejection::unreadable(
                 &name,
                 "there is no such file",
-                Some(format!("{meant}`simctl list` shows what there is")),
+                Some(format!("{meant}`simctl list` shows the available scenarios")),
             )
         }
-        _ => Rejection::unreadable(&name, format!("failed to read it: {error}"), None),
+        _ => Rejection::unreadable(&name, format!("failed to read the file: {error}"), None),
     })?;
     read(&name, &bytes, sets, Some(&Beside(path)))
 }

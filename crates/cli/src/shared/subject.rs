@@ -21,7 +21,7 @@ use crate::arguments::values::set;
 /// Names one run.
 #[derive(Args, Clone, Debug, Default)]
 pub struct SubjectArguments {
-    /// The folder of a run, its token, or a scenario with --seed
+    /// A run's folder or token, or a scenario with --seed
     #[arg(value_name = "RUN", value_parser = typed())]
     pub run: PathBuf,
     /// The seed, if RUN is a scenario
@@ -29,7 +29,7 @@ pub struct SubjectArguments {
     pub seed: Option<u64>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by its path
+    /// Override a Kafka property on all nodes, or a scenario key
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// Inject a bug into the broker; `simctl list --plants` names them
@@ -40,32 +40,32 @@ pub struct SubjectArguments {
 /// Why a run cannot be found, or not be made again.
 #[derive(Debug, thiserror::Error)]
 pub enum SubjectError {
-    #[error("`{name}` is no run's folder (results/runs/SCENARIO/SEED) and no token; a scenario needs --seed N")]
+    #[error(
+        "`{name}` is neither a run folder (results/runs/SCENARIO/SEED) nor a run token; for a scenario, add --seed N"
+    )]
     NoSeed { name: String },
     #[error("the scenario cannot be read\n{}", .0.problems.render(&.0.source, false))]
     Scenario(Box<Rejection>),
-    #[error(
-        "{name} ran on real brokers, and only a simulated run can be made again; its summary.txt has what is known"
-    )]
+    #[error("{name} ran on real brokers, and only simulated runs can be replayed; see its summary.txt for the results")]
     Real { name: String },
-    #[error("{0}; name the run by its scenario and --seed N, or run it again")]
+    #[error("{0}; specify the scenario and --seed N instead, or run it again")]
     NoToken(folder::ReadError),
     #[error(transparent)]
     Token(#[from] search::token::TokenError),
     #[error(transparent)]
     Unreadable(#[from] folder::ReadError),
-    #[error("the seed differs: the run has {own}, not {given}")]
+    #[error("the seed differs: the stored run used {own}, not {given}")]
     OtherSeed { own: u64, given: u64 },
-    #[error("the options differ: the run has{}, not{given}", if own.is_empty() { " none" } else { own })]
+    #[error("the options differ: the stored run used{}, not{given}", if own.is_empty() { " none" } else { own })]
     OtherOptions { own: String, given: String },
     #[error(
-        "a run with a program is repeated from its journal, so name it by its folder; \
-         `simctl test` makes a new run"
+        "a run with a program is replayed from the journal in its folder, so specify that folder; `simctl test` \
+         starts a new run"
     )]
     NeedsFolder,
     #[error(transparent)]
     Journal(#[from] explain::journal::UnusableJournal),
-    #[error("{}\n       nothing was run; --force runs it nevertheless", differences.join("\n       "))]
+    #[error("{}\n       nothing was run; --force runs it anyway", differences.join("\n       "))]
     Differs { differences: Vec<String> },
     #[error(transparent)]
     Plant(#[from] probe::PlantError),
@@ -162,7 +162,7 @@ impl Subject {
         let now = digest(&plan.resolved());
         if build_name(&own) != token.build {
             differences.push(format!(
-                "the build differs: {} made the run, and this is {}",
+                "the build differs: the run was recorded by {}, but this is {}",
                 token.build,
                 build_name(&own)
             ));
@@ -171,8 +171,10 @@ impl Subject {
         let is_untouched = folder.is_some() && digest(&folder::read(&file)?) == token.plan;
         if !is_untouched && now != token.plan {
             let file = file.display();
-            differences
-                .push(format!("the scenario differs: the run had the plan {}, and {file} gives {now}", token.plan));
+            differences.push(format!(
+                "the scenario differs: the stored run has the plan hash {}, but {file} now gives {now}",
+                token.plan
+            ));
         }
         let journal_name = run_name(&token.build, seed, &token.plan);
         Ok(Self { path, seed, sets, plant, plan, trace: Some(token.trace), folder, journal_name, differences })
@@ -225,7 +227,7 @@ impl Subject {
     pub fn other_trace(&self, played: &RecordedRun) -> Option<String> {
         let now = &played.result.trace_hash[..8];
         let before = self.trace.as_ref().filter(|before| *before != now)?;
-        Some(format!("the trace differs: it is {now}, and the run had {before}; this is another run"))
+        Some(format!("the trace differs: expected {before}, got {now}; the original run was not reproduced"))
     }
 
     /// The arguments that name the run in a command.

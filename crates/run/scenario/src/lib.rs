@@ -180,7 +180,7 @@ fn read_checking(
     let of_files = problems.list.len();
     if root.is_empty() && !problems.has_errors() {
         let what_to_do = "`simctl init FILE` writes a first scenario".to_owned();
-        return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
+        return Err(Rejection::unreadable(path, "this file is empty or contains only comments", Some(what_to_do)));
     }
     syntax::document::guessed(&root, &decoded, &mut problems);
     let themes = generate::themes::take(&mut root, &changes, &source, &mut problems);

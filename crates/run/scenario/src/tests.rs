@@ -113,7 +113,7 @@ fn the_properties_of_a_host_are_checked_together() {
 
 /// Cuts each list of keys after its third key, so that a new key changes no snapshot.
 pub(crate) fn shorten_key_lists(text: &str) -> String {
-    let list = regex_lite::Regex::new(r"((?:keys|drawn) here: \w+, \w+, \w+).*").unwrap();
+    let list = regex_lite::Regex::new(r"((?:valid keys|vary here): \w+, \w+, \w+).*").unwrap();
     list.replace_all(text, "$1").into_owned()
 }
 
@@ -181,13 +181,13 @@ fn each_mistake_has_a_code_and_a_suggestion() {
             code::UNKNOWN_PROPERTY,
             "did you mean `min.insync.replicas`?",
         ),
-        ("\"min.insync.replicas\" = 2", "\"node.id\" = 2", code::UNKNOWN_PROPERTY, "take this line out"),
+        ("\"min.insync.replicas\" = 2", "\"node.id\" = 2", code::UNKNOWN_PROPERTY, "remove this line"),
         ("\"min.insync.replicas\" = 2", "\"min.insync.replicas\" = \"two\"", code::OUT_OF_RANGE, "not a whole number"),
-        ("\"min.insync.replicas\" = 2", "min.insync.replicas = 2", code::WRONG_TYPE, "write it in quotes"),
+        ("\"min.insync.replicas\" = 2", "min.insync.replicas = 2", code::WRONG_TYPE, "must be quoted"),
         ("profile = \"ideal\"", "profile = \"cloud-gp3\"", code::UNKNOWN_WORD, "did you mean `cloud-ssd`?"),
         ("profile = \"ideal\"", "profile = \"ideel\"", code::UNKNOWN_WORD, "did you mean `ideal`?"),
         ("[hardware.b3]", "[hardware.b9]", code::NO_SUCH_HOST, "hosts: b1, b2, b3"),
-        ("latency = \"200us\"", "latency = \"200 ticks\"", code::BAD_DURATION, "`ticks` is no unit of time"),
+        ("latency = \"200us\"", "latency = \"200 ticks\"", code::BAD_DURATION, "`ticks` is not a valid unit of time"),
         ("replicas   = 3", "replicas = 4", code::TOO_FEW_BROKERS, "a broker of its own"),
         (
             "replicas   = 3",
@@ -208,26 +208,26 @@ fn each_mistake_has_a_code_and_a_suggestion() {
             code::NOT_TOGETHER,
             "both produces and consumes",
         ),
-        ("rate    = \"2k/s\"", "rate = \"fast\"", code::BAD_RATE, "`fast` is no rate"),
-        ("record  = \"1KiB\"", "record = \"1k\"", code::BAD_SIZE, "`k` may be powers of 1000 or of 1024"),
+        ("rate    = \"2k/s\"", "rate = \"fast\"", code::BAD_RATE, "`fast` is not a valid rate"),
+        ("record  = \"1KiB\"", "record = \"1k\"", code::BAD_SIZE, "`k` could mean powers of 1000 or of 1024"),
         ("record  = \"1KiB\"", "record = \"4B\"", code::OUT_OF_RANGE, "from 16B to 64MiB"),
         ("record  = \"1KiB\"", "keys = \"zipf(10)\"", code::OUT_OF_RANGE, "and an exponent"),
-        ("record  = \"1KiB\"", "acks = 1\nidempotent = true", code::NOT_TOGETHER, "it takes `acks = \"all\"`"),
+        ("record  = \"1KiB\"", "acks = 1\nidempotent = true", code::NOT_TOGETHER, "idempotence needs `acks = \"all\"`"),
         (
             "record  = \"1KiB\"",
             "in_flight = 6\nidempotent = true",
             code::NOT_TOGETHER,
-            "it takes `in_flight = 5` or less",
+            "needs `in_flight` of at most 5",
         ),
-        ("consume = \"orders\"", "consume = \"orders\"\ncommit = \"every 1s\"", code::NOT_TOGETHER, "name the `group`"),
+        ("consume = \"orders\"", "consume = \"orders\"\ncommit = \"every 1s\"", code::NOT_TOGETHER, "set `group`"),
         (
             "consume = \"orders\"",
             "consume = \"orders\"\ngroup = \"billing\"\nassignor = \"uniform\"",
             code::NOT_TOGETHER,
             "`range` or `cooperative-sticky`",
         ),
-        ("for = \"15s\"", "for = \"0s\"", code::OUT_OF_RANGE, "a phase of no length"),
-        ("name = \"steady\"", "name = \"warmup\"", code::NAMED_TWICE, "there is a phase `warmup` already"),
+        ("for = \"15s\"", "for = \"0s\"", code::OUT_OF_RANGE, "a phase must be longer than zero"),
+        ("name = \"steady\"", "name = \"warmup\"", code::NAMED_TWICE, "duplicate phase name `warmup`"),
         ("pause = [\"writers\"]", "pause = [\"writer\"]", code::NO_SUCH_LOAD, "did you mean `writers`?"),
         ("at = \"steady\", kill", "at = \"stedy\", kill", code::NO_SUCH_PHASE, "did you mean `steady`?"),
         ("kill = \"leader(orders/0)\"", "crash = \"b1\"", code::UNKNOWN_WORD, "unknown fault `crash`"),
@@ -244,16 +244,21 @@ fn each_mistake_has_a_code_and_a_suggestion() {
             "kill = \"leader(orders/0)\"",
             "kill = [\"b1\", \"b2\"]",
             code::QUORUM_LOSS,
-            "2 of 3 voters of the quorum are down now",
+            "2 of 3 controller quorum voters down",
         ),
-        ("kill = \"leader(orders/0)\"", "kill = \"b1\", pause = \"b2\"", code::NOT_TOGETHER, "one fault, one line"),
+        (
+            "kill = \"leader(orders/0)\"",
+            "kill = \"b1\", pause = \"b2\"",
+            code::NOT_TOGETHER,
+            "each fault as a separate entry",
+        ),
         (
             "kill = \"leader(orders/0)\", restart_after",
             "kill = \"leader(orders/0)\", for",
             code::UNKNOWN_KEY,
             "did you mean `restart_after`?",
         ),
-        ("cut = \"b1 -> {b2, b3}\"", "cut = \"b1 to b2\"", code::BAD_TERM, "`b1 to b2` is no link"),
+        ("cut = \"b1 -> {b2, b3}\"", "cut = \"b1 to b2\"", code::BAD_TERM, "`b1 to b2` is not a valid link"),
         ("fsync = \"x40\"", "fsync = \"40\"", code::BAD_DURATION, "a factor like `x40`"),
         ("at = \"21s\"", "at = \"51s\"", code::AFTER_THE_END, "the last phase ends at 50s"),
         ("produce.p99 in steady", "produce.p98 in steady", code::BAD_SLO, "unknown metric `produce.p98`"),
@@ -289,15 +294,15 @@ fn an_allowed_quorum_loss_is_not_reported() {
 fn an_unmeasured_fault_is_only_a_warning() {
     let (said, codes) = problems_with("pause = [\"writers\"]", "pause = [\"writers\"], measure = false");
     assert_eq!(codes, [code::AFTER_THE_LAST_MEASURED]);
-    assert!(said.starts_with("warning[S102]: slow_disk at 21s lies after the last measured phase"), "{said}");
+    assert!(said.starts_with("warning[S102]: slow_disk at 21s is after the last measured phase"), "{said}");
 }
 
 #[test]
 fn contradictions_are_warnings_at_their_line() {
     let old = "  { at = \"steady+1s\", cut = \"b1 -> {b2, b3}\", for = \"6s\" },";
     let table: &[(&[&str], &str, &str)] = &[
-        (&[r#"cut = "b1 | b1""#], "`cut` between b1 and itself has no effect", "`isolate` cuts it off"),
-        (&[r#"cut = "b1 -> {b2, b3}", for = "2h""#], "`for` 120min reaches beyond the end", "ends at 50s"),
+        (&[r#"cut = "b1 | b1""#], "`cut` between b1 and itself has no effect", "`isolate` to cut it off"),
+        (&[r#"cut = "b1 -> {b2, b3}", for = "2h""#], "`for` 120min extends past the end", "ends at 50s"),
         (&[r#"kill = "b1", restart_after = "2h""#], "`restart_after` 120min comes after the end", "ends at 50s"),
         (
             &[r#"kill = "b1""#, r#"pause = "b1", for = "2s""#],
@@ -308,33 +313,45 @@ fn contradictions_are_warnings_at_their_line() {
         (
             &[r#"kill = "b1", restart_after = "5s""#, r#"isolate = "b1", for = "2s""#],
             "`isolate` has no effect on b1",
-            "since 6s",
+            "active from 6s",
         ),
         (
             &[r#"slow_disk = "b1", fsync = "20ms", for = "4s""#, r#"slow_disk = "b1", fsync = "1us", for = "2s""#],
-            "makes no disk slower",
-            "an fsync of b1 takes 20ms by `slow_disk`, since 6s",
+            "does not slow down any disk",
+            "an fsync on b1 already takes 20ms because of `slow_disk`, active from 6s",
         ),
-        (&[r#"slow_disk = "b1", fsync = "1ms""#], "makes no disk slower", "an fsync of b1 takes 1ms without it"),
-        (&[r#"slow_link = "b1 | b2", latency = "10us""#], "makes no link slower", "takes 200us one way"),
         (
-            &[r#"cut = "b1 | b2", for = "9s""#, r#"cut = "b1 | b2", for = "1s""#],
-            "does what another fault does",
-            "until 15s",
+            &[r#"slow_disk = "b1", fsync = "1ms""#],
+            "does not slow down any disk",
+            "an fsync on b1 already takes 1ms without this fault",
         ),
+        (
+            &[r#"slow_link = "b1 | b2", latency = "10us""#],
+            "does not slow down any link",
+            "one-way latency is already 200us",
+        ),
+        (&[r#"cut = "b1 | b2", for = "9s""#, r#"cut = "b1 | b2", for = "1s""#], "duplicates a fault", "until 15s"),
         (
             &[r#"clock_offset = "b1", by = "5s", for = "9s""#, r#"clock_offset = "b1", by = "-5s""#],
-            "undoes another fault",
-            "`clock_offset`, since 6s",
+            "cancels out another clock fault",
+            "`clock_offset`, active from 6s",
         ),
-        (&[r#"delete_topic = "orders""#, r#"delete_records = "orders""#], "finds no topic `orders`", "since 6s"),
+        (
+            &[r#"delete_topic = "orders""#, r#"delete_records = "orders""#],
+            "topic `orders` is deleted",
+            "active from 6s",
+        ),
         (
             &[r#"lost_message = "Fetch answers writers-1 -> b1""#],
-            "`lost_message` never strikes: writers-1 gets no such requests",
-            "brokers answer them: b1, b2, b3",
+            "`lost_message` never triggers: writers-1 does not receive these requests",
+            "go to the brokers: b1, b2, b3",
         ),
-        (&[r#"cut = "b1 | b2", for = "500ms""#, r#"heal = "cut""#], "finds nothing to heal", "is over since 6500ms"),
-        (&[r#"reset_connections = "b1""#, r#"heal = "reset_connections""#], "finds nothing to heal", "is over at once"),
+        (&[r#"cut = "b1 | b2", for = "500ms""#, r#"heal = "cut""#], "finds nothing to heal", "already ended at 6500ms"),
+        (
+            &[r#"reset_connections = "b1""#, r#"heal = "reset_connections""#],
+            "finds nothing to heal",
+            "is instantaneous",
+        ),
     ];
     for (faults, title, label) in table {
         let lines = faults
@@ -382,11 +399,21 @@ fn what_says_or_does_little_is_a_warning() {
             "produce.p99 in steady <= 25ms",
             "produce.p99 in steady <= 300us",
             code::NEVER_MET,
-            "a link takes 200us one way",
+            "the link latency is 200us one way",
         ),
-        ("[expect]", "[security]\nprotocol = 'SSL'\nmechanism = 'PLAIN'\n[expect]", code::IN_VAIN, "has no mechanism"),
-        ("[expect]", "[security]\nquotas.readers.producer_byte_rate = 9\n[expect]", code::IN_VAIN, "limits no load"),
-        ("throughput in steady >= 98% of steady", "throughput >= 4k/s", code::NEVER_MET, "the loads offer 2k/s"),
+        (
+            "[expect]",
+            "[security]\nprotocol = 'SSL'\nmechanism = 'PLAIN'\n[expect]",
+            code::IN_VAIN,
+            "does not use a SASL mechanism",
+        ),
+        (
+            "[expect]",
+            "[security]\nquotas.readers.producer_byte_rate = 9\n[expect]",
+            code::IN_VAIN,
+            "does not apply to any load",
+        ),
+        ("throughput in steady >= 98% of steady", "throughput >= 4k/s", code::NEVER_MET, "the loads send only 2k/s"),
         (
             "consume = \"orders\"",
             "consume = \"audit\"\n[topics.audit]\nreplicas = 3",
@@ -397,7 +424,7 @@ fn what_says_or_does_little_is_a_warning() {
             "disk    = { fsync = \"1ms\" }\n\n[hardware.b3]\ndisk = { fsync = \"9ms\" }",
             "",
             code::IDEAL_HARDWARE,
-            "real hardware is slower",
+            "unrealistically fast hardware",
         ),
     ];
     for (old, new, wanted, words) in table {
@@ -411,38 +438,34 @@ fn what_says_or_does_little_is_a_warning() {
 fn mistakes_in_messages_and_events_are_explained() {
     let table: &[(&str, &str, &str)] = &[
         (r#"lost_message = "Ftech requests b1 -> b2""#, code::UNKNOWN_WORD, "did you mean `Fetch`?"),
-        (r#"lost_message = "Fetch b1 -> b2""#, code::BAD_TERM, "like `Fetch requests b2 -> b1`"),
+        (r#"lost_message = "Fetch b1 -> b2""#, code::BAD_TERM, "for example `Fetch requests b2 -> b1`"),
         (r#"lost_message = "Fetch requests b1 -> b9""#, code::NO_SUCH_HOST, "there is no host `b9`"),
         (r#"late_message = "Fetch requests b1 -> b2""#, code::MISSING_KEY, "`by` is missing"),
         (r#"lost_message = "Fetch requests b1 -> b2", nth = 0"#, code::OUT_OF_RANGE, "from 1 to 1000000"),
         (r#"force_error = "Produce writers-1 -> b1""#, code::MISSING_KEY, "`code` is missing"),
-        (
-            r#"force_error = "Produce writers-1 -> b1", code = 16"#,
-            code::UNKNOWN_WORD,
-            "NOT_COORDINATOR cannot be forced",
-        ),
+        (r#"force_error = "Produce writers-1 -> b1", code = 16"#, code::UNKNOWN_WORD, "cannot return NOT_COORDINATOR"),
         (
             r#"force_error = "Produce writers-1 -> b1", code = 0"#,
             code::UNKNOWN_WORD,
-            "errors of Produce: NOT_LEADER_OR",
+            "error codes for Produce: NOT_LEADER_OR",
         ),
         (r#"force_error = "Produce writers-1 -> b1", code = "not_enough_replica""#, code::UNKNOWN_WORD, "did you mean"),
         (r#"force_error = "{Produce, Fetch} writers-1 -> b1", code = 19"#, code::UNKNOWN_WORD, "on Produce and Fetch"),
-        (r#"force_error = "writers-1 -> b1", code = 6"#, code::BAD_TERM, "names no API"),
-        (r#"force_error = "Produce answers b1 -> writers-1", code = 6"#, code::BAD_TERM, "takes requests"),
-        (r#"force_error = "Vote writers-1 -> b1", code = 6"#, code::BAD_TERM, "APIs with errors: Produce, Fetch"),
+        (r#"force_error = "writers-1 -> b1", code = 6"#, code::BAD_TERM, "does not name an API"),
+        (r#"force_error = "Produce answers b1 -> writers-1", code = 6"#, code::BAD_TERM, "applies only to requests"),
+        (r#"force_error = "Vote writers-1 -> b1", code = 6"#, code::BAD_TERM, "supported APIs: Produce, Fetch"),
         (r#"force_error = "Produce b2 -> b1", code = 6"#, code::NOT_TOGETHER, "only clients send Produce"),
         (r#"force_error = "AlterPartition writers-1 -> b1", code = 41"#, code::NOT_TOGETHER, "only nodes send"),
-        (r#"force_error = "AlterPartition b2 -> b1", code = 74"#, code::UNKNOWN_WORD, "cannot be forced"),
+        (r#"force_error = "AlterPartition b2 -> b1", code = 74"#, code::UNKNOWN_WORD, "cannot return"),
         (r#"alter_config = "broker(b9)", config."log.roll.ms" = 9"#, code::NO_SUCH_HOST, "there is no broker `b9`"),
         (r#"alter_config = "broker(b1)", config."log.roll.hours" = 9"#, code::UNKNOWN_PROPERTY, "take `log.roll.ms`"),
         (r#"alter_config = "broker(default)", config."num.partitions" = 9"#, code::UNKNOWN_PROPERTY, "cannot change"),
         (r#"on = "leader_change", kill = "b1""#, code::BAD_REACH, "did you mean `leader_changed`?"),
         (r#"on = "truncated(order/0) + 1s", kill = "b1""#, code::NO_SUCH_TOPIC, "did you mean `orders`?"),
-        (r#"on = "struck(lots)", kill = "b1""#, code::NO_SUCH_LABEL, "no fault is called `lots`"),
-        (r#"on = "struck(kill-leader)", kill = "b1""#, code::NOT_TOGETHER, "only `late_message`, `lost_message` and"),
-        (r#"on = "quorum_candidate", kill = "there""#, code::NOT_TOGETHER, "`there` is the host of an event"),
-        (r#"kill = "b1", times = 2"#, code::MISSING_KEY, "say which one: `on = "),
+        (r#"on = "struck(lots)", kill = "b1""#, code::NO_SUCH_LABEL, "no fault has the label `lots`"),
+        (r#"on = "struck(kill-leader)", kill = "b1""#, code::NOT_TOGETHER, "a `late_message`, `lost_message` or"),
+        (r#"on = "quorum_candidate", kill = "there""#, code::NOT_TOGETHER, "`there` needs an `on` event"),
+        (r#"kill = "b1", times = 2"#, code::MISSING_KEY, "add a trigger: `on = "),
     ];
     let old = r#"slow_disk = "b3", fsync = "x40""#;
     for (new, wanted, words) in table {
@@ -624,7 +647,7 @@ fn with_directories(config: &str, faults: &str) -> String {
 
 #[test]
 fn disk_faults_on_different_directories_are_not_duplicates() {
-    for fault in ["stall_disk = 'b1'", "slow_disk = 'b1', fsync = '1s'", "fail_disk = 'b1'"] {
+    for fault in ["stall_disk = 'b1'", "slow_disk = 'b1', fsync = '1s'"] {
         let codes = |second: &str| {
             let line = |label, dir| format!("{{ at = '6s', for = '1s', label = '{label}', dir = '{dir}', {fault} }},");
             problems(&with_directories("'log.dirs' = '/a,/b'", &(line("one", "/b") + &line("two", second)))).1

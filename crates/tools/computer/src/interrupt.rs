@@ -28,7 +28,10 @@ fn on_ctrl_c() {
         }
         return;
     }
-    drop(writeln!(std::io::stderr(), "\ninterrupted: stopping to report what has run; Ctrl-C again ends at once"));
+    drop(writeln!(
+        std::io::stderr(),
+        "\ninterrupted: stopping and reporting the results so far; press Ctrl-C again to exit immediately"
+    ));
 }
 
 /// Like [`listen`], but the second Ctrl-C is only noted, because the sweep must end its processes and complete its
@@ -48,10 +51,10 @@ pub fn listen_for_signals() {
 
 fn interrupt_real_run(name: &str) {
     if REQUESTED.swap(true, Ordering::Relaxed) {
-        drop(writeln!(std::io::stderr(), "\n`simctl clean` finishes the clean-up"));
+        drop(writeln!(std::io::stderr(), "\nrun `simctl clean` to finish cleaning up"));
         std::process::exit(i32::from(INTERRUPTED));
     }
-    drop(writeln!(std::io::stderr(), "\n{name}: the faults are ended and the run is cleaned up; another ends at once"));
+    drop(writeln!(std::io::stderr(), "\n{name}: healing faults and cleaning up; a second signal exits immediately"));
 }
 
 /// Like [`listen_for_signals`], but the first signal is the regular end of a watch, and no interruption.
@@ -62,7 +65,7 @@ pub fn listen_for_watch() {
         }
         drop(writeln!(
             std::io::stderr(),
-            "\n{name}: the loads end, and all is read back and judged; another gives that up"
+            "\n{name}: stopping the workload, then reading back and checking records; a second signal skips this"
         ));
     });
 }

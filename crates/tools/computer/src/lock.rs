@@ -35,7 +35,7 @@ impl Lock {
                 Ok(()) if !is_at(&file, &path) => {}
                 Err(TryLockError::WouldBlock) => {
                     let why = format!(
-                        "another simctl is writing {}\n  wait until it has ended, or choose another output path",
+                        "another simctl is writing {}\n  wait until it has finished, or choose another output path",
                         target.display()
                     );
                     return Err(io::Error::new(io::ErrorKind::ResourceBusy, why));

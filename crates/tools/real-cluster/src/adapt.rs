@@ -29,7 +29,9 @@ const DAY_MS: u64 = 86_400_000;
 pub enum AdaptError {
     #[error("the scenario does not fit the cluster ({}): {}", differences.join("; "), problems.join("; "))]
     Rejected { differences: Vec<String>, problems: Vec<String> },
-    #[error("`minority` and `majority` need a cluster whose voters are all its brokers, or none of them")]
+    #[error(
+        "`minority` and `majority` need either dedicated controllers or a cluster in which every broker is a voter"
+    )]
     MixedVoters,
 }
 
@@ -45,17 +47,17 @@ pub fn adapt(
     let mut sets = vec![format!("cluster.brokers={brokers}"), format!("cluster.controllers={controllers}")];
     let mut differences = Vec::new();
     for (what, has, wanted) in
-        [("broker", brokers, plan.cluster.brokers), ("separate controller", controllers, plan.cluster.controllers)]
+        [("broker", brokers, plan.cluster.brokers), ("dedicated controller", controllers, plan.cluster.controllers)]
     {
         if has != wanted as usize {
             differences.push(format!("{}, not {wanted}", counted(has, what)));
         }
     }
     if !plan.racks_of_clients().is_empty() || !plan.hardware.costs.between_racks.is_empty() {
-        differences.push("all clients run on this computer, and no link between racks is modelled".to_owned());
+        differences.push("all clients run on this machine, and links between racks are not modelled".to_owned());
     }
     if plan.loads.iter().any(scenario::buffers::are_set) {
-        differences.push("the clients leave send.buffer.bytes and receive.buffer.bytes to the kernel".to_owned());
+        differences.push("the clients use the OS defaults for send.buffer.bytes and receive.buffer.bytes".to_owned());
     }
     let mut plain = plan.clone();
     plain.cluster.host_config.clear();
@@ -89,21 +91,28 @@ pub fn adapt(
     }
     if timeouts > 0 {
         sets.push("cluster.timers=kafka".to_owned());
-        differences
-            .push(format!("{timeouts} timeouts are not those of timers = \"fast\", so the clients have Kafka's"));
+        differences.push(format!(
+            "{timeouts} timeouts differ from timers = \"fast\", so the clients use Kafka's default timeouts"
+        ));
     } else if plan.cluster.timers == Timers::Fast && !SIGNS_OF_FAST.iter().all(|name| is_shown(name)) {
         sets.push("cluster.timers=kafka".to_owned());
-        differences.push("it does not show the timeouts of timers = \"fast\", so the clients have Kafka's".to_owned());
+        differences.push(
+            "the cluster does not report the timeouts of timers = \"fast\", so the clients use Kafka's defaults"
+                .to_owned(),
+        );
     }
     match &survey.properties {
-        None => differences.push("it does not show its settings, so bounds follow from Kafka's defaults".to_owned()),
+        None => differences
+            .push("the cluster does not report its configuration, so time bounds assume Kafka's defaults".to_owned()),
         Some(shown) => {
             let unknown =
                 plan.cluster.config.keys().filter(|name| !shown.contains_key(*name) && !name.starts_with("wavetank."));
             differences.extend(unknown.map(|name| format!("{name} is not set")));
         }
     }
-    differences.extend(plan.cluster.host_config.keys().map(|host| format!("config_{host} is not compared")));
+    differences.extend(
+        plan.cluster.host_config.keys().map(|host| format!("config_{host} is not compared with the real broker")),
+    );
     plain.cluster.host_config = survey
         .racks
         .iter()
@@ -154,7 +163,7 @@ fn take_counts(plan: &mut Scenario, defaults: TopicDefaults, open: &OpenCounts) 
         ] {
             match default {
                 _ if !open.contains(&topic.name.value) => {}
-                None => drop(differences.insert(format!("{property} is not shown, and taken as {count}"))),
+                None => drop(differences.insert(format!("the cluster does not report {property}; assuming {count}"))),
                 Some(default) if default == *count => {}
                 Some(default) => {
                     differences.insert(format!("{property}={default}, not {count}"));

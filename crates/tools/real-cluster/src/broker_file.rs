@@ -89,7 +89,7 @@ impl BrokerFile {
                 ("start", Some(text)) => file.start = text,
                 ("format", Some(text)) => file.format = Some(text),
                 ("properties", Some(text)) => file.template = text,
-                (known, _) if KEYS.contains(&known) => wrong(format!("`{known}` is a text in quotes")),
+                (known, _) if KEYS.contains(&known) => wrong(format!("`{known}` must be a quoted string")),
                 (unknown, _) => wrong(match closest(unknown, &KEYS) {
                     Some(meant) => format!("unknown key `{unknown}`; did you mean `{meant}`?"),
                     None => format!("unknown key `{unknown}`; the keys are {}", KEYS.join(", ")),
@@ -97,7 +97,11 @@ impl BrokerFile {
             }
         }
         if file.start.trim().is_empty() && !problems.has_errors() {
-            problems.error(code::UNKNOWN_KEY, 0..0, "`start` is missing: the command that runs a node until it ends");
+            problems.error(
+                code::UNKNOWN_KEY,
+                0..0,
+                "`start` is missing: set it to the command that runs a node in the foreground",
+            );
         }
         file
     }

@@ -24,14 +24,16 @@ impl GeneratedPlan {
     pub fn note(&self) -> String {
         let mut parts = Vec::new();
         if !self.lacking.is_empty() {
-            parts.push(format!("drawn without {}, which the target lacks", self.lacking.join(", ")));
+            parts.push(format!("random faults exclude {}, which the target does not support", self.lacking.join(", ")));
         }
         if self.dropped > 0 {
-            parts.push(format!("the target cannot do {} as drawn", counted(self.dropped, "fault")));
+            parts
+                .push(format!("skipped {} that the target cannot inject as generated", counted(self.dropped, "fault")));
         }
         if self.was_unlimited {
             parts.push(
-                "nothing may be lost and no election is unclean, since clients cannot see whether a loss is exempted"
+                "data-loss faults and unclean elections are disabled, because clients cannot tell a permitted loss \
+                 from a bug"
                     .to_owned(),
             );
         }

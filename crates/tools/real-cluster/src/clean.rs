@@ -36,20 +36,21 @@ pub enum CleanError {
     HooksFile(#[from] CommandFileError),
     #[error(transparent)]
     EndFault(#[from] CallError),
-    #[error("the fault {word} of {host} has not ended")]
+    #[error("the {word} fault on {host} has not been healed")]
     FaultLeft { word: String, host: String },
-    #[error("{} is no folder that a run has made", path.display())]
+    #[error("{} was not created by a run", path.display())]
     ForeignFolder { path: PathBuf },
     #[error("failed to remove {}: {error}", path.display())]
     RemoveFolder { path: PathBuf, error: io::Error },
-    #[error("`{prefix}` is no prefix of a run")]
+    #[error("`{prefix}` is not a valid run prefix")]
     ForeignPrefix { prefix: String },
     #[error(transparent)]
     Login(#[from] ClientFileError),
     #[error(transparent)]
     Survey(#[from] SurveyError),
     #[error(
-        "the run was on the cluster {expected}, and {found} is at its address; if that one is gone, delete this file"
+        "the run used cluster {expected}, but its address now belongs to cluster {found}; if the old cluster is \
+         gone, delete this file"
     )]
     OtherCluster { expected: String, found: String },
     #[error(transparent)]
@@ -58,7 +59,7 @@ pub enum CleanError {
     DeleteTopic { name: Str, error: AdminError },
     #[error("failed to delete the group {name}: {error}")]
     DeleteGroup { name: Str, error: AdminError },
-    #[error("the cluster still has {name}, although it has accepted its deletion")]
+    #[error("{name} still exists, although the cluster accepted the request to delete it")]
     Left { name: Str },
     #[error("{words}")]
     GroupsKept { words: String },
@@ -112,7 +113,7 @@ fn remove_data(path: &Path) -> Result<String, CleanError> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(CleanError::RemoveFolder { path: path.to_owned(), error })
         }
-        _ => Ok("the brokers' data removed".to_owned()),
+        _ => Ok("broker data removed".to_owned()),
     }
 }
 
@@ -204,7 +205,10 @@ async fn own_topics(admin: &Admin, entries: &Entries) -> Result<Vec<(Str, Uuid)>
         match topic.error {
             ErrorCode::UnknownTopicOrPartition => {}
             code @ ErrorCode::TopicAuthorizationFailed => {
-                let error = AdminError::Code { code, message: "the user may not see whether it exists".to_owned() };
+                let error = AdminError::Code {
+                    code,
+                    message: "the user is not authorized to check whether it exists".to_owned(),
+                };
                 return Err(CleanError::DeleteTopic { name: name.clone(), error });
             }
             _ if is_anothers => {}

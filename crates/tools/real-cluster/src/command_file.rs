@@ -20,7 +20,7 @@ const SIZE_MAX: u64 = 1 << 20;
 pub enum CommandFileError {
     #[error("failed to read {path}: {error}")]
     Read { path: String, error: io::Error },
-    #[error("{path} has more than 1MiB; such a file has a few commands")]
+    #[error("{path} is larger than 1MiB, the limit for a command file")]
     TooLarge { path: String },
     #[error("{path}: {error}")]
     Decode { path: String, error: DecodeError },
@@ -30,7 +30,7 @@ pub enum CommandFileError {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("`timeout` is a time, like \"2min\"")]
+#[error("`timeout` must be a duration, like \"2min\"")]
 pub struct BadTimeout;
 
 #[expect(clippy::disallowed_types, reason = "the command line reads its own files")]

@@ -62,13 +62,13 @@ impl fmt::Display for HookName {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum HookError {
-    #[error("there is no {hook} in the file of hooks")]
+    #[error("the hooks file has no {hook}")]
     Missing { hook: HookName },
     #[error("failed to start {hook}: {error}")]
     Start { hook: HookName, error: io::Error },
-    #[error("{hook}, whose output is in {}, has failed with {status}", log.display())]
+    #[error("{hook} failed with {status}; its output is in {}", log.display())]
     Failed { hook: HookName, log: PathBuf, status: ExitStatus },
-    #[error("{hook}, whose output is in {}, has not ended within its `timeout`", log.display())]
+    #[error("{hook} did not finish within its `timeout`; its output is in {}", log.display())]
     Timeout { hook: HookName, log: PathBuf },
 }
 
@@ -100,7 +100,7 @@ impl Hooks {
                 Ok(timeout) => self.timeout = Some(timeout),
                 Err(error) => wrong(error.to_string()),
             },
-            ("cpu", _) => wrong("`cpu` is a command in quotes, and stands before the first table".to_owned()),
+            ("cpu", _) => wrong("`cpu` must be a quoted command, placed before the first table".to_owned()),
             ("roll", _) => wrong("a `roll` uses the commands of [stop]".to_owned()),
             (word, value) if words.contains(&word) => {
                 let table = value.as_table().filter(|table| table.len() == 2);
@@ -110,13 +110,13 @@ impl Hooks {
                         self.commands.insert(word.to_owned(), Commands { begin, end });
                     }
                     _ => wrong(format!(
-                        "[{word}] has two keys, `begin` and `end`, each a command in quotes; `end = \"\"` does nothing"
+                        "[{word}] needs the keys `begin` and `end`, each a quoted command; `end = \"\"` does nothing"
                     )),
                 }
             }
             (word, _) => {
                 let meant = closest(word, &[&words[..], &["cpu", "timeout"]].concat());
-                let advice = meant.map_or("tables have the words of faults, like [kill]".to_owned(), |it| {
+                let advice = meant.map_or("tables are named after faults, like [kill]".to_owned(), |it| {
                     format!("did you mean `{it}`?")
                 });
                 wrong(format!("unknown key `{word}`; {advice}"));

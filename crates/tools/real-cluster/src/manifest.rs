@@ -70,13 +70,13 @@ pub enum ManifestError {
     Write { path: PathBuf, error: io::Error },
     #[error(transparent)]
     Read(#[from] computer::folder::ReadError),
-    #[error("a run {name} goes on or was not cleaned up: take another --run, or `simctl clean`")]
+    #[error("run {name} is still active or was not cleaned up: choose another --run, or run `simctl clean`")]
     NameTaken { name: String },
-    #[error("it is damaged: {0}")]
+    #[error("the manifest is corrupt: {0}")]
     Damaged(#[from] serde_json::Error),
     #[error(
-        "it has version {version}, and this simctl reads manifests up to version {VERSION}; nothing was cleaned up: \
-         use the simctl that made the run, or a later one"
+        "the manifest has version {version}, but this simctl reads manifests up to version {VERSION}; nothing was \
+         cleaned up: use the simctl that made the run, or a later one"
     )]
     LaterVersion { version: u64 },
 }

@@ -55,12 +55,12 @@ pub enum MeasureError {
 #[non_exhaustive]
 pub enum NotMeasurable {
     #[error(
-        "real brokers take only `kill` of a node at a fixed time, and cannot find `controller` or `coordinator(…)`; \
-         not possible: {}",
+        "on real brokers, this command supports only `kill` of a node at a fixed time, and not the targets \
+         `controller` or `coordinator(…)`; unsupported: {}",
         labels.join(", ")
     )]
     Faults { labels: Vec<String> },
-    #[error("no load produces")]
+    #[error("the scenario has no producers")]
     NoProducer,
 }
 
@@ -192,7 +192,7 @@ expect = {{}}"#
             r#"elect_leaders = "t""#,
         ] {
             let error = check(refused).expect_err(refused);
-            assert!(error.to_string().ends_with("not possible: it"), "{refused}");
+            assert!(error.to_string().ends_with("unsupported: it"), "{refused}");
         }
     }
 }

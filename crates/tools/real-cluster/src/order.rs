@@ -41,22 +41,22 @@ const RATE_USUAL: f64 = 5e4;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OrderError {
-    #[error("{option} is for --on kafka:HOST:PORT")]
+    #[error("{option} needs --on kafka:HOST:PORT")]
     OptionNeedsForeign { option: &'static str },
-    #[error("--broker is for --on local")]
+    #[error("--broker needs --on local")]
     BrokerNeedsLocal,
     #[error(
-        "the target has none of the faults of [chaos] ({}); --hooks adds faults, and --skip-faults runs without",
+        "the target supports none of the faults in [chaos] ({}); provide them with --hooks, or use --skip-faults",
         words.join(", ")
     )]
     NoRandomFault { words: Vec<&'static str> },
-    #[error("--until-interrupted needs one load for each topic that is written, and {topic} has several")]
+    #[error("--until-interrupted allows only one producing load per topic, but {topic} has several")]
     SeveralWriters { topic: String },
     #[error(transparent)]
     CommandFile(#[from] CommandFileError),
     #[error(transparent)]
     Plan(#[from] UnsupportedPlan),
-    #[error("the fault {label} is not possible on this target: {why}; --skip-faults leaves it out")]
+    #[error("the fault {label} is not possible on this target: {why}; --skip-faults skips it")]
     Fault { label: String, why: UnsupportedFault },
     #[error(transparent)]
     Login(#[from] ClientFileError),
@@ -68,25 +68,25 @@ pub enum OrderError {
     Probe(#[from] ProbeError),
     #[error("failed to list the groups: {0}")]
     ListGroups(AdminError),
-    #[error("the cluster has {name} already: take another --run, or `simctl clean`")]
+    #[error("{name} already exists in the cluster: choose another --run, or run `simctl clean`")]
     PrefixTaken { name: String },
     #[error("shards share one cluster, so they need --on kafka:HOST:PORT")]
     ShardsNeedForeign,
-    #[error("there are at most 65,535 shards")]
+    #[error("at most 65,535 shards are supported")]
     TooManyShards,
     #[error(transparent)]
     Share(#[from] ShareError),
-    #[error("the generator cannot make these loads: {obstacle}")]
+    #[error("the high-rate load generator does not support these loads: {obstacle}")]
     NotGenerated { obstacle: String },
     /// Without an obstacle the generator is turned off.
     #[error(
-        "{} records need the generator, which cannot make them: {}",
+        "{} records need the high-rate load generator, which cannot be used: {}",
         count(*records),
-        obstacle.as_deref().unwrap_or("it is off")
+        obstacle.as_deref().unwrap_or("it is disabled")
     )]
     TooManyRecords { records: u64, obstacle: Option<String> },
     #[error(
-        "the loads write {} (without replicas), and the limit is {}; --max-bytes {enough_mib}MiB allows it",
+        "the loads would write {} before replication, but the limit is {}; --max-bytes {enough_mib}MiB allows it",
         bytes(*written),
         show_size(*max_bytes)
     )]
@@ -282,12 +282,15 @@ impl Order {
         let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
         let limit = self.max_bytes.map_or(String::new(), |most| format!("; the limit is {}", show_size(most)));
         let amount = if follows_cluster(plan) {
-            "as much as the cluster takes".to_owned()
+            "as much as the cluster accepts".to_owned()
         } else {
-            format!("at most {} records, {} without replicas", count(records as u64), bytes(written as u64))
+            format!("at most {} records, {} before replication", count(records as u64), bytes(written as u64))
         };
         line("writes", format!("{amount}, in {length}{limit}"));
-        line("clients", if self.is_generated { "the generator" } else { "keep each record" }.to_owned());
+        line(
+            "clients",
+            if self.is_generated { "the high-rate load generator" } else { "track every record" }.to_owned(),
+        );
         for fault in &plan.faults {
             let by = match self.abilities.means(plan, fault) {
                 Ok(FaultMechanism::Machines) if self.survey.is_some() => "a hook",
@@ -307,7 +310,7 @@ impl Order {
             };
             let lasts =
                 fault.lasts.or(fault.restart_after).map_or(String::new(), |it| format!(" for {}", show_duration(it)));
-            let budget = if fault.within_budget { ", if the budget allows it" } else { "" };
+            let budget = if fault.within_budget { ", if the fault budget allows it" } else { "" };
             line("fault", format!("{}{whom} at {at}{lasts}, by {by}{budget}", fault.action.word()));
         }
         table(lines.iter()) + "nothing was changed"
@@ -377,7 +380,7 @@ fn fit_local(plan: &mut Scenario, broker: Option<&BrokerFile>, notes: &mut Notes
         cluster.timers = Timers::Kafka;
         cluster.config.clear();
         cluster.host_config.clear();
-        let why = "the brokers do not get the properties of [cluster], so bounds follow from Kafka's defaults";
+        let why = "the properties in [cluster] are not passed to these brokers, so time bounds assume Kafka's defaults";
         notes.add("differs", why.to_owned());
     }
 }
@@ -393,7 +396,10 @@ fn keep_one_producer(plan: &mut Scenario) -> Result<String, OrderError> {
             return Err(OrderError::SeveralWriters { topic: topic.value.clone() });
         }
         if load.clients > 1 {
-            changed.push(format!("one producer makes the rate of {}, not {}", load.name.value, load.clients));
+            changed.push(format!(
+                "load {} uses one producer instead of {}, at the same total rate",
+                load.name.value, load.clients
+            ));
             load.clients = 1;
         }
     }
@@ -403,13 +409,15 @@ fn keep_one_producer(plan: &mut Scenario) -> Result<String, OrderError> {
 fn outlook_of(ProbeResult { limits, topics, keeps_groups }: ProbeResult) -> Notes {
     let mut outlook = Notes::default();
     outlook.add("topics", topics);
-    outlook
-        .add("judges", "all that clients can see; nothing that needs the events or the disks of a broker".to_owned());
+    outlook.add("judges", "everything that clients can observe, but not broker internals or disk contents".to_owned());
     for limit in limits {
         outlook.add("not judged", limit);
     }
     if keeps_groups {
-        outlook.add("stays", "the groups, until they expire: the user lacks Delete on them".to_owned());
+        outlook.add(
+            "stays",
+            "the run's groups, until they expire: the user lacks the Delete permission on them".to_owned(),
+        );
     }
     outlook
 }
@@ -423,7 +431,8 @@ fn unused_properties(command_config: Option<&Path>) -> Result<String, OrderError
         return Ok(String::new());
     }
     Ok(format!(
-        "{} of --command-config, which gives only the login; a load takes them with `properties = {}`",
+        "{} in --command-config, which supplies only TLS and SASL settings; apply them to a load with `properties = \
+         {}`",
         names.join(", "),
         scenario::quoted(&file.display().to_string())
     ))
@@ -438,10 +447,10 @@ fn about_rate(plan: &Scenario) -> String {
     let has = |wanted| plan.phases.iter().any(|phase| phase.pacing.rate.as_ref().is_some_and(|it| it.value == wanted));
     let mut parts = Vec::new();
     if has(PhaseRate::Max) {
-        parts.push("max: full buffers keep the cluster saturated, and latencies include the time in them");
+        parts.push("max: producers keep their buffers full, so latencies include the time spent in the buffer");
     }
     if has(PhaseRate::Sustainable) {
-        parts.push("sustainable: it rises until producers or consumers fall behind, and stays near that");
+        parts.push("sustainable: the rate rises until producers or consumers fall behind, then stays near that level");
     }
     parts.join("; ")
 }
@@ -479,7 +488,7 @@ fn leave_out(plan: &mut Scenario, abilities: &Abilities, options: &Options) -> R
         plan.faults.retain(|it| !matches!(&it.action, Action::Heal(Heal::Label(of)) if !labels.contains(&of.value)));
         if !plan.expect.reach.is_empty() {
             plan.expect.reach.clear();
-            left_out.push("the goals of `reach`".to_owned());
+            left_out.push("the events required by `reach`".to_owned());
         }
     }
     Ok(left_out)

@@ -51,7 +51,7 @@ pub enum PlayError {
     Processes(io::Error),
     #[error(transparent)]
     Run(#[from] RunError),
-    #[error("{error}\nall that the nodes have printed is in {}", path.display())]
+    #[error("{error}\nthe nodes' full output is in {}", path.display())]
     Nodes { error: RunError, path: PathBuf },
 }
 

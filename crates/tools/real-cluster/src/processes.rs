@@ -40,7 +40,7 @@ enum ProcessError {
     Start { host: String, error: io::Error },
     #[error("failed to wipe {host}: {error}")]
     Wipe { host: String, error: io::Error },
-    #[error("{host} has ended with {status}\n{log}")]
+    #[error("{host} exited with {status}\n{log}")]
     Ended { host: String, status: ExitStatus, log: String },
     #[error(transparent)]
     ReadLog(computer::folder::ReadError),

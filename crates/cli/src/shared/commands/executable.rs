@@ -13,9 +13,9 @@ use rustix::fs::{Access, access};
 pub enum StartError {
     #[error("the command is empty")]
     Empty,
-    #[error("the command begins with a variable; write `-- env NAME=VALUE COMMAND`")]
+    #[error("the command begins with a variable assignment; write `-- env NAME=VALUE COMMAND`")]
     BeginsWithVariable,
-    #[error("the command is one word with blanks; leave out its quotes, or write `-- sh -c '...'`")]
+    #[error("the command is a single argument that contains spaces; remove the quotes, or write `-- sh -c '...'`")]
     HasBlanks,
     #[error("{shown} is a folder, not a program")]
     Folder { shown: String },
@@ -23,9 +23,9 @@ pub enum StartError {
     NotInPath { shown: String },
     #[error("{shown} is not executable; put its interpreter before it, or run `chmod +x {shown}`")]
     NotExecutable { shown: String },
-    #[error("there is no command {shown}; did you mean `{meant}`?")]
+    #[error("command not found: {shown}; did you mean `{meant}`?")]
     Misspelt { shown: String, meant: String },
-    #[error("there is no command {shown}")]
+    #[error("command not found: {shown}")]
     NotFound { shown: String },
 }
 

@@ -37,15 +37,15 @@ type Lines<'a> = SortedMap<&'a str, &'a str>;
 /// Why the commands do not fit the programs.
 #[derive(Debug, thiserror::Error)]
 pub enum AssignError {
-    #[error("--program: the form is NAME=COMMAND, like --program 'mailer=node mail.js'")]
+    #[error("--program: expected NAME=COMMAND, like --program 'mailer=node mail.js'")]
     BadForm,
     #[error("--program: `{name}` has two commands")]
     TwoCommands { name: String },
     #[error("--program: the scenario has no program `{name}`")]
     UnknownProgram { name: String },
-    #[error("no program is left for the command after `--`")]
+    #[error("the command after `--` is unused: no program in the scenario still needs a command")]
     NoProgramForCommand,
-    #[error("no program with `{key} = true` is left for --{option}")]
+    #[error("--{option} is unused: no program with `{key} = true` still needs a command")]
     NoProgramForStep { option: &'static str, key: &'static str },
     #[error("the program `{name}` has no command: add `-- COMMAND` or --program {name}=COMMAND")]
     NoCommand { name: String },

@@ -98,8 +98,13 @@ impl Details {
             check_apis(keys, "of", messages, WITH_PARTITIONS);
         }
         if details.back && keys.fields.has("replicas") {
-            let help = "the partitions get as many replicas as they had";
-            keys.reject::<()>("back", code::NOT_TOGETHER, "`back` and `replicas` in one fault", help);
+            let help = "`back` restores the previous replicas, including their number";
+            keys.reject::<()>(
+                "back",
+                code::NOT_TOGETHER,
+                "`back` and `replicas` cannot be combined in one fault",
+                help,
+            );
         }
         details
     }
@@ -123,7 +128,7 @@ impl Details {
 
 pub(super) fn glob(text: &str) -> Result<String, ParseError> {
     if text.is_empty() || text.starts_with('/') {
-        return Err(ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no file"))
+        return Err(ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is not a valid file pattern"))
             .label("a pattern like `*.log`, or `orders-*/*.log` with the directory"));
     }
     Ok(text.to_owned())
@@ -131,8 +136,8 @@ pub(super) fn glob(text: &str) -> Result<String, ParseError> {
 
 fn partition(text: &str) -> Result<(String, i32), ParseError> {
     term::partition(text).ok_or_else(|| {
-        ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is no partition"))
-            .label("a topic and a number: `orders/0`")
+        ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is not a valid partition"))
+            .label("expected TOPIC/PARTITION, like `orders/0`")
     })
 }
 
@@ -142,9 +147,11 @@ fn check_apis(keys: &mut Keys<'_>, key: &str, messages: &MessageTerm, apis: &[Ap
         return;
     }
     let help = match apis.iter().map(|api| api.name()).collect::<Vec<_>>().join(", ") {
-        names if names.is_empty() => format!("only {} can", if messages.answers { "requests" } else { "responses" }),
-        names => format!("only those of {names} can"),
+        names if names.is_empty() => {
+            format!("this filter applies only to {}", if messages.answers { "requests" } else { "responses" })
+        }
+        names => format!("this filter applies only to {names}"),
     };
-    let title = format!("{} cannot be chosen by this", messages.which());
+    let title = format!("{} cannot be filtered this way", messages.which());
     keys.reject::<()>(key, code::NOT_TOGETHER, &title, &help);
 }

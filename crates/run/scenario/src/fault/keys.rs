@@ -67,7 +67,7 @@ impl Keys<'_> {
     pub fn positive_duration(&mut self, key: &'static str) -> Option<u64> {
         let duration = self.required(key, units::duration)?;
         if duration == 0 {
-            let title = format!("`{key}` of the fault `{}` is zero", self.name);
+            let title = format!("`{key}` of the fault `{}` must not be zero", self.name);
             return self.reject(key, code::OUT_OF_RANGE, &title, "a time like `500ms`");
         }
         Some(duration)
@@ -99,7 +99,11 @@ impl Keys<'_> {
         let node = &self.fields.get(self.name)?.node;
         let list = if let TomlValue::List(list) = &node.value { list } else { slice::from_ref(node) };
         if list.is_empty() {
-            self.problems.error(code::OUT_OF_RANGE, node.span.clone(), format!("`{}` names no host", self.name));
+            self.problems.error(
+                code::OUT_OF_RANGE,
+                node.span.clone(),
+                format!("`{}` needs at least one host", self.name),
+            );
             return None;
         }
 

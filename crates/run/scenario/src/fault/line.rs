@@ -179,13 +179,15 @@ fn find_kind(entries: &[document::Entry], fields: &Fields<'_>, problems: &mut Pr
             return None;
         }
         problems
-            .error(code::MISSING_KEY, fields.span.clone(), "this fault does nothing")
-            .label("one word is needed: kill, cut, pause, …");
+            .error(code::MISSING_KEY, fields.span.clone(), "this fault has no type")
+            .label("add a key such as kill, cut or pause");
         return None;
     };
     if let Some(second) = found.next() {
-        let title = format!("`{}` and `{}` in one fault", word.key, second.key);
-        problems.error(code::NOT_TOGETHER, second.key_span.clone(), title).label("one fault, one line");
+        let title = format!("`{}` and `{}` cannot be combined in one fault", word.key, second.key);
+        problems
+            .error(code::NOT_TOGETHER, second.key_span.clone(), title)
+            .label("write each fault as a separate entry");
         return None;
     }
 

@@ -58,8 +58,8 @@ impl fmt::Display for MessageTerm {
 /// Reads a message term. The link has no place yet.
 pub(super) fn read(text: &str) -> Result<MessageTerm, ParseError> {
     let Some((way, answers)) = way(text) else {
-        let error = ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no messages"));
-        return Err(error.label("like `Fetch requests b2 -> b1`, `AlterPartition answers controller -> b2`"));
+        let error = ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is not a valid message selector"));
+        return Err(error.label("for example `Fetch requests b2 -> b1`, `AlterPartition answers controller -> b2`"));
     };
     around(text, way, answers)
 }
@@ -132,7 +132,7 @@ fn api(text: &str, at: Range<usize>) -> Result<ApiKey, ParseError> {
     let known = ApiKey::ALL.iter().find(|api| api.name() == name);
     known.copied().ok_or_else(|| {
         let names: Vec<&str> = ApiKey::ALL.iter().map(|api| api.name()).collect();
-        let error = ParseError::new(code::UNKNOWN_WORD, at, format!("Kafka has no API `{name}`"));
+        let error = ParseError::new(code::UNKNOWN_WORD, at, format!("unknown Kafka API `{name}`"));
         match closest(name, &names) {
             Some(best) => error.label(format!("did you mean `{best}`?")),
             None => error.suggest(name, "APIs", &names),

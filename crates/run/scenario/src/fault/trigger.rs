@@ -68,8 +68,8 @@ pub(super) fn read(is_once: bool, keys: &mut Keys<'_>) -> Option<Trigger> {
     if !keys.fields.has("on") {
         for key in ["skip", "times", "wait"].into_iter().filter(|key| !is_once || *key != "times") {
             let Some(entry) = keys.fields.get(key) else { continue };
-            let title = format!("`{key}` of a fault that follows no event");
-            let help = r#"say which one: `on = "leader_changed(orders/0) + 20ms"`"#;
+            let title = format!("`{key}` is only valid for a fault that is triggered by an event");
+            let help = r#"add a trigger: `on = "leader_changed(orders/0) + 20ms"`"#;
             keys.problems.error(code::MISSING_KEY, entry.key_span.clone(), title).label(help);
         }
     }

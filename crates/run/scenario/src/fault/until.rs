@@ -103,12 +103,13 @@ fn awaited(text: &str) -> Result<Awaited, ParseError> {
         ("next_generation", None) => Err(refuse(format!("`{word}` needs a group")).label("`next_generation(billing)`")),
         _ => match reach::read(text) {
             Ok(event) if event.kind.has_host() => Ok(Awaited::Event(event)),
-            Ok(_) => Err(refuse("no message is held until a probe".to_owned()).label("take an event or a state")),
+            Ok(_) => Err(refuse("`until` cannot wait for a code path from `simctl list --probes`".to_owned())
+                .label("use an event or a state")),
             Err(mut error) => {
                 if let Some(best) = closest(word, WORDS) {
                     error.label = Some(format!("did you mean `{best}`?"));
                 }
-                error.notes = vec![format!("states: {}; or an event to reach", WORDS.join(", "))];
+                error.notes = vec![format!("states: {}; the events of `reach` are also valid", WORDS.join(", "))];
                 Err(error)
             }
         },

@@ -253,19 +253,24 @@ fn a_plain_scenario_is_its_own_plan() {
 fn each_mistake_has_a_code_and_help() {
     let table: &[(&str, &str, &str, &str)] = &[
         ("window = \"storm\"", "window = \"strom\"", code::NO_SUCH_PHASE, "did you mean `storm`?"),
-        ("window = \"storm\"", "window = \"drain\"", code::NOT_TOGETHER, "a phase of a fixed length"),
+        ("window = \"storm\"", "window = \"drain\"", code::NOT_TOGETHER, "a phase with a fixed length"),
         ("window = \"storm\"", "", code::MISSING_KEY, "`window` is missing"),
         ("window = \"storm\"", "phase = \"storm\"", code::UNKNOWN_KEY, "did you mean `window`?"),
         ("every  = \"exp(2s)\"", "every = \"exp(2)\"", code::BAD_DURATION, "`2` has no unit"),
         ("every  = \"exp(2s)\"", "every = \"poisson(2s)\"", code::BAD_DURATION, "`uniform(1s..3s)`"),
-        ("kill = 4", "kill = 0", code::OUT_OF_RANGE, "take the word out"),
+        ("kill = 4", "kill = 0", code::OUT_OF_RANGE, "remove it from the menu"),
         ("kill = 4", "kill = \"4\"", code::WRONG_TYPE, "from 1 to 1000"),
         ("kill = 4", "kil = 4", code::UNKNOWN_WORD, "did you mean `kill`?"),
-        ("kill = 4", "heal = 4", code::UNKNOWN_WORD, "`heal` cannot be drawn at random"),
+        ("kill = 4", "heal = 4", code::UNKNOWN_WORD, "`heal` cannot be used as a random fault"),
         ("kill = 4", "slow_cpu = 4", code::LATER, "is not supported by this version"),
         ("keep   = \"committed\"", "keep = \"comited\"", code::UNKNOWN_WORD, "did you mean `committed`?"),
-        ("safety = \"all\"", "safety = \"all\"\nkeep = \"nothing\"", code::NOT_TOGETHER, "say it once"),
-        ("cluster.brokers     = [3, 4, 5]", "cluster.brokers = 3", code::WRONG_TYPE, "leaves a seed no choice"),
+        (
+            "safety = \"all\"",
+            "safety = \"all\"\nkeep = \"nothing\"",
+            code::NOT_TOGETHER,
+            "in either [chaos] or [expect]",
+        ),
+        ("cluster.brokers     = [3, 4, 5]", "cluster.brokers = 3", code::WRONG_TYPE, "must be a list or a range"),
         ("cluster.brokers     = [3, 4, 5]", "cluster.brokers = []", code::WRONG_TYPE, "an empty list"),
         ("cluster.brokers     = [3, 4, 5]", "cluster.brokers = [3, 400]", code::OUT_OF_RANGE, "from 1 to 99"),
         ("cluster.brokers     = [3, 4, 5]", "cluster.broker = [3]", code::UNKNOWN_KEY, "did you mean `brokers`?"),
@@ -274,17 +279,22 @@ fn each_mistake_has_a_code_and_help() {
         ("\"1..8\"", "\"log(0..8)\"", code::OUT_OF_RANGE, "from 1 to 10000"),
         ("\"log(100us..5ms)\"", "\"log(0ms..5ms)\"", code::OUT_OF_RANGE, "cannot begin at 0"),
         ("\"log(100us..5ms)\"", "\"log(100us..5)\"", code::BAD_DURATION, "`5` has no unit"),
-        ("\"log(5/s..50/s)\"", "\"5..50\"", code::BAD_RATE, "`5` is no rate"),
+        ("\"log(5/s..50/s)\"", "\"5..50\"", code::BAD_RATE, "`5` is not a valid rate"),
         (
             "\"log.segment.bytes\" = ",
             "\"log.segment.byte\" = ",
             code::UNKNOWN_PROPERTY,
             "did you mean `log.segment.bytes`?",
         ),
-        ("config.\"log.segment.bytes\"", "config.log.segment.bytes", code::WRONG_TYPE, "write it in quotes"),
+        ("config.\"log.segment.bytes\"", "config.log.segment.bytes", code::WRONG_TYPE, "must be quoted"),
         ("topics.orders.replicas  ", "topics.order.replicas", code::NO_SUCH_TOPIC, "did you mean `orders`?"),
         ("load.writers.rate ", "load.writer.rate", code::NO_SUCH_LOAD, "did you mean `writers`?"),
-        ("load.writers.rate ", "load.readers.rate", code::UNKNOWN_KEY, "the load `readers` has no `rate` to draw"),
+        (
+            "load.writers.rate ",
+            "load.readers.rate",
+            code::UNKNOWN_KEY,
+            "`rate`, which does not apply to the load `readers`",
+        ),
         ("[\"uniform\", \"poisson\"]", "[\"uniform\", \"poison\"]", code::UNKNOWN_WORD, "did you mean `poisson`?"),
         (
             "\n]\n\n[chaos]",
@@ -296,7 +306,7 @@ fn each_mistake_has_a_code_and_help() {
             "\n]\n\n[chaos]",
             "\n]\nfaults = [{ at = \"after\", kill = \"leader(orders/3)\" }]\n[chaos]",
             code::NO_SUCH_TOPIC,
-            "seeds that draw the smallest",
+            "seeds that pick the smallest",
         ),
     ];
     for (old, new, wanted, words) in table {
@@ -458,11 +468,11 @@ fn what_brokers_are_given_counts_for_topics_without_a_value_of_their_own() {
 #[test]
 fn wrong_details_of_a_fault_get_help() {
     for (keys, wanted, words) in [
-        ("with = \"vote\"", code::NOT_TOGETHER, "only those of Vote can"),
-        ("with = \"commit\"", code::NOT_TOGETHER, "only requests can"),
+        ("with = \"vote\"", code::NOT_TOGETHER, "applies only to Vote"),
+        ("with = \"commit\"", code::NOT_TOGETHER, "applies only to requests"),
         ("with = \"record\"", code::UNKNOWN_WORD, "did you mean `records`?"),
         ("of = \"order/0\"", code::NO_SUCH_TOPIC, "did you mean `orders`?"),
-        ("until = \"next_generation(billing)\"", code::NO_SUCH_LOAD, "no load has the group"),
+        ("until = \"next_generation(billing)\"", code::NO_SUCH_LOAD, "no load uses the group"),
         ("until = \"returned(leader(__consumer_offsets/0))\"", code::NO_SUCH_TOPIC, "no topic"),
     ] {
         let fault = format!("{{ at = \"after\", late_message = \"Fetch answers b1 -> b2\", by = \"1s\", {keys} }}");

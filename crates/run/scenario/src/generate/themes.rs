@@ -34,7 +34,7 @@ pub(crate) fn take(root: &mut Vec<Entry>, changes: &[Change], source: &Source, p
     let entries = tree::find(root, &[THEMES]).and_then(|all| document::table(&all.node, THEMES, problems));
     let entries = entries.unwrap_or_default();
     if let Some(extra) = entries.get(THEMES_MAX) {
-        let title = format!("a scenario has at most {THEMES_MAX} themes");
+        let title = format!("a scenario can have at most {THEMES_MAX} themes");
         problems.error(code::OUT_OF_RANGE, extra.key_span.clone(), title);
     }
     let themes = entries.iter().filter_map(|entry| read(entry, entries, changes, source, problems)).collect();
@@ -92,7 +92,7 @@ pub(crate) fn check(
         let Err(errors) = apply(&resolved, &[values], &source.text, None) else { continue };
         let name = line.owner();
         if has_sets {
-            let title = format!("the theme `{name}` does not go with `--set`, and seeds may leave it out");
+            let title = format!("the theme `{name}` conflicts with `--set`, so seeds may skip the theme");
             let warning = problems.warning(code::REPLACED, line.span.clone(), title);
             warning.notes.extend(errors.into_iter().map(|error| error.title));
             continue;

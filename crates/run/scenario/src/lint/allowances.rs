@@ -17,7 +17,7 @@ impl Lint<'_> {
             };
             if !known.contains(&name) {
                 let span = self.find(&allow.what);
-                let title = format!("`{owed}` allows nothing: no {kind} is called `{name}`");
+                let title = format!("`{owed}` in `allow` refers to an unknown {kind} `{name}`");
                 self.problems.warning(code::IN_VAIN, span, title).suggest(name, "names", known);
             }
         }

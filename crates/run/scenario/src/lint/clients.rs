@@ -27,13 +27,17 @@ impl Lint<'_> {
         if is_classic && client.heartbeat_interval >= client.session_timeout {
             let [beat, session] = [client.heartbeat_interval, client.session_timeout].map(|time| time.as_millis());
             self.problems
-                .error(code::CANNOT_WORK, name.span.clone(), format!("members of `{}` lose their sessions", name.value))
+                .error(
+                    code::CANNOT_WORK,
+                    name.span.clone(),
+                    format!("the sessions of the consumers in `{}` would expire between heartbeats", name.value),
+                )
                 .label(format!("`heartbeat.interval.ms` is {beat}, and must be below `session.timeout.ms`, {session}"));
         }
         if let Some(topic) = load.dead_letter_topic().filter(|topic| load.consumes(&topic.value)) {
             self.problems
-                .error(code::NOT_TOGETHER, topic.span.clone(), "this load would read its own dead letters")
-                .label("name another topic");
+                .error(code::NOT_TOGETHER, topic.span.clone(), "this load would consume its own dead letter topic")
+                .label("use a different topic");
         }
         self.large_records(load, &client);
         self.check_poison(load);
@@ -42,18 +46,24 @@ impl Lint<'_> {
             self.problems.warning(code::IN_VAIN, name.span.clone(), title).label(label);
         };
         if options.shape.handling.commit == Some(CommitAt::BeforeWork) && !self.scenario.faults.is_empty() {
-            let title = format!("a member of `{}` that dies loses the records of its poll", name.value);
-            warn(title, "it commits before its work; the check `at-least-once` fails then");
+            let title = format!(
+                "if a consumer of `{}` crashes, the records from its last poll are never processed",
+                name.value
+            );
+            warn(title, "it commits before processing, so a crash fails the `at-least-once` check");
         }
         let Work::Produce(produce) = &load.work else { return };
         match options.shape.content {
             Values::Random if options.compression != Codec::None && self.scenario.schema > 1 => {
                 let title = format!("the values of `{}` are random, so compression saves nothing", name.value);
-                warn(title, "give it `compressible = \"4x\"`, a `template` or `lines`");
+                warn(title, "set `compressible = \"4x\"`, a `template` or `lines`");
             }
             Values::Compressible(ratio) if produce.pace.record * 100 / ratio < COMPRESSED_MIN => {
-                let title = format!("records of {} do not compress that well", show_size(produce.pace.record));
-                warn(title, "each keeps about 16 bytes");
+                let title = format!(
+                    "records of {} are too small to reach this compression ratio",
+                    show_size(produce.pace.record)
+                );
+                warn(title, "each record needs about 16 bytes after compression");
             }
             _ => {}
         }
@@ -65,13 +75,17 @@ impl Lint<'_> {
         match options.shape.handling.poison.as_ref().map(|poison| poison.which) {
             Some(SlowRecord::At(at)) if at >= end => {
                 self.problems
-                    .warning(code::IN_VAIN, name.span.clone(), format!("no record of `{}` fails", name.value))
-                    .label(format!("`at` of `poison` lies after the last phase, which ends at {}", show_duration(end)));
+                    .warning(
+                        code::IN_VAIN,
+                        name.span.clone(),
+                        format!("`{}` never receives its poison record", name.value),
+                    )
+                    .label(format!("`poison.at` is after the last phase, which ends at {}", show_duration(end)));
             }
             Some(SlowRecord::Every(_)) if self.scenario.scale.records > 1 => {
                 self.problems
-                    .error(code::NOT_TOGETHER, name.span.clone(), "`every` of `poison` cannot be scaled")
-                    .label("a simulated record stands for many, of which one fails; use `at`, or `scale.records = 1`");
+                    .error(code::NOT_TOGETHER, name.span.clone(), "`poison.every` cannot be used in a scaled scenario")
+                    .label("one simulated record represents many real records; use `at`, or `scale.records = 1`");
             }
             _ => {}
         }

@@ -26,9 +26,9 @@ impl Lint<'_> {
     pub(super) fn no_such_host(&mut self, host: &str, span: Range<usize>) {
         let hosts = self.scenario.cluster.hosts();
         let title = if self.scenario.program_on(host).is_some() {
-            format!("`{host}` is the host of a program, which cannot be named here")
+            format!("`{host}` is a program host, which is not a valid target here")
         } else if self.scenario.client_hosts().iter().any(|client| client == host) {
-            format!("`{host}` is the host of a client, which cannot be named here; `kill` and `rest` take one")
+            format!("`{host}` is a client host, which is not a valid target here; `kill` and `rest` accept clients")
         } else {
             format!("there is no host `{host}`")
         };
@@ -53,7 +53,7 @@ impl Lint<'_> {
     pub(super) fn no_such_label(&mut self, label: &str, span: Range<usize>) {
         let known: Vec<&str> = self.scenario.faults.iter().map(|fault| fault.label.as_str()).collect();
         self.problems
-            .error(code::NO_SUCH_LABEL, span, format!("no fault is called `{label}`"))
+            .error(code::NO_SUCH_LABEL, span, format!("no fault has the label `{label}`"))
             .suggest(label, "faults", known);
     }
 

@@ -39,7 +39,7 @@ impl ActiveFault<'_> {
     }
 
     fn since(&self) -> String {
-        format!("`{}`, since {}", self.line.label, show_duration(self.from))
+        format!("`{}`, active from {}", self.line.label, show_duration(self.from))
     }
 }
 
@@ -102,7 +102,7 @@ impl Lint<'_> {
             let title = format!("`{}` between {} and itself has no effect", line.action.word(), from[0]);
             self.problems
                 .warning(code::IN_VAIN, link.span.clone(), title)
-                .label("no link leads from a host to itself; `isolate` cuts it off from all others");
+                .label("a host has no link to itself; use `isolate` to cut it off from all other hosts");
         }
     }
 
@@ -131,10 +131,10 @@ impl Lint<'_> {
         if !one_way || asked.iter().any(answers) {
             return;
         }
-        let title = format!("`{}` never strikes: {} gets no such requests", line.action.word(), asked[0]);
+        let title = format!("`{}` never triggers: {} does not receive these requests", line.action.word(), asked[0]);
         let which = if to_controllers { ("controllers", controllers) } else { ("brokers", brokers) };
         self.problems.warning(code::IN_VAIN, of.link.span.clone(), title).label(format!(
-            "{} answer them: {}",
+            "these requests go to the {}: {}",
             which.0,
             which.1.join(", ")
         ));
@@ -147,7 +147,7 @@ impl Lint<'_> {
         let title = if let Some(after) = late(line.restart_after) {
             format!("`restart_after` {} comes after the end of the run", show_duration(after))
         } else if let Some(lasts) = late(line.lasts) {
-            format!("`for` {} reaches beyond the end of the run", show_duration(lasts))
+            format!("`for` {} extends past the end of the run", show_duration(lasts))
         } else {
             return;
         };
@@ -176,14 +176,14 @@ fn heals_nothing(heal: &Heal, acts: &[ActiveFault<'_>], index: usize) -> Option<
         Heal::Label(label) => {
             let act = acts.iter().find(|act| act.line.label == label.value)?;
             if act.from > now.from || act.line.span == now.line.span {
-                format!("`{}` begins only at {}", label.value, show_duration(act.from))
+                format!("`{}` does not begin until {}", label.value, show_duration(act.from))
             } else if act.from == act.to {
-                format!("`{}` is over at once", label.value)
+                format!("`{}` is instantaneous", label.value)
             } else {
-                format!("`{}` is over since {}", label.value, show_duration(act.to))
+                format!("`{}` already ended at {}", label.value, show_duration(act.to))
             }
         }
-        Heal::All | Heal::Link(_) => "no fault of that kind acts by then".to_owned(),
+        Heal::All | Heal::Link(_) => "no matching fault is active at that time".to_owned(),
     };
     Some((format!("`heal` at {} finds nothing to heal", show_duration(now.from)), why))
 }
@@ -221,7 +221,7 @@ fn does_it_already(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<
     let same = before
         .iter()
         .find(|act| act.covers(now) && includes_scope(act.line, now.line) && words(&act.line.action) == what)?;
-    let title = format!("`{}` does what another fault does already", now.line.label);
+    let title = format!("`{}` duplicates a fault that is already active", now.line.label);
     Some((title, format!("{} until {}", same.since(), show_duration(same.to))))
 }
 
@@ -234,14 +234,8 @@ fn includes_scope(outer: &FaultLine, inner: &FaultLine) -> bool {
         key.map(|key| &key.value)
     }
 
-    // Without `dir` and `of`, `fail_disk` picks one directory, whereas other faults apply to all.
-    let picks_directory = matches!(outer.action, Action::Directory(_));
     let outer = &outer.details;
     let inner = &inner.details;
-    if picks_directory && outer.dir.is_none() && outer.of.is_none() {
-        return inner.dir.is_none() && inner.of.is_none();
-    }
-
     includes(value(outer.dir.as_ref()), value(inner.dir.as_ref()))
         && includes(value(outer.of.as_ref()), value(inner.of.as_ref()))
         && includes(outer.files.as_ref(), inner.files.as_ref())
@@ -261,7 +255,10 @@ fn makes_no_link_slower(scenario: &Scenario, now: &ActiveFault<'_>) -> Option<Re
         && as_wide;
     in_vain.then(|| {
         let takes = show_duration(nanos(own.latency));
-        (format!("`{}` makes no link slower", now.line.label), format!("without it a link takes {takes} one way"))
+        (
+            format!("`{}` does not slow down any link", now.line.label),
+            format!("the one-way latency is already {takes} without this fault"),
+        )
     })
 }
 
@@ -282,10 +279,10 @@ fn makes_no_disk_slower(scenario: &Scenario, before: &[ActiveFault<'_>], now: &A
         let slowest = others.chain([(own[operation], None)]).max_by_key(|(takes, _)| *takes);
         let (takes, by) = slowest.filter(|(takes, _)| new <= *takes)?;
         let what = ["a read", "a write", "an fsync"][operation];
-        let by = by.map_or("without it".to_owned(), |act| format!("by {}", act.since()));
-        why = Some(format!("{what} of {name} takes {} {by}", show_duration(takes)));
+        let by = by.map_or("without this fault".to_owned(), |act| format!("because of {}", act.since()));
+        why = Some(format!("{what} on {name} already takes {} {by}", show_duration(takes)));
     }
-    Some((format!("`{}` makes no disk slower", now.line.label), why?))
+    Some((format!("`{}` does not slow down any disk", now.line.label), why?))
 }
 
 /// Offsets of clocks add up, so a fault may undo another one.
@@ -303,7 +300,7 @@ fn undoes(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<Reason> {
         let opposite = wrong(act).is_some_and(|(on, was)| on == hosts && was == by.saturating_neg());
         same_kind && opposite && (act.acts_at(now) || act.from == now.from)
     })?;
-    let title = format!("`{}` undoes another fault: together they leave the clock right", now.line.label);
+    let title = format!("`{}` cancels out another clock fault", now.line.label);
     Some((title, other.since()))
 }
 
@@ -314,7 +311,8 @@ fn topic_is_gone(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<Re
         _ => false,
     };
     let gone = before.iter().filter(deletes).find(|act| act.acts_at(now))?;
-    let title = format!("`{}` finds no topic `{}`: it is deleted", now.line.action.word(), action.topic.value);
+    let title =
+        format!("`{}` has no effect: topic `{}` is deleted at that time", now.line.action.word(), action.topic.value);
     Some((title, gone.since()))
 }
 

@@ -25,8 +25,12 @@ impl Lint<'_> {
             && self.hits_metadata_log(fault)
         {
             self.problems
-                .error(code::NOT_TOGETHER, fault.span.clone(), "the directory of the metadata log cannot be dropped")
-                .label("name another entry of `log.dirs` with `dir`");
+                .error(
+                    code::NOT_TOGETHER,
+                    fault.span.clone(),
+                    "the directory that holds the metadata log cannot be dropped from `log.dirs`",
+                )
+                .label("set `dir` to another entry of `log.dirs`");
             return;
         }
         if !is_move && fault.details.dir.is_none() {
@@ -57,8 +61,8 @@ impl Lint<'_> {
                 .suggest(dir, "directories", known.iter().map(String::as_str));
         } else if !is_move && fault.details.of.is_some() {
             self.problems
-                .error(code::NOT_TOGETHER, span.clone(), "`dir` and `of` in one fault")
-                .label("name the directory either by its path or by a replica in it");
+                .error(code::NOT_TOGETHER, span.clone(), "`dir` and `of` cannot be combined in one fault")
+                .label("select the directory either by path (`dir`) or by a replica in it (`of`)");
         }
     }
 }

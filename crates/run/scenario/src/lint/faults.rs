@@ -22,14 +22,19 @@ impl Lint<'_> {
             let seconds = units::show_duration(begins);
             if begins >= end {
                 self.problems
-                    .error(code::AFTER_THE_END, fault.span.clone(), format!("{word} at {seconds} lies after the end"))
+                    .error(
+                        code::AFTER_THE_END,
+                        fault.span.clone(),
+                        format!("{word} at {seconds} is scheduled after the end of the run"),
+                    )
                     .label(format!("the last phase ends at {}", units::show_duration(end)));
             } else if begins >= measured && !matches!(fault.action, Action::Heal(_)) {
                 self.problems.warning(
                     code::AFTER_THE_LAST_MEASURED,
                     fault.span.clone(),
                     format!(
-                        "{word} at {seconds} lies after the last measured phase (ends {}); it can affect nothing that is measured",
+                        "{word} at {seconds} is after the last measured phase (ends {}), so it cannot affect any \
+                         metric",
                         units::show_duration(measured)
                     ),
                 );
@@ -42,8 +47,8 @@ impl Lint<'_> {
         let fault = &self.scenario.faults[index];
         if self.scenario.faults[..index].iter().any(|other| other.label == fault.label) {
             self.problems
-                .error(code::NAMED_TWICE, fault.span.clone(), format!("there is a fault `{}` already", fault.label))
-                .label("give it a `label` of its own");
+                .error(code::NAMED_TWICE, fault.span.clone(), format!("duplicate fault label `{}`", fault.label))
+                .label("give this fault a unique `label`");
         }
         if let At::Phase(phase, _) = &fault.at.value
             && !self.scenario.phases.iter().any(|known| known.name.value == *phase)
@@ -93,9 +98,9 @@ impl Lint<'_> {
                 .error(
                     code::NOT_TOGETHER,
                     span,
-                    "`there` is the host of an event, and this fault follows none with a host",
+                    "the target `there` needs an `on` event that happens on a specific host",
                 )
-                .label("like `on = \"truncated(orders/0)\"`");
+                .label("for example `on = \"truncated(orders/0)\"`");
         }
     }
 
@@ -108,8 +113,8 @@ impl Lint<'_> {
                     None => self.no_such_label(label, place),
                     Some(other) if other.action.before_link().is_empty() => {
                         self.problems
-                            .error(code::NOT_TOGETHER, place, format!("`{label}` strikes no messages"))
-                            .label("only `late_message`, `lost_message` and `force_error` do");
+                            .error(code::NOT_TOGETHER, place, format!("`{label}` is not a message fault"))
+                            .label("expected a `late_message`, `lost_message` or `force_error` fault");
                     }
                     Some(_) => {}
                 }
@@ -154,14 +159,18 @@ impl Lint<'_> {
             let others = if is_client { Senders::Nodes } else { Senders::Clients };
             let why = match forced.requests.apis.iter().find(|api| Senders::of(**api) == others) {
                 _ if load.is_some_and(|load| load.fuzzer().is_some()) => {
-                    "an unusual load judges the brokers' responses".to_owned()
+                    "a protocol fuzzer would report the injected error as a broker bug".to_owned()
                 }
                 Some(api) if is_client => format!("only nodes send {api}"),
                 Some(api) => format!("only clients send {api}"),
                 None => continue,
             };
             self.problems
-                .error(code::NOT_TOGETHER, link.span.clone(), format!("`{sender}` cannot get a forced error"))
+                .error(
+                    code::NOT_TOGETHER,
+                    link.span.clone(),
+                    format!("`force_error` cannot be applied to these requests from `{sender}`"),
+                )
                 .label(why);
         }
     }
@@ -172,7 +181,7 @@ impl Lint<'_> {
         clients.retain(|host| self.scenario.client_on(host).is_some());
         let name = term.to_string();
         if !clients.contains(&name) {
-            let title = format!("`{name}` is no client of a load");
+            let title = format!("`{name}` is not a workload client");
             self.problems.error(code::NO_SUCH_HOST, span, title).suggest(
                 &name,
                 "clients",
@@ -200,9 +209,11 @@ impl Lint<'_> {
         if let Some(rack) = empty_rack {
             let place = self.inside(&span, rack);
             let known = self.scenario.cluster.racks();
-            self.problems
-                .error(code::NO_SUCH_HOST, place, format!("`racks` of [cluster] has no rack `{rack}`"))
-                .suggest(rack, "racks", known.keys().map(String::as_str));
+            self.problems.error(code::NO_SUCH_HOST, place, format!("`cluster.racks` has no rack `{rack}`")).suggest(
+                rack,
+                "racks",
+                known.keys().map(String::as_str),
+            );
         }
         // The groups of a program are known only when it runs.
         if let Some(group) = term.group()
@@ -211,13 +222,17 @@ impl Lint<'_> {
         {
             let place = self.inside(&span, group);
             let known: Vec<&str> = self.scenario.group_names().map(String::as_str).collect();
-            let title = format!("no load has the group `{group}`");
+            let title = format!("no load uses the group `{group}`");
             self.problems.error(code::NO_SUCH_LOAD, place, title).suggest(group, "groups", known);
         }
         if !self.scenario.needs_cluster() && (term.partition().is_some() || *term == NodeTerm::Controller) {
             self.problems
-                .error(code::NOT_TOGETHER, span, format!("`{term}` needs a cluster, an echo has none"))
-                .label("name the host");
+                .error(
+                    code::NOT_TOGETHER,
+                    span,
+                    format!("`{term}` needs a Kafka cluster, but echo loads run without one"),
+                )
+                .label("use a host name");
         }
     }
 }

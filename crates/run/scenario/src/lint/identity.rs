@@ -14,10 +14,12 @@ impl Lint<'_> {
         let cluster = &self.scenario.cluster;
         if cluster.first_voters().is_none() || !self.scenario.needs_cluster() {
             self.problems
-                .error(code::NOT_TOGETHER, fault.span.clone(), "the voters of this cluster cannot change")
-                .label(
-                    "say how many controllers vote at first: `config = { \"wavetank.world.voters\" = 3 }` in [cluster]",
-                );
+                .error(
+                    code::NOT_TOGETHER,
+                    fault.span.clone(),
+                    "this cluster has a static controller quorum, so its voters cannot change",
+                )
+                .label("set the initial number of voters: `config = { \"wavetank.world.voters\" = 3 }` in [cluster]");
         }
         let controllers = cluster.controller_hosts();
         for term in &change.hosts {
@@ -26,7 +28,7 @@ impl Lint<'_> {
                 && !controllers.contains(host)
             {
                 self.problems
-                    .error(code::NO_SUCH_HOST, term.span.clone(), format!("`{host}` is no controller"))
+                    .error(code::NO_SUCH_HOST, term.span.clone(), format!("`{host}` is not a controller"))
                     .suggest(host, "controllers", controllers.iter().map(String::as_str));
             }
         }
@@ -36,22 +38,23 @@ impl Lint<'_> {
     pub(super) fn identity(&mut self, fault: &FaultLine) {
         let (what, why) = match &fault.action {
             Action::Process(ProcessAction::Twin(_)) => {
-                ("gets a duplicate", "two voters of one id may each vote in an epoch, so that it gets two leaders")
+                ("be duplicated", "two voters with the same id could both vote in one epoch and elect two leaders")
             }
             Action::Process(ProcessAction::Wipe(_))
                 if self.scenario.expect.keep != Keep::Nothing && self.scenario.cluster.first_voters().is_none() =>
             {
                 (
-                    "loses its disk",
-                    "a voter that forgets its vote may vote twice in an epoch, and one that forgets its log may elect a node that lacks it",
+                    "lose its disk",
+                    "a voter that loses its disk could vote twice in one epoch, or elect a leader that lacks \
+                     committed records",
                 )
             }
             Action::Directory(DirectoryFault::BadStart(_, mistake))
                 if mistake.changes_data() && self.hits_metadata_log(fault) =>
             {
                 (
-                    "gets an old metadata log back",
-                    "such a voter may vote twice in an epoch; with `dir` the fault can spare that log",
+                    "restart with an outdated metadata log",
+                    "the voter could vote twice in one epoch; set `dir` to a directory without the metadata log",
                 )
             }
             _ => return,
@@ -74,8 +77,8 @@ impl Lint<'_> {
             .map(|(term, span)| (term.clone(), span));
         if let Some((term, span)) = voter {
             self.problems
-                .error(code::NOT_TOGETHER, span, format!("`{term}` votes, and {what}"))
-                .label("give the controllers hosts of their own: `controllers = 3` in [cluster]")
+                .error(code::NOT_TOGETHER, span, format!("`{term}` is a KRaft voter, so it must not {what}"))
+                .label("use dedicated controllers: `controllers = 3` in [cluster]")
                 .note(why);
         }
     }

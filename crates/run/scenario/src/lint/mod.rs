@@ -44,7 +44,7 @@ pub(super) fn lint(scenario: &Scenario, root: &[Entry], problems: &mut Problems,
     once(&least(scenario), problems, source);
     for mut problem in problems.list.split_off(before) {
         if !problems.list.iter().any(|known| known.place == problem.place && known.code == problem.code) {
-            problem.note("this applies to seeds that draw the smallest values of [swarm]");
+            problem.note("this applies to seeds that pick the smallest values in [swarm]");
             problems.list.push(problem);
         }
     }
@@ -117,13 +117,14 @@ impl Lint<'_> {
             if replicas > brokers {
                 const DEFAULT: &str = "default.replication.factor";
                 let is_default = self.scenario.cluster.config.get(DEFAULT) == Some(&replicas.to_string());
-                let note = is_default.then(|| format!("`{DEFAULT}` is {replicas}; `--brokers N` sets the brokers"));
+                let note =
+                    is_default.then(|| format!("`{DEFAULT}` is {replicas}; `--brokers N` sets the broker count"));
                 self.problems
                     .error(
                         code::TOO_FEW_BROKERS,
                         topic.replicas.span.clone(),
                         format!(
-                            "topic `{}` has {replicas} replicas, the cluster {}",
+                            "topic `{}` has {replicas} replicas, but the cluster has only {}",
                             topic.name.value,
                             history::counted(brokers, "broker")
                         ),
@@ -135,12 +136,13 @@ impl Lint<'_> {
             let min_isr = effective.min_isr(topic);
             if min_isr == replicas && brokers > 1 && !self.scenario.is_drawn() {
                 let title = format!(
-                    "no broker of topic `{}` may fail: it has as many replicas as min.insync.replicas, {replicas}",
+                    "topic `{}` tolerates no broker failure: its replication factor equals min.insync.replicas \
+                     ({replicas})",
                     topic.name.value
                 );
                 self.problems
                     .warning(code::NO_RESERVE, topic.replicas.span.clone(), title)
-                    .label("a restart of any of them stops its producers with acks=all; add a replica");
+                    .label("restarting any replica blocks producers with acks=all; add a replica");
             }
             if min_isr > replicas && replicas <= brokers {
                 // Kafka uses the smaller one of the two, so this is valid, but it was hardly intended.
@@ -149,11 +151,11 @@ impl Lint<'_> {
                         code::NEVER_ACKNOWLEDGED,
                         topic.replicas.span.clone(),
                         format!(
-                            "min.insync.replicas {min_isr} of topic `{}` is more than its replicas",
+                            "min.insync.replicas {min_isr} of topic `{}` exceeds its replication factor",
                             topic.name.value
                         ),
                     )
-                    .label("the smaller counts: every replica must be in sync");
+                    .label("the replication factor applies instead, so every replica must be in sync");
             }
         }
     }
@@ -172,7 +174,7 @@ impl Lint<'_> {
                                 .warning(
                                     code::LINK_TOO_SLOW,
                                     load.name.span.clone(),
-                                    format!("this load is {mbit} Mbit/s, a link {mbit_s}"),
+                                    format!("this load sends {mbit} Mbit/s, but a link carries only {mbit_s} Mbit/s"),
                                 )
                                 .label("the link can never keep up");
                         }
@@ -194,8 +196,12 @@ impl Lint<'_> {
             }
             if has_echo && !matches!(load.work, Work::Echo { .. }) {
                 self.problems
-                    .error(code::NOT_TOGETHER, load.name.span.clone(), "an echo load needs no cluster, this one does")
-                    .label("put them into two scenarios");
+                    .error(
+                        code::NOT_TOGETHER,
+                        load.name.span.clone(),
+                        "echo loads run without a Kafka cluster, but this load needs one",
+                    )
+                    .label("use two separate scenarios");
             }
         }
     }
@@ -212,7 +218,7 @@ impl Lint<'_> {
                 self.problems.error(
                     code::NAMED_TWICE,
                     phase.name.span.clone(),
-                    format!("there is a phase `{}` already", phase.name.value),
+                    format!("duplicate phase name `{}`", phase.name.value),
                 );
             }
             for load in phase.pause.iter().chain(&phase.resume) {
@@ -239,7 +245,7 @@ impl Lint<'_> {
                         phase.name.span.clone(),
                         "no load consumes, so there is no lag to wait for",
                     )
-                    .label("take `until` out");
+                    .label("remove `until`");
             }
         }
     }

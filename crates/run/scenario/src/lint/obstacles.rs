@@ -128,7 +128,7 @@ impl Node<'_> {
     fn keeps_time(&mut self) {
         const ELECTION: &str = "controller.quorum.election.timeout.ms";
         const HEARTBEAT: &str = "broker.heartbeat.interval.ms";
-        self.below(HEARTBEAT, "broker.session.timeout.ms", "the broker is fenced again and again");
+        self.below(HEARTBEAT, "broker.session.timeout.ms", "otherwise the broker is fenced repeatedly");
         let world = hardware::world_config(self.scenario);
         let commit = (world.link.latency + world.link.jitter) * 2 + world.disk.sync;
         let commit = commit.as_millis() as i64 + 10;
@@ -147,9 +147,9 @@ impl Node<'_> {
         }
         if self.is_named(HEARTBEAT) {
             let least = commit + self.number("controller.quorum.append.linger.ms");
-            self.at_least(HEARTBEAT, least, "the controller has one interval to commit a registration");
+            self.at_least(HEARTBEAT, least, "the controller must commit a broker registration within one interval");
         }
-        let why = "no request to the controller is answered in time";
+        let why = "otherwise every request to the controller times out";
         self.below("controller.quorum.append.linger.ms", "controller.socket.timeout.ms", why);
         let elections = 4 * self.number(ELECTION);
         self.at_most(ELECTION, FORMING_MS / 4, "the first election must end within a minute");
@@ -169,7 +169,8 @@ impl Node<'_> {
         let [session, timeout] = NAMES.map(|name| self.number(name));
         if session - (away / 1_000_000).cast_signed() >= timeout {
             let label = format!(
-                "a broker that is back after {} gives up before its old session ends: `{}` is {timeout}",
+                "a broker that restarts after {} stops trying to register before its old session expires: `{}` is \
+                 {timeout}",
                 show_duration(away),
                 NAMES[1]
             );
@@ -181,11 +182,11 @@ impl Node<'_> {
         let scenario = self.scenario;
         let hosts = self.scenario.cluster.hosts().len() as i64;
         let clients = scenario.loads.iter().map(|load| i64::from(load.clients)).sum::<i64>();
-        let why = "the other nodes and the clients may need so many connections";
+        let why = "the other nodes and the clients may need that many connections";
         self.at_least("max.connections", 2 * (hosts + clients) + 4, why);
-        self.at_least("max.connections.per.ip", 6, "one host may need so many connections");
-        self.at_least("socket.request.max.bytes", 1_024, "the requests of the nodes must fit");
-        self.at_most("log.cleaner.threads", 1_024, "each of them is simulated");
+        self.at_least("max.connections.per.ip", 6, "one host may need that many connections");
+        self.at_least("socket.request.max.bytes", 1_024, "requests between nodes must fit within this limit");
+        self.at_most("log.cleaner.threads", 1_024, "the simulator runs every cleaner thread");
     }
 
     fn internal_topics(&mut self) {
@@ -209,14 +210,14 @@ impl Node<'_> {
             (transacts, "transaction.state.log.num.partitions", "transaction.state.log.segment.bytes"),
         ] {
             if is_used {
-                self.at_most(partitions, RECORDS_MAX - 6, "a controller creates no larger topic");
-                self.at_least(segment, 1 << 20, "a controller creates no topic with smaller segments");
+                self.at_most(partitions, RECORDS_MAX - 6, "the controller refuses to create a larger topic");
+                self.at_least(segment, 1 << 20, "the controller refuses to create a topic with smaller segments");
             }
         }
         let name = "transaction.state.log.min.isr";
         let replicas = self.number(TRANSACTION_REPLICAS);
         if transacts && self.is_named(name) && self.number(name) > replicas {
-            let label = format!("`{TRANSACTION_REPLICAS}` is {replicas}; the smaller counts, so no replica may fail");
+            let label = format!("`{TRANSACTION_REPLICAS}` is {replicas} and caps this value, so no replica may fail");
             self.report(Severity::Warning, &[name, TRANSACTION_REPLICAS], label);
         }
     }
@@ -235,29 +236,33 @@ impl Node<'_> {
                 0 => client.transaction_timeout.as_millis() as i64,
                 nanos => (nanos / 1_000_000).cast_signed(),
             };
-            self.at_least("transaction.max.timeout.ms", timeout, &format!("that is `transaction_timeout` of `{name}`"));
+            self.at_least("transaction.max.timeout.ms", timeout, &format!("`{name}` uses that `transaction_timeout`"));
         }
         if let Work::Produce(produce) = &load.work {
             let size = smallest_batch(load, produce);
-            self.at_least("socket.request.max.bytes", size.cast_signed(), &format!("no record of `{name}` fits"));
+            self.at_least(
+                "socket.request.max.bytes",
+                size.cast_signed(),
+                &format!("every record of `{name}` exceeds this limit"),
+            );
         }
     }
 
     fn shares(&mut self, load: &Load, group: &str) {
         let loads = self.scenario.loads.iter().filter(|load| load.group_name().is_some_and(|name| name == group));
         let members = loads.map(|load| i64::from(load.clients)).sum();
-        self.at_least("group.share.max.size", members, &format!("group `{group}` has so many members"));
+        self.at_least("group.share.max.size", members, &format!("group `{group}` has that many members"));
         let brokers = i64::from(self.scenario.cluster.brokers);
-        self.at_most("share.coordinator.state.topic.replication.factor", brokers, "the cluster has so many brokers");
+        self.at_most("share.coordinator.state.topic.replication.factor", brokers, "the cluster has that many brokers");
         let is_upgraded = self.scenario.faults.iter().any(|fault| fault.action.word() == "upgrade");
         for (name, least) in [("wavetank.metadata.version", 28), (config::share::LEVEL_OF_NEW, 1)] {
             if self.is_named(name) && !is_upgraded {
-                self.at_least(name, least, "otherwise the cluster has no share groups");
+                self.at_least(name, least, "otherwise share groups are disabled");
             }
         }
         for GroupNumber { name, least, most } in NUMBERS {
             if let Some(value) = load.options.shape.number(name) {
-                let why = format!("that is `{name}` of `{}`", load.name.value);
+                let why = format!("that is the `{name}` of load `{}`", load.name.value);
                 self.at_most(least, value.cast_signed(), &why);
                 self.at_least(most, value.cast_signed(), &why);
             }
@@ -269,9 +274,9 @@ impl Node<'_> {
         let loads = self.scenario.loads.iter().filter(|load| load.group().is_some_and(|it| it.name == group.name));
         let members = loads.map(|load| i64::from(load.clients)).sum();
         let partitions = self.scenario.topics.iter().map(|topic| i64::from(topic.partitions)).max().unwrap_or(0);
-        let why = format!("the records of group `{}` must fit", group.name);
+        let why = format!("the coordinator's records for group `{}` must fit", group.name);
         self.at_least("message.max.bytes", 256 + 160 * members + 8 * partitions, &why);
-        let so_many = format!("group `{}` has so many members", group.name);
+        let so_many = format!("group `{}` has that many members", group.name);
         match group.protocol {
             GroupProtocol::Classic => {
                 let session = client.session_timeout.as_millis() as i64;
@@ -282,19 +287,27 @@ impl Node<'_> {
                 } else {
                     String::new()
                 };
-                let why = format!("that is the session of the members of `{load}`{by}");
+                let why = format!("the consumers of `{load}` use that session timeout{by}");
                 self.at_most("group.min.session.timeout.ms", session, &why);
                 self.at_least("group.max.session.timeout.ms", session, &why);
                 self.at_least("group.max.size", members, &so_many);
                 let timeout = client.max_poll_interval.as_millis() as i64;
-                self.at_most("group.initial.rebalance.delay.ms", timeout, "members wait no longer for a rebalance");
+                self.at_most(
+                    "group.initial.rebalance.delay.ms",
+                    timeout,
+                    "consumers stop waiting for a rebalance after that time",
+                );
             }
             GroupProtocol::Consumer => {
-                self.lists(PROTOCOLS, "consumer", &format!("that is the protocol of `{load}`"));
-                self.lists("group.consumer.assignors", group.assignor.word(), &format!("`{load}` asks for it"));
+                self.lists(PROTOCOLS, "consumer", &format!("`{load}` uses that group protocol"));
+                self.lists(
+                    "group.consumer.assignors",
+                    group.assignor.word(),
+                    &format!("`{load}` requests that assignor"),
+                );
                 self.at_least("wavetank.metadata.version", 22, &format!("`{load}` needs the protocol `consumer`"));
                 self.at_least("group.consumer.max.size", members, &so_many);
-                let why = "members lose their sessions";
+                let why = "otherwise consumer sessions expire";
                 self.below("group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms", why);
             }
         }
@@ -335,7 +348,9 @@ fn topics(scenario: &Scenario, effective: &Effective<'_>, found: &mut Vec<Obstac
             for key in ["max.message.bytes", "segment.bytes"] {
                 match effective.limits(topic, key).max() {
                     Some(limit) if limit < least => {
-                        let label = format!("no record of `{name}` fits: a batch of one has {least} bytes or more");
+                        let label = format!(
+                            "every record of `{name}` is too large: a single-record batch has at least {least} bytes"
+                        );
                         report(Severity::Error, &[key], limit, label);
                     }
                     Some(limit) if limit < produce.batch => {
@@ -349,7 +364,7 @@ fn topics(scenario: &Scenario, effective: &Effective<'_>, found: &mut Vec<Obstac
         let keys = ["min.compaction.lag.ms", "max.compaction.lag.ms"];
         let [least, most] = keys.map(|key| effective.at_first(Some(topic), key).first().and_then(|it| it.parse().ok()));
         if let Some((least, most)) = least.zip(most).filter(|(least, most)| least > most) {
-            let label = format!("must be at most `{}`, {most}: the topic cannot be created", keys[1]);
+            let label = format!("must be at most `{}`, {most}: otherwise the topic cannot be created", keys[1]);
             report(Severity::Error, &keys, least, label);
         }
     }

@@ -20,18 +20,21 @@ impl Lint<'_> {
             let ramp = phase.pacing.ramp();
             let follows_ramp = || phases[..index].iter().any(|it| it.pacing.ramp().is_some());
             let (title, label) = match rate.map(|rate| rate.value) {
-                Some(_) if paced.is_none() => ("no load takes its rate from the phases", "give one `rate = \"phase\"`"),
-                Some(PhaseRate::OfCapacity(_)) if !follows_ramp() => {
-                    ("the capacity is not known here", "a ramp must come first")
+                Some(_) if paced.is_none() => {
+                    ("no load takes its rate from the phases", "set `rate = \"phase\"` on a load")
                 }
+                Some(PhaseRate::OfCapacity(_)) if !follows_ramp() => (
+                    "the cluster's capacity has not been measured before this phase",
+                    "add an earlier phase with a rate ramp",
+                ),
                 Some(PhaseRate::Max) if has_transactions => {
-                    ("loads with transactions cannot send as fast as it goes", "give them a rate in records a second")
+                    ("transactional loads cannot run at an unlimited rate", "set a rate in records per second")
                 }
                 Some(PhaseRate::Ramp(ramp)) if ramp.every > phase.length => {
-                    ("a step is longer than its phase", "raise `for`")
+                    ("a ramp step is longer than its phase", "raise `for`")
                 }
                 _ if phase.pacing.stops_when_saturated && ramp.is_none() => {
-                    ("`stop_when` needs a ramp", "like `rate = \"2k/s .. 60k/s step 2k/s every 1s\"`")
+                    ("`stop_when` needs a ramp", "for example `rate = \"2k/s .. 60k/s step 2k/s every 1s\"`")
                 }
                 _ => continue,
             };

@@ -13,13 +13,17 @@ impl Lint<'_> {
             let Spanned { value: name, span } = &program.name;
             if self.scenario.loads.iter().any(|load| load.name.value == *name) {
                 self.problems
-                    .error(code::NAMED_TWICE, span.clone(), format!("there is a load `{name}` already"))
-                    .label("their hosts would have the same names");
+                    .error(code::NAMED_TWICE, span.clone(), format!("a load is already named `{name}`"))
+                    .label("the program and the load would get the same host names");
             }
             if !self.scenario.needs_cluster() {
                 self.problems
-                    .error(code::NOT_TOGETHER, span.clone(), "an echo load needs no cluster, a program does")
-                    .label("put them into two scenarios");
+                    .error(
+                        code::NOT_TOGETHER,
+                        span.clone(),
+                        "echo loads run without a Kafka cluster, but a program needs one",
+                    )
+                    .label("use two separate scenarios");
             }
             for topic in program.copies.iter().flat_map(|copies| [&copies.from, &copies.to]) {
                 self.topic_of_load(topic);
@@ -38,16 +42,22 @@ impl Lint<'_> {
         if matches!(phase.pacing.cases, Some(Cases::All | Cases::Named(_))) && self.scenario.service_hosts().is_empty()
         {
             self.problems
-                .error(code::NOT_TOGETHER, span, "cases need a program that keeps running, and there is none")
+                .error(code::NOT_TOGETHER, span, "`cases` needs a long-running program, but the scenario has none")
                 .label("a program with `once`, `at_start` or `at_end` needs a [timeline] with times and faults");
         } else if phase.pacing.cases.is_some()
             && (phase.pacing.until_working || phase.pacing.until_rolled || phase.until_no_lag)
         {
-            self.problems.error(code::NOT_TOGETHER, span, "this phase ends with its cases").label("take `until` out");
+            self.problems
+                .error(code::NOT_TOGETHER, span, "a phase with `cases` ends when its last case ends")
+                .label("remove `until`");
         } else if self.scenario.loads.iter().any(|load| load.options.shape.rate == RateSource::Phases) {
             self.problems
-                .error(code::NOT_TOGETHER, span, "a program decides how long this phase takes, so it sets no rate")
-                .label("give the loads rates of their own");
+                .error(
+                    code::NOT_TOGETHER,
+                    span,
+                    "this phase cannot set a rate, because its length depends on a program",
+                )
+                .label("set `rate` on each load");
         }
     }
 

@@ -37,7 +37,7 @@ impl Lint<'_> {
                 problem.label(label);
                 problem
                     .notes
-                    .extend(is_drawn.then(|| "this applies to some of the values that [swarm] draws".to_owned()));
+                    .extend(is_drawn.then(|| "this applies to some of the values that [swarm] can pick".to_owned()));
             }
         }
     }

@@ -13,13 +13,15 @@ impl Lint<'_> {
             self.problems.error(code::NOT_TOGETHER, load.name.span.clone(), title).label(label);
         };
         if self.scenario.scale.records > 1 {
-            let title = format!("the share group `{group}` cannot be played with `records` of [scale]");
-            refuse(title, "its locks and delivery counts are those of single records");
+            let title = format!("the share group `{group}` cannot be simulated with `scale.records` above 1");
+            refuse(title, "record locks and delivery counts apply to individual records");
         }
         for other in self.scenario.loads.iter().filter(|it| it.consumed().is_some() && it.reader() == group) {
             let name = &other.name.value;
             if other.queue().is_none() {
-                let title = format!("`{group}` is a share group, and the load `{name}` reads under that name too");
+                let title = format!(
+                    "`{group}` is a share group, but the load `{name}` uses the same name for ordinary consumers"
+                );
                 refuse(title, "give the group another name");
             } else if *name < load.name.value && properties(other) != properties(load) {
                 let title = format!("`{name}` and `{}` give the group `{group}` different properties", load.name.value);

@@ -61,9 +61,13 @@ impl Lint<'_> {
         }
         for (span, down) in found {
             self.problems
-                .error(code::QUORUM_LOSS, span, format!("{down} of {} voters of the quorum are down now", voters.len()))
-                .label("the cluster stands still until they are back")
-                .note("if that is meant: allow = [{ what = \"quorum-loss\", why = \"…\" }]");
+                .error(
+                    code::QUORUM_LOSS,
+                    span,
+                    format!("this fault leaves {down} of {} controller quorum voters down", voters.len()),
+                )
+                .label("metadata cannot change until a majority is back")
+                .note("if this is intended: allow = [{ what = \"quorum-loss\", why = \"…\" }]");
         }
     }
 

@@ -25,14 +25,16 @@ impl Lint<'_> {
         let known: SortedSet<String> = scenario.racks_of_hosts().into_values().collect();
         if known.len() < 2 {
             self.problems
-                .warning(code::IN_VAIN, self.find("between_racks"), "no two hosts stand in different racks")
-                .label("`racks` of [cluster] and of a load say where they stand");
+                .warning(code::IN_VAIN, self.find("between_racks"), "no two hosts are in different racks")
+                .label("assign racks with `racks` in [cluster] or in a load");
         }
         for Spanned { value: racks, span } in links.pairs.iter().map(|pair| &pair.racks) {
             for rack in racks.iter().filter(|rack| !known.contains(*rack)) {
-                self.problems
-                    .warning(code::IN_VAIN, span.clone(), format!("no host stands in the rack `{rack}`"))
-                    .suggest(rack, "racks", known.iter().map(String::as_str));
+                self.problems.warning(code::IN_VAIN, span.clone(), format!("no host is in rack `{rack}`")).suggest(
+                    rack,
+                    "racks",
+                    known.iter().map(String::as_str),
+                );
             }
         }
     }
@@ -45,8 +47,7 @@ impl Lint<'_> {
             rack.is_empty() || of_nodes.contains_key(rack) || pairs.iter().any(|pair| pair.racks.value.contains(rack))
         };
         if let Some(rack) = racks.iter().find(|rack| !is_known(rack)) {
-            let title =
-                format!("`{}` stands in the rack `{rack}`, which has no node and no link of its own", name.value);
+            let title = format!("`{}` is in rack `{rack}`, which has no node and no link settings", name.value);
             self.problems.warning(code::IN_VAIN, name.span.clone(), title).suggest(
                 rack,
                 "racks",
@@ -63,14 +64,20 @@ impl Lint<'_> {
         if self.scenario.reads_in_own_rack(load) {
             if !is_placed {
                 self.problems
-                    .error(code::NOT_TOGETHER, name.span.clone(), format!("`{}` has no rack of its own", name.value))
-                    .label("say where its clients stand, like `racks = \"all\"`");
+                    .error(
+                        code::NOT_TOGETHER,
+                        name.span.clone(),
+                        format!("`{}` uses `rack = \"own\"`, but its clients are not in a rack", name.value),
+                    )
+                    .label("assign its clients to racks, for example with `racks = \"all\"`");
             }
         } else if !options.rack.is_empty() {
             self.rack_with_broker(load);
         } else if is_placed && selector.is_some_and(|class| class.contains("RackAware")) {
             let title = format!("`{}` has no `client.rack`, so it reads from leaders", name.value);
-            self.problems.warning(code::IN_VAIN, name.span.clone(), title).label("`rack = \"own\"` gives it one");
+            self.problems
+                .warning(code::IN_VAIN, name.span.clone(), title)
+                .label("set `rack = \"own\"` to fetch from a replica in the same rack");
         }
     }
 

@@ -30,13 +30,17 @@ impl Lint<'_> {
             let Some(Precondition { is_met, what }) = kind.spec().traits.needs_security else { continue };
             let word = kind.word();
             if !scenario.security.as_ref().is_some_and(is_met) {
-                let title = format!("`{word}` is drawn only with {what} in [security]");
+                let title = format!("`{word}` faults are only generated with {what} in [security]");
                 self.problems.warning(code::IN_VAIN, self.find(word), title);
             }
         }
         let Some(security) = &scenario.security else { return };
         if !scenario.needs_cluster() {
-            self.problems.error(code::NOT_TOGETHER, self.find("security"), "this needs a cluster, an echo has none");
+            self.problems.error(
+                code::NOT_TOGETHER,
+                self.find("security"),
+                "[security] needs a Kafka cluster, but echo loads run without one",
+            );
         }
         let is_old = || node::numbers(scenario, "wavetank.metadata.version").any(|level| level < SCRAM_LEVEL);
         if security.has_scram() && is_old() {
@@ -68,7 +72,7 @@ impl Lint<'_> {
         let apart =
             clients.map(|name| self.scenario.loads.iter().any(|it| it.name.value == name.value && is_apart(it)));
         if apart.min() == Some(true) {
-            let title = format!("`{}` limits no load of `{}`", key.name(), user.value);
+            let title = format!("the quota `{}` does not apply to any load of user `{}`", key.name(), user.value);
             self.problems.warning(code::IN_VAIN, user.span.clone(), title);
         }
     }
@@ -89,8 +93,12 @@ impl Lint<'_> {
             let is_plain = user.len() <= 80 && user.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
             if !is_plain || ["", Security::NODE, Security::ADMIN, Security::DEFAULT].contains(&user) {
                 self.problems
-                    .error(code::OUT_OF_RANGE, client.span.clone(), format!("`{user}` cannot be the name of its user"))
-                    .label("give it another one by `users` of [security]");
+                    .error(
+                        code::OUT_OF_RANGE,
+                        client.span.clone(),
+                        format!("`{user}` is reserved or is not a valid user name"),
+                    )
+                    .label("assign a different user name in `security.users`");
             }
         }
     }
@@ -118,7 +126,7 @@ impl Lint<'_> {
                 if !own.map(|(_, allows)| *allows).min().unwrap_or(is_open) {
                     self.problems
                         .error(code::CANNOT_WORK, load.name.span.clone(), format!("`acls` do not allow `{needed}`"))
-                        .label("this load could never work; the fault `revoke` shows what a denial does");
+                        .label("this load would always be denied; to test a denial, use the fault `revoke`");
                 }
             }
         }
@@ -136,11 +144,7 @@ impl Lint<'_> {
                 for host in hosts {
                     self.term(&host.value, host.span.clone(), clients.clone());
                     if clients.contains(&host.value.to_string()) {
-                        self.needs(
-                            |it| it.sasl().is_none(),
-                            &host.span,
-                            "the protocol SSL, by which clients have certificates,",
-                        );
+                        self.needs(|it| it.sasl().is_none(), &host.span, "the protocol SSL (mutual TLS)");
                     }
                 }
             }
@@ -156,14 +160,18 @@ impl Lint<'_> {
 
     fn needs(&mut self, has: impl Fn(&Security) -> bool, span: &Range<usize>, what: &str) {
         if !self.scenario.security.as_ref().is_some_and(has) {
-            self.problems.error(code::NOT_TOGETHER, span.clone(), format!("this needs {what} in [security]"));
+            self.problems.error(code::NOT_TOGETHER, span.clone(), format!("this fault needs {what} in [security]"));
         }
     }
 
     fn user(&mut self, users: &SortedSet<&str>, user: &str, span: &Range<usize>) {
         if !users.contains(user) {
             self.problems
-                .error(code::NO_SUCH_LOAD, self.inside(span, user), format!("there is no ordinary user `{user}`"))
+                .error(
+                    code::NO_SUCH_LOAD,
+                    self.inside(span, user),
+                    format!("`{user}` is not the user of any load or program"),
+                )
                 .suggest(user, "users", users.iter().copied());
         }
     }

@@ -26,14 +26,18 @@ pub(super) fn check_chaos(scenario: &Scenario, problems: &mut Problems) {
                     chaos.window.span.clone(),
                     format!("phase `{name}` has an `until`, so its length is not known in advance"),
                 )
-                .label("take a phase of a fixed length");
+                .label("use a phase with a fixed length");
         }
         Some(_) => {}
     }
     for fault in scenario.faults.iter().filter(|fault| fault.label.starts_with("chaos-")) {
         problems
-            .error(code::NAMED_TWICE, fault.span.clone(), format!("`{}` may be the name of a drawn fault", fault.label))
-            .label("labels that begin with `chaos-` are those of [chaos]");
+            .error(
+                code::NAMED_TWICE,
+                fault.span.clone(),
+                format!("the label `{}` may collide with a generated fault", fault.label),
+            )
+            .label("labels that begin with `chaos-` are reserved for [chaos]");
     }
 }
 
@@ -46,7 +50,13 @@ pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
         }
         let what = line.path[0].as_str();
         if what == "security" {
-            problems.error(code::NOT_TOGETHER, line.span.clone(), "there is no [security] to draw for").label("add it");
+            problems
+                .error(
+                    code::NOT_TOGETHER,
+                    line.span.clone(),
+                    "[swarm] varies security settings, but the scenario has no [security] table",
+                )
+                .label("add a [security] table");
             continue;
         }
         let owner = line.owner();
@@ -55,17 +65,21 @@ pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
         let loads: Vec<&str> = scenario.loads.iter().map(|load| load.name.value.as_str()).collect();
         if what == "topics" {
             problems
-                .error(code::NO_SUCH_TOPIC, line.span.clone(), format!("there is no topic `{owner}` to draw for"))
+                .error(code::NO_SUCH_TOPIC, line.span.clone(), format!("[swarm] refers to an unknown topic `{owner}`"))
                 .suggest(owner, "topics", topics);
         } else if !loads.contains(&owner) {
             problems
-                .error(code::NO_SUCH_LOAD, line.span.clone(), format!("there is no load `{owner}` to draw for"))
+                .error(code::NO_SUCH_LOAD, line.span.clone(), format!("[swarm] refers to an unknown load `{owner}`"))
                 .suggest(owner, "loads", loads);
         } else {
             let load = scenario.loads.iter().find(|load| load.name.value == owner);
             let why = load.map_or("", |load| why_not_variable(load, key));
             problems
-                .error(code::UNKNOWN_KEY, line.span.clone(), format!("the load `{owner}` has no `{key}` to draw"))
+                .error(
+                    code::UNKNOWN_KEY,
+                    line.span.clone(),
+                    format!("[swarm] cannot vary `{key}`, which does not apply to the load `{owner}`"),
+                )
                 .label(why);
         }
     }

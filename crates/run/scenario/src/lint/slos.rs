@@ -34,16 +34,17 @@ impl Lint<'_> {
                 });
                 if *limit < 2 * way && waits {
                     let title = format!("`{}` can never be met", slo.text.value);
-                    let why = format!("a link takes {} one way, a response twice as long", show_duration(way));
-                    self.problems.warning(code::NEVER_MET, span, title).label(why);
-                } else if *limit < OF_TIME_OUTS && !self.has_hardware() {
-                    let title = format!("`{}` is asked of ideal hardware", slo.text.value);
                     let why = format!(
-                        "links take {}, disks and CPU next to nothing; real hardware is slower",
+                        "the link latency is {} one way, and a round trip takes twice that",
                         show_duration(way)
                     );
+                    self.problems.warning(code::NEVER_MET, span, title).label(why);
+                } else if *limit < OF_TIME_OUTS && !self.has_hardware() {
+                    let title = format!("the SLO `{}` is checked on unrealistically fast hardware", slo.text.value);
+                    let why = format!("links take {}, and disks and CPUs take almost no time", show_duration(way));
                     self.problems.warning(code::IDEAL_HARDWARE, span, title).label(why).note(
-                        "say what yours takes: [hardware] link = { latency = \"200us\" }, disk = { write = \"20us\", fsync = \"1ms\" }",
+                        "describe your hardware: [hardware] link = { latency = \"200us\" }, disk = { write = \
+                         \"20us\", fsync = \"1ms\" }",
                     );
                 }
             }
@@ -72,7 +73,7 @@ impl Lint<'_> {
                     .all(|it| it.rate == RateSource::Fixed && it.bursts.is_none());
                 if is_fixed && !has_copies && *limit > offered.saturating_add(offered / 10) {
                     let title = format!("`{}` can never be met", slo.text.value);
-                    let why = format!("the loads offer {}", show_rate(offered));
+                    let why = format!("the loads send only {}", show_rate(offered));
                     self.problems.warning(code::NEVER_MET, span, title).label(why);
                 }
             }
@@ -85,9 +86,12 @@ impl Lint<'_> {
         if let When::After(label) = &slo.when
             && heals(&label.value)
         {
-            let title = format!("`{}` would have no samples: `{}` heals", slo.text.value, label.value);
+            let title =
+                format!("`{}` would have no samples: `{}` is a `heal`, not a failure", slo.text.value, label.value);
             let span = slo.text.span.clone();
-            self.problems.warning(code::NEVER_MET, span, title).label("name the fault that is to be recovered from");
+            self.problems
+                .warning(code::NEVER_MET, span, title)
+                .label("use the label of the fault that causes the outage");
         }
     }
 

@@ -8,7 +8,11 @@ impl Lint<'_> {
     /// A topic that is created must be new. All others must exist.
     pub(super) fn check_topic_change(&mut self, fault: &FaultLine) {
         if matches!(fault.action, Action::Upgrade(_)) && !self.scenario.needs_cluster() {
-            self.problems.error(code::NOT_TOGETHER, fault.span.clone(), "features need a cluster, an echo has none");
+            self.problems.error(
+                code::NOT_TOGETHER,
+                fault.span.clone(),
+                "feature upgrades need a Kafka cluster, but echo loads run without one",
+            );
         }
         if let Action::BrokerConfig(change) = &fault.action {
             self.check_config_change(change);
@@ -20,8 +24,8 @@ impl Lint<'_> {
         match action.order {
             TopicOrder::Create { .. } if is_there => {
                 self.problems
-                    .error(code::NAMED_TWICE, span, format!("[topics] has a topic `{name}` already"))
-                    .label("take another name, or `recreate_topic`");
+                    .error(code::NAMED_TWICE, span, format!("topic `{name}` is already declared in [topics]"))
+                    .label("use a different name, or the fault `recreate_topic`");
             }
             TopicOrder::Create { replicas, .. } | TopicOrder::ReassignWith { replicas: Some(replicas), .. }
                 if replicas > self.scenario.cluster.brokers =>
@@ -31,7 +35,7 @@ impl Lint<'_> {
                     code::TOO_FEW_BROKERS,
                     span,
                     format!(
-                        "topic `{name}` has {replicas} replicas, the cluster {}",
+                        "topic `{name}` has {replicas} replicas, but the cluster has only {}",
                         history::counted(brokers, "broker")
                     ),
                 );
@@ -42,7 +46,11 @@ impl Lint<'_> {
         }
         if !self.scenario.needs_cluster() {
             let span = action.topic.span.clone();
-            self.problems.error(code::NOT_TOGETHER, span, "topics need a cluster, an echo has none");
+            self.problems.error(
+                code::NOT_TOGETHER,
+                span,
+                "topic operations need a Kafka cluster, but echo loads run without one",
+            );
         }
     }
 
@@ -50,7 +58,11 @@ impl Lint<'_> {
         let span = change.host.span.clone();
         let brokers = self.scenario.cluster.broker_hosts();
         if !self.scenario.needs_cluster() {
-            self.problems.error(code::NOT_TOGETHER, span, "properties need a cluster, an echo has none");
+            self.problems.error(
+                code::NOT_TOGETHER,
+                span,
+                "config changes need a Kafka cluster, but echo loads run without one",
+            );
         } else if let Some(host) = &change.host.value
             && !brokers.contains(host)
         {

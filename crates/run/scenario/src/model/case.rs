@@ -200,9 +200,11 @@ impl Case {
         }
         let label = match closest(text, &Vec::from_iter(names.iter().map(String::as_str))) {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None => "like `lost-leader`, `Produce-NOT_ENOUGH_REPLICAS` or `OffsetFetch-late-at-start`".to_owned(),
+            None => {
+                "for example `lost-leader`, `Produce-NOT_ENOUGH_REPLICAS` or `OffsetFetch-late-at-start`".to_owned()
+            }
         };
-        Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("there is no case `{text}`")).label(label))
+        Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("unknown test case `{text}`")).label(label))
     }
 
     /// The label of one of its faults.

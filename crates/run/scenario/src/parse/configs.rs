@@ -37,8 +37,12 @@ fn read_checked(
             (Some(value), _) => (&entry.key, value),
             (None, TomlValue::Table(_)) => {
                 problems
-                    .error(code::WRONG_TYPE, entry.key_span.clone(), format!("`{}` is a table here", entry.key))
-                    .label("a property's name has dots: write it in quotes");
+                    .error(
+                        code::WRONG_TYPE,
+                        entry.key_span.clone(),
+                        format!("`{}` is parsed as a TOML table, not as a property", entry.key),
+                    )
+                    .label("put property names that contain dots in quotes");
                 continue;
             }
             (None, other) => {
@@ -46,7 +50,7 @@ fn read_checked(
                     .error(
                         code::WRONG_TYPE,
                         entry.node.span.clone(),
-                        format!("`{}` must be text, a number, true or false", entry.key),
+                        format!("`{}` must be a string, a number or a boolean", entry.key),
                     )
                     .label(format!("this is {}", other.kind()));
                 continue;
@@ -58,7 +62,7 @@ fn read_checked(
             }
             Err(PropertyProblem::Name) => {
                 let whose = if of == PropertyOf::Node { "a node" } else { "a topic" };
-                let title = format!("`{name}` is no property of {whose} that this version acts on");
+                let title = format!("`{name}` is not a supported property of {whose}");
                 let known = property::names(of);
                 let best = diagnostic::closest(name, &known);
                 let problem = problems.error(code::UNKNOWN_PROPERTY, entry.key_span.clone(), title);
@@ -76,9 +80,9 @@ fn read_checked(
                     .error(
                         code::UNKNOWN_PROPERTY,
                         entry.key_span.clone(),
-                        format!("`{name}` follows from the scenario"),
+                        format!("`{name}` is set automatically from the scenario"),
                     )
-                    .label("take this line out");
+                    .label("remove this line");
             }
             Err(PropertyProblem::Idle(why)) => {
                 let title = format!("`{name}` has no effect");

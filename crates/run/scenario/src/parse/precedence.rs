@@ -83,7 +83,7 @@ pub(crate) fn in_scenario(scenario: &mut Scenario, changes: &[Change], problems:
         if let Some(change) = change(["topics", &topic.name.value, "replicas"])
             && least.parse().is_ok_and(|brokers: u32| brokers < topic.replicas.value)
         {
-            let title = format!("some seeds draw {least} brokers, too few for {} replicas", topic.replicas.value);
+            let title = format!("some seeds generate {least} brokers, too few for {} replicas", topic.replicas.value);
             problems.error(code::TOO_FEW_BROKERS, change.span.clone(), title).label("set `cluster.brokers`, too");
         }
     }
@@ -164,8 +164,12 @@ impl Clearing<'_> {
                 self.remove(&path);
             } else if self.value(&path).is_some() && !self.is_set(&path) {
                 problems
-                    .warning(code::REPLACED, change.span.clone(), format!("topic `{topic}` keeps its own `{key}`"))
-                    .label(format!("`--set {name}=VALUE` replaces that, too"));
+                    .warning(
+                        code::REPLACED,
+                        change.span.clone(),
+                        format!("topic `{topic}` overrides this value with its own `{key}`"),
+                    )
+                    .label(format!("`--set {name}=VALUE` also replaces topic overrides"));
             }
         }
     }
@@ -186,7 +190,7 @@ impl Clearing<'_> {
 
     fn warn(self, change: &Change, problems: &mut Problems) {
         if !self.removed.is_empty() {
-            let title = "this replaces more values of the scenario";
+            let title = "this option also overrides other values in the scenario";
             problems.warning(code::REPLACED, change.span.clone(), title).note(self.removed.join(", "));
         }
     }

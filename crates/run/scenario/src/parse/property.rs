@@ -100,8 +100,8 @@ pub(crate) fn range_in_worlds(name: &str) -> Option<&'static RangeInclusive<u32>
     Scale::ALL.iter().find(|it| it.name == name).map(|it| &it.range)
 }
 
-pub(crate) const SECURITY_TABLE: &str = "a world has TLS, SASL and ACLs by [security]: `security.protocol=SASL_SSL`, \
-    `security.mechanism=SCRAM-SHA-512`, `security.acls=['needed']`";
+pub(crate) const SECURITY_TABLE: &str = "simulated clusters configure TLS, SASL and ACLs in [security]: \
+    `security.protocol=SASL_SSL`, `security.mechanism=SCRAM-SHA-512`, `security.acls=['needed']`";
 
 /// Whether `[security]` takes the place of a property.
 pub(crate) fn is_of_security_table(name: &str) -> bool {
@@ -125,7 +125,7 @@ pub(crate) fn is_throttled_rate(name: &str) -> bool {
 pub(crate) fn check_dynamic(name: &str, value: &str) -> Result<(), PropertyProblem> {
     if is_throttled_rate(name) {
         let is_valid = value.trim().parse::<i64>().is_ok_and(|rate| rate > 0);
-        return wants(is_valid, "a number of bytes a second, above 0".to_owned());
+        return wants(is_valid, "a positive number of bytes per second".to_owned());
     }
     check(PropertyOf::Node, name, value)
 }
@@ -151,14 +151,14 @@ pub(crate) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
         }
         if OF_SOCKETS.contains(&name) {
             let is_valid = value.trim().parse::<i32>().is_ok_and(|bytes| bytes >= -1);
-            return wants(is_valid, "a number of bytes, or -1 for the kernel's own".to_owned());
+            return wants(is_valid, "a number of bytes, or -1 for the OS default".to_owned());
         }
         if name == ALLOWS_UNLISTED {
             return wants(value.trim().to_lowercase().parse::<bool>().is_ok(), "true or false".to_owned());
         }
         if is_throttled_rate(name) {
             let own = config::Config::THROTTLED_RATE;
-            let why = format!("as in Kafka, only a running broker takes it: use `alter_config`, or set `{own}`");
+            let why = format!("as in Kafka, it can only be set dynamically: use `alter_config`, or set `{own}`");
             return Err(PropertyProblem::Idle(why));
         }
         if is_of_security_table(name) {
@@ -173,8 +173,10 @@ pub(crate) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
     match standing {
         Standing::Acted if of == PropertyOf::Node => validation::of_node(name, value).map_err(refused),
         Standing::Acted => validation::of_topic(name, value).map_err(refused),
-        Standing::Idle => Err(PropertyProblem::Idle("it is Kafka's, and this version does not act on it".to_owned())),
-        Standing::PlugIn => Err(PropertyProblem::Idle("it is a plug-in's, and none runs here".to_owned())),
+        Standing::Idle => Err(PropertyProblem::Idle("this version of Wavetank ignores this Kafka property".to_owned())),
+        Standing::PlugIn => {
+            Err(PropertyProblem::Idle("it configures a plug-in, and Wavetank does not load plug-ins".to_owned()))
+        }
         Standing::Removed(removed) => {
             let instead = removed.instead.replace("{}", value);
             Err(PropertyProblem::Idle(format!("it was removed in Kafka 4 or before; instead: {instead}")))

@@ -38,7 +38,7 @@ type Around<'a> = &'a dyn Fn(TomlValue) -> Vec<Entry>;
 pub fn json_schema() -> Value {
     let mut schema = of_table(&[], &document_of).expect("a scenario has keys");
     schema["$schema"] = "http://json-schema.org/draft-07/schema#".into();
-    schema["title"] = "A scenario of Wavetank".into();
+    schema["title"] = "A Wavetank scenario".into();
     schema
 }
 

@@ -85,7 +85,9 @@ struct Setting {
 /// Reads a line that begins at `at`.
 fn read(root: &[Entry], line: &str, at: usize, problems: &mut Problems) -> Option<Setting> {
     let Some((key, value)) = line.split_once('=') else {
-        problems.error(code::SYNTAX, at..at + line.len(), "this has no value").label("the form is KEY=VALUE");
+        problems
+            .error(code::SYNTAX, at..at + line.len(), "this `--set` option has no value")
+            .label("expected KEY=VALUE");
         return None;
     };
     let span = at..at + key.len();
@@ -96,7 +98,7 @@ fn read(root: &[Entry], line: &str, at: usize, problems: &mut Problems) -> Optio
     let name = joined(&keys).value;
     if let Some(places) = meant(root, &name) {
         problems
-            .error(code::UNKNOWN_KEY, span, format!("`{name}` is no property of a node, and no path of the scenario"))
+            .error(code::UNKNOWN_KEY, span, format!("`{name}` is neither a broker property nor a scenario key"))
             .label(format!("did you mean {places}?"));
         return None;
     }
@@ -115,7 +117,7 @@ fn read(root: &[Entry], line: &str, at: usize, problems: &mut Problems) -> Optio
         && !known.contains(&topic.value.as_str())
         && let Some(best) = closest(&topic.value, &known)
     {
-        let title = format!("this adds a topic `{}`", topic.value);
+        let title = format!("this option adds a new topic `{}`", topic.value);
         problems.warning(code::NO_SUCH_TOPIC, topic.span.clone(), title).label(format!("did you mean `{best}`?"));
     }
     let start = at + line.len() - value.trim_start().len();
@@ -143,7 +145,7 @@ fn keys(text: &str, at: usize, problems: &mut Problems) -> Option<Vec<Key>> {
     }
     if keys.is_empty() || errors.has_errors() {
         problems
-            .error(code::SYNTAX, at..at + text.len(), "this is no key")
+            .error(code::SYNTAX, at..at + text.len(), "this is not a valid key")
             .label("a path like `load.writers.rate`, or a property like `min.insync.replicas`");
         return None;
     }

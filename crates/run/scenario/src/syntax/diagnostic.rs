@@ -14,51 +14,51 @@ pub use problem::Severity;
 /// One problem, with a code of [`code`] and a place in the [`Source`].
 pub type Problem = problem::Problem<&'static str>;
 
-/// The codes, one for each kind of problem. Their comments are the rows of `docs/reference/generated/errors.md`: each says what its code
-/// means as an error, as a warning, or as both.
+/// The codes, one for each kind of problem. Their comments are the rows of `docs/reference/generated/errors.md`: each
+/// says what its code means as an error, as a warning, or as both.
 pub mod code {
-    /// Error: The scenario, or a file that it names, cannot be read or is empty.
+    /// Error: The scenario, or a file that it refers to, is unreadable or empty.
     pub const UNREADABLE: &str = "S001";
-    /// Error: The file is not TOML, or a file that it names does not have its format.
+    /// Error: The scenario is not valid TOML, or a file that it refers to has a syntax error.
     pub const SYNTAX: &str = "S002";
     /// Warning: A file is not UTF-8, and was read as Latin-1.
     pub const GUESSED_LETTERS: &str = "S003";
-    /// Error: A placeholder in a node's configuration file has no value, in a property that has an effect and that
-    /// `config` does not replace.
-    /// Warning: Such a placeholder is in the roles or the voters of `properties`.
+    /// Error: A placeholder in a broker properties file cannot be resolved. Properties that have no effect, or that
+    /// `config` overrides, are exempt.
+    /// Warning: An unresolved placeholder is in the properties that define the node's roles or the quorum voters.
     pub const UNRESOLVED: &str = "S004";
-    /// Error: A key that is required is missing.
+    /// Error: A required key is missing.
     pub const MISSING_KEY: &str = "S010";
-    /// Error: A value has the wrong type, such as a number in the place of a text.
+    /// Error: A value has the wrong type, such as a number instead of a string.
     pub const WRONG_TYPE: &str = "S011";
-    /// Error: A key is unknown in its table.
+    /// Error: A table contains an unknown key.
     pub const UNKNOWN_KEY: &str = "S012";
     /// Error: This version does not support what the file asks for.
     pub const LATER: &str = "S013";
-    /// Error: A value is none of the words that its key takes.
+    /// Error: A value is not one of the choices that its key accepts.
     pub const UNKNOWN_WORD: &str = "S014";
     /// Error: A value is out of its range, or the run would need more than `--max-run-memory` or `--max-run-cpu`.
     /// Warning: The run may become too large, if a ramp never saturates or an `until` is never met.
     pub const OUT_OF_RANGE: &str = "S015";
-    /// Error: A name or a label is given twice.
+    /// Error: A name or label is used twice.
     pub const NAMED_TWICE: &str = "S016";
-    /// Error: A time cannot be read. Times are like `250ms` or `30s`.
+    /// Error: A duration is invalid. Write durations like `250ms` or `30s`.
     pub const BAD_DURATION: &str = "S020";
-    /// Error: A rate or a table of rates cannot be read. Rates are like `500/s` or `2k/s`.
-    /// Warning: Rows of a table of rates are left out, or missing.
+    /// Error: A rate or a rate file is invalid. Write rates like `500/s` or `2k/s`.
+    /// Warning: A rate file has gaps, or some of its rows are ignored.
     pub const BAD_RATE: &str = "S021";
-    /// Error: A size cannot be read. Sizes are like `100B` or `1MiB`.
+    /// Error: A size is invalid. Write sizes like `100B` or `1MiB`.
     pub const BAD_SIZE: &str = "S022";
-    /// Error: What a fault names cannot be read: a host, a link, a partition, a disk, a file or a kind of request.
+    /// Error: A fault's target (a host, link, partition, disk, file or request type) cannot be parsed.
     pub const BAD_TERM: &str = "S023";
-    /// Error: An SLO cannot be read: its metric is unknown, or its limit does not fit the metric.
+    /// Error: An SLO is invalid: its metric is unknown, or its limit has the wrong unit for the metric.
     pub const BAD_SLO: &str = "S024";
-    /// Error: An event of `reach` or of a trigger cannot be read, or is unknown.
+    /// Error: An event in `reach` or in a fault's `on` trigger is malformed or unknown.
     pub const BAD_REACH: &str = "S025";
-    /// Error: A share cannot be read. Shares are like `5%`.
+    /// Error: A percentage is invalid. Write percentages like `5%`.
     pub const BAD_SHARE: &str = "S026";
-    /// Error: A Kafka property is unknown, or cannot be set in this place.
-    /// Warning: A property has no effect: this version does not act on it, or does not know it.
+    /// Error: A Kafka property is unknown, or cannot be set in this table.
+    /// Warning: A property is ignored, because this version does not support or recognize it.
     pub const UNKNOWN_PROPERTY: &str = "S030";
     /// Error: No phase has this name.
     pub const NO_SUCH_PHASE: &str = "S031";
@@ -73,41 +73,44 @@ pub mod code {
     pub const NO_SUCH_TOPIC: &str = "S044";
     /// Error: There are too few brokers, for example for the replicas of a topic.
     pub const TOO_FEW_BROKERS: &str = "S040";
-    /// Error: An SLO or a condition could never be judged, for example since no load feeds it.
+    /// Error: An SLO or a condition could never be evaluated, for example because no load generates its metric.
     pub const VACUOUS_SLO: &str = "S041";
-    /// Error: The faults take down a majority of the quorum's voters, and `allow` does not say that this is meant.
+    /// Error: The faults take down a majority of the controller quorum, and `allow` does not include `quorum-loss`.
     pub const QUORUM_LOSS: &str = "S042";
-    /// Error: Two things do not go together, such as two keys, or a scenario with a program and a command that runs
-    /// none.
+    /// Error: Two settings conflict, or the command cannot run this kind of scenario. For example, a scenario with a
+    /// program needs a command that runs programs, such as `simctl test`.
     pub const NOT_TOGETHER: &str = "S043";
-    /// Warning: A topic needs more replicas in sync than it has, so no write with `acks=all` is acknowledged.
+    /// Warning: A topic's `min.insync.replicas` exceeds its replication factor, so writes with `acks=all` need every
+    /// replica to be in sync.
     pub const NEVER_ACKNOWLEDGED: &str = "S045";
-    /// Error: No check has this name, or `allow` does not take it.
+    /// Error: No check has this name, or the name is not valid in `allow`.
     pub const NOT_A_CHECK: &str = "S046";
     /// Error: The cluster cannot work as configured. The message names the property.
-    /// Warning: A part could not work if a load used it, such as more replicas of offsets than brokers. Or it fails
-    /// under load, such as a `batch` above `max.message.bytes`.
+    /// Warning: A feature would fail if it were used, for example because `offsets.topic.replication.factor` exceeds
+    /// the broker count. Also reported for settings that fail under load, such as a `batch` above `max.message.bytes`.
     pub const CANNOT_WORK: &str = "S050";
     /// Error: A fault begins after the last phase has ended.
     pub const AFTER_THE_END: &str = "S101";
     /// Warning: A fault begins after the last measured phase.
     pub const AFTER_THE_LAST_MEASURED: &str = "S102";
-    /// Warning: The loads send more than a link carries.
+    /// Warning: The workload exceeds the bandwidth of a network link.
     pub const LINK_TOO_SLOW: &str = "S104";
-    /// Warning: Something has no effect, such as a fault of a host that is down, a `heal` of nothing, or a consumer of
-    /// a topic that nobody writes. Or it has a cost that is easily missed, such as a commit before the work.
+    /// Warning: Something has no effect, such as a fault on a host that is down, a `heal` without an active fault, or a
+    /// consumer of a topic without producers. Also reported for easily missed risks, such as committing offsets before
+    /// processing the records.
     pub const IN_VAIN: &str = "S105";
-    /// Warning: A fault would end, or a host would come back, after the run.
+    /// Warning: A fault would end, or a host would restart, after the end of the run.
     pub const BEYOND_THE_END: &str = "S106";
-    /// Warning: An SLO asks ideal hardware for a latency.
+    /// Warning: A latency SLO is checked on the `ideal` hardware profile, which is faster than real hardware.
     pub const IDEAL_HARDWARE: &str = "S107";
-    /// Warning: An SLO can never be met: a latency below that of a link, or more throughput than is offered.
+    /// Warning: An SLO can never be met: it requires a latency below the network latency, or more throughput than the
+    /// producers send.
     pub const NEVER_MET: &str = "S108";
-    /// Warning: No broker may fail: a topic has only as many replicas as `min.insync.replicas`.
+    /// Warning: A topic tolerates no broker failure, because its replication factor equals `min.insync.replicas`.
     pub const NO_RESERVE: &str = "S109";
-    /// Warning: A configuration file leaves parts of the cluster open. The message lists what is assumed.
+    /// Warning: A properties file does not describe the whole cluster. The message lists the assumed values.
     pub const ASSUMED: &str = "S120";
-    /// Warning: A value is replaced by another one, or keeps another one from counting.
+    /// Warning: One setting overrides another.
     pub const REPLACED: &str = "S121";
 }
 

@@ -55,7 +55,7 @@ impl TomlValue {
         match self {
             Self::Text(_) => "a string",
             Self::Integer(_) => "a whole number",
-            Self::Float(_) => "a number with a fraction",
+            Self::Float(_) => "a decimal number",
             Self::Boolean(_) => "true or false",
             Self::List(_) => "a list",
             Self::Table(_) => "a table",
@@ -111,9 +111,9 @@ fn node(value: toml::Spanned<DeValue<'_>>, offset: usize) -> TomlNode {
     let value = match value.into_inner() {
         DeValue::String(text) => TomlValue::Text(text.into_owned()),
         DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
-            .map_or(TomlValue::Other("a number too large"), TomlValue::Integer),
+            .map_or(TomlValue::Other("a number that is too large"), TomlValue::Integer),
         DeValue::Float(number) => {
-            number.as_str().parse().map_or(TomlValue::Other("a number too large"), TomlValue::Float)
+            number.as_str().parse().map_or(TomlValue::Other("a number that is too large"), TomlValue::Float)
         }
         DeValue::Boolean(value) => TomlValue::Boolean(value),
         DeValue::Datetime(_) => TomlValue::Other("a date"),
@@ -129,8 +129,9 @@ pub fn guessed(entries: &[Entry], decoded: &Decoded, problems: &mut Problems) {
         if decoded.is_guess(&entry.key_span) { Some(entry.key_span.clone()) } else { guessed_in(&entry.node, decoded) }
     });
     if let Some(span) = first {
-        let problem = problems.warning(code::GUESSED_LETTERS, span, "this is no UTF-8, and was read as Latin-1");
-        problem.label("right? Else save the file as UTF-8");
+        let problem =
+            problems.warning(code::GUESSED_LETTERS, span, "this text is not valid UTF-8 and was read as Latin-1");
+        problem.label("if it looks wrong, save the file as UTF-8");
     }
 }
 
@@ -361,7 +362,7 @@ impl<'a> Fields<'a> {
         } else {
             problems.error(code::UNKNOWN_WORD, found.span, format!("`{key}` cannot be `{}`", found.value)).suggest(
                 found.value,
-                "words here",
+                "valid values",
                 words.iter().map(|(word, _)| *word),
             );
         }
@@ -396,13 +397,13 @@ impl<'a> Fields<'a> {
             }
             let title = format!("unknown key `{key}` in {}", self.title);
             let problem = problems.error(code::UNKNOWN_KEY, entry.key_span.clone(), title);
-            problem.suggest(key, "keys here", self.taken.iter().copied());
+            problem.suggest(key, "valid keys", self.taken.iter().copied());
             if let Some((_, instead)) = self.hints.iter().find(|(word, _)| *word == key) {
                 problem.label(format!("did you mean `{instead}`?"));
             }
             if self.taken.contains(&"config") && (key.contains('.') || matches!(entry.node.value, TomlValue::Table(_)))
             {
-                problem.note("a property with Kafka's name belongs in `config`: config = { \"NAME\" = VALUE }");
+                problem.note("Kafka properties belong in `config`: config = { \"NAME\" = VALUE }");
             }
         }
     }

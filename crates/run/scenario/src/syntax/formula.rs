@@ -66,8 +66,12 @@ impl<'a> Part<'a> {
 pub(crate) fn record_size(text: &str) -> Result<u64, ParseError> {
     match units::size(text)? {
         bytes @ 16..=0x400_0000 => Ok(bytes),
-        bytes => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("a record of {bytes} bytes"))
-            .label("from 16B to 64MiB")),
+        bytes => Err(ParseError::new(
+            code::OUT_OF_RANGE,
+            0..text.len(),
+            format!("a record size of {bytes} bytes is out of range"),
+        )
+        .label("from 16B to 64MiB")),
     }
 }
 
@@ -100,11 +104,11 @@ pub(crate) fn errors(text: &str) -> Result<[i32; 2], ParseError> {
         let percent = part.text.strip_suffix('%').and_then(|number| number.trim().parse().ok());
         percent
             .filter(|percent| (-99..=100_000).contains(percent))
-            .ok_or_else(|| part.refuse("this is no whole percentage from -99% to +100000%", FORM))
+            .ok_or_else(|| part.refuse("expected a whole percentage from -99% to +100000%", FORM))
     };
-    let (low, high) = whole.cut("..").ok_or_else(|| whole.refuse("this is no range", FORM))?;
+    let (low, high) = whole.cut("..").ok_or_else(|| whole.refuse("this is not a valid range", FORM))?;
     let range: [i32; 2] = [end(low)?, end(high)?];
-    if range.is_sorted() { Ok(range) } else { Err(whole.refuse("the lower end comes first", FORM)) }
+    if range.is_sorted() { Ok(range) } else { Err(whole.refuse("the lower bound must come first", FORM)) }
 }
 
 /// A value, `uniform(A..B)`, `lognormal(p50=A, p99=B)` or `quantiles(p0=A, p50=B, p99.9=C)`.
@@ -117,22 +121,23 @@ pub(crate) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, ParseErr
             let share = Part::new(name.text.strip_prefix('p')?, 0).hundredths().filter(|share| *share <= 10_000)?;
             Some((share as u32 * 100, value))
         });
-        let (share, value) = named.ok_or_else(|| part.refuse("this is no quantile", "p99.9=VALUE"))?;
+        let (share, value) = named.ok_or_else(|| part.refuse("this is not a valid quantile", "p99.9=VALUE"))?;
         Ok((share, value.read(unit)?))
     };
     let points = || arguments.iter().map(point).collect::<Result<Vec<_>, ParseError>>();
     match word.text {
-        "quantiles" => Quantiles::new(points()?)
-            .ok_or_else(|| whole.refuse("quantiles and their values must rise", "quantiles(p0=A, p50=B, p99.9=C)")),
+        "quantiles" => Quantiles::new(points()?).ok_or_else(|| {
+            whole.refuse("quantiles and their values must be in ascending order", "quantiles(p0=A, p50=B, p99.9=C)")
+        }),
         "lognormal" => match points()?[..] {
             [(500_000, p50), (990_000, p99)] if p99 / 10_000 <= p50 => Quantiles::lognormal(p50, p99),
             _ => None,
         }
         .ok_or_else(|| {
-            whole.refuse("this takes a median, and a p99 of 1 to 10,000 times as much", "lognormal(p50=A, p99=B)")
+            whole.refuse("expected a median, and a p99 of 1 to 10,000 times the median", "lognormal(p50=A, p99=B)")
         }),
         "uniform" => {
-            let error = || whole.refuse("this takes a range that rises", "uniform(A..B)");
+            let error = || whole.refuse("expected an ascending range", "uniform(A..B)");
             let [range] = &arguments[..] else { return Err(error()) };
             let (from, to) = range.cut("..").ok_or_else(error)?;
             let from = from.read(unit)?;
@@ -141,11 +146,9 @@ pub(crate) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, ParseErr
             Quantiles::new((0..=20).map(|step| (step * 50_000, from + width * u64::from(step) / 20)).collect())
                 .ok_or_else(error)
         }
-        other => Err(word.refuse(&format!("`{other}` is no distribution"), "lognormal(p50=A, p99=B)").suggest(
-            other,
-            "distributions",
-            &["lognormal", "quantiles", "uniform"],
-        )),
+        other => Err(word
+            .refuse(&format!("`{other}` is not a valid distribution"), "lognormal(p50=A, p99=B)")
+            .suggest(other, "distributions", &["lognormal", "quantiles", "uniform"])),
     }
 }
 
@@ -172,7 +175,7 @@ pub(crate) fn price(text: &str) -> Result<Price, ParseError> {
             Some((time, unit)) if unit.text == "record" => (time, &mut price.per_record),
             Some((time, unit)) if unit.text.eq_ignore_ascii_case("KiB") => (time, &mut price.per_kib),
             Some((_, unit)) => {
-                return Err(unit.refuse("a cost is per `record` or per `KiB`", "2us + 40ns/record + 90ns/KiB"));
+                return Err(unit.refuse("a cost must be per `record` or per `KiB`", "2us + 40ns/record + 90ns/KiB"));
             }
         };
         *sum += time.read(short_time)?;
@@ -189,7 +192,7 @@ pub fn show_price(price: Price) -> String {
 /// A percentage that may be above 100 %, in hundredths.
 pub(crate) fn factor(text: &str) -> Result<u64, ParseError> {
     let known = units::percent(text.trim()).filter(|hundredths| (1..=10_000_000).contains(hundredths));
-    known.ok_or_else(|| Part::new(text, 0).refuse("this is no percentage from 0.01% to 100000%", "70%"))
+    known.ok_or_else(|| Part::new(text, 0).refuse("expected a percentage from 0.01% to 100000%", "70%"))
 }
 
 pub(crate) fn show_factor(hundredths: u64) -> String {
@@ -216,7 +219,7 @@ pub(crate) fn phase_rate(text: &str) -> Result<PhaseRate, ParseError> {
     if let Some((share, of)) = whole.cut(" of ") {
         return match of.text {
             "capacity" => share.read(factor).map(PhaseRate::OfCapacity),
-            _ => Err(of.refuse("a rate can be a share of the capacity only", "70% of capacity")),
+            _ => Err(of.refuse("a relative rate must be a percentage of `capacity`", "70% of capacity")),
         };
     }
     let Some((from, rest)) = whole.cut("..") else { return rate_or_none(text).map(PhaseRate::Fixed) };
@@ -225,8 +228,8 @@ pub(crate) fn phase_rate(text: &str) -> Result<PhaseRate, ParseError> {
     let step =
         if step.text.ends_with('%') { Rise::Percent(step.read(factor)?) } else { Rise::Rate(step.read(units::rate)?) };
     match (Ramp { from: from.read(units::rate)?, to: to.read(units::rate)?, step, every: every.read(short_time)? }) {
-        ramp if ramp.to <= ramp.from => Err(to.refuse("a ramp rises", FORM)),
-        ramp if ramp.every < STEP_MIN => Err(every.refuse("a step lasts 100ms or more", FORM)),
+        ramp if ramp.to <= ramp.from => Err(to.refuse("a ramp must end at a higher rate than it starts", FORM)),
+        ramp if ramp.every < STEP_MIN => Err(every.refuse("a ramp step must last at least 100ms", FORM)),
         ramp => Ok(PhaseRate::Ramp(ramp)),
     }
 }
@@ -265,11 +268,11 @@ fn timed<T>(
 ) -> Result<Vec<(u64, T)>, ParseError> {
     let whole = Part::new(text, 0);
     let mut steps = Vec::<(u64, T)>::new();
-    for part in whole.arguments("steps").ok_or_else(|| whole.refuse("steps stand in parentheses", form))? {
-        let (time, rest) = part.cut(":").ok_or_else(|| part.refuse("a step has a time and a value", form))?;
+    for part in whole.arguments("steps").ok_or_else(|| whole.refuse("the steps must be in parentheses", form))? {
+        let (time, rest) = part.cut(":").ok_or_else(|| part.refuse("each step needs a time and a value", form))?;
         let from = time.read(units::duration)?;
         if steps.last().is_some_and(|(last, _)| *last >= from) {
-            return Err(time.refuse("the times of steps must rise", form));
+            return Err(time.refuse("step times must be in ascending order", form));
         }
         steps.push((from, read(from, rest)?));
     }
@@ -289,18 +292,19 @@ pub(crate) fn members(text: &str) -> Result<Vec<(u64, u32)>, ParseError> {
     const FORM: &str = "steps(0s: 2, 20s: 6)";
     let steps = timed(text, FORM, |_, count| {
         let known = count.count().filter(|count| *count <= 1_000).map(|count| count as u32);
-        known.ok_or_else(|| count.refuse("a group has 1 to 1,000 members", FORM))
+        known.ok_or_else(|| count.refuse("a group must have 1 to 1,000 members", FORM))
     })?;
     match steps.first() {
         Some((0, _)) => Ok(steps),
-        _ => Err(Part::new(text, 0).refuse("the first step is at 0s", FORM)),
+        _ => Err(Part::new(text, 0).refuse("the first step must be at 0s", FORM)),
     }
 }
 
 /// `burst(500, 2s)`: the number of records, and the time between two bursts.
 pub(crate) fn burst(text: &str) -> Result<(u64, u64), ParseError> {
     let whole = Part::new(text, 0);
-    let error = || whole.refuse("a burst has 1 to 1,000,000 records, every 1ms or less often", "burst(500, 2s)");
+    let error =
+        || whole.refuse("a burst needs 1 to 1,000,000 records and an interval of at least 1ms", "burst(500, 2s)");
     let [count, every] = whole.arguments("burst").unwrap_or_default()[..] else { return Err(error()) };
     let every = every.cut("every").map_or(every, |(_, time)| time).read(short_time)?;
     Ok((count.count().filter(|count| *count <= 1_000_000 && every >= 1_000_000).ok_or_else(error)?, every))
@@ -313,7 +317,7 @@ pub(crate) fn zipf(text: &str) -> Result<(u64, u64), ParseError> {
         [keys, exponent] => keys.count().zip(exponent.hundredths().filter(|exponent| (1..=1_000).contains(exponent))),
         _ => None,
     }
-    .ok_or_else(|| whole.refuse("this takes a number of keys, and an exponent from 0.01 to 10", "zipf(10000, 1.1)"))
+    .ok_or_else(|| whole.refuse("expected a key count, and an exponent from 0.01 to 10", "zipf(10000, 1.1)"))
 }
 
 #[cfg(test)]

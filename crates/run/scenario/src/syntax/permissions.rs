@@ -12,21 +12,22 @@ const NAME_MAX: usize = 1_000;
 pub fn acl(text: &str) -> Result<(Right, bool), ParseError> {
     let (first, rest) = text.trim_start().split_once(' ').unwrap_or((text, ""));
     let allows = word(text, first, "permission", &[("allow", true), ("deny", false)]);
-    let allows = allows.map_err(|it| it.label("an ACL is `needed`, or like `allow writers write topic orders`"))?;
+    let allows =
+        allows.map_err(|it| it.label("expected `needed`, or an ACL like `allow writers write topic orders`"))?;
     Ok((right(rest).map_err(|it| it.shifted(text.len() - rest.len()))?, allows))
 }
 
 pub fn right(text: &str) -> Result<Right, ParseError> {
     let wrong = |why: &str| {
         ParseError::new(code::BAD_TERM, 0..text.len(), why)
-            .label("a right is like `writers write topic orders`, `* read group app-*` or `app describe cluster`")
+            .label("for example `writers write topic orders`, `* read group app-*` or `app describe cluster`")
     };
     let words = Vec::from_iter(text.split_whitespace());
     let [user, operation, resource, name @ ..] = &words[..] else {
-        return Err(wrong("a right needs a user, an operation and a resource"));
+        return Err(wrong("a permission needs a user, an operation and a resource"));
     };
     if ["allow", "deny"].contains(user) && name.len() > 1 {
-        return Err(wrong(&format!("a right has no `{user}`")));
+        return Err(wrong(&format!("write the permission without `{user}`")));
     }
     let user = user.strip_prefix("User:").unwrap_or(user);
     let resource = word(text, resource, "resource", RESOURCES)?;
@@ -34,11 +35,15 @@ pub fn right(text: &str) -> Result<Right, ParseError> {
     let operation = word(text, operation, "operation on this resource", &Vec::from_iter(possible.copied()))?;
     match (resource, name) {
         (Resource::Cluster, []) => Ok(Right::new(user, operation, resource, "")),
-        (Resource::Cluster, _) => Err(wrong("the cluster has no name")),
-        (_, [name]) if name.len() > NAME_MAX => Err(wrong(&format!("a name has at most {NAME_MAX} bytes"))),
-        (_, [name]) if name.strip_suffix('*').unwrap_or(name).contains('*') => Err(wrong("`*` can only end a name")),
+        (Resource::Cluster, _) => Err(wrong("the `cluster` resource does not take a name")),
+        (_, [name]) if name.len() > NAME_MAX => {
+            Err(wrong(&format!("a resource name can have at most {NAME_MAX} bytes")))
+        }
+        (_, [name]) if name.strip_suffix('*').unwrap_or(name).contains('*') => {
+            Err(wrong("`*` is only allowed at the end of a name"))
+        }
         (_, [name]) => Ok(Right::new(user, operation, resource, name)),
-        _ => Err(wrong("this resource needs one name")),
+        _ => Err(wrong("this resource needs exactly one name")),
     }
 }
 
@@ -48,9 +53,9 @@ fn word<T: Copy>(text: &str, found: &str, what: &str, words: &[(&str, T)]) -> Re
     words.iter().find(|(word, _)| bare(word) == bare(found)).map(|it| it.1).ok_or_else(|| {
         let at = found.as_ptr().addr() - text.as_ptr().addr();
         let known = Vec::from_iter(words.iter().map(|it| it.0));
-        ParseError::new(code::UNKNOWN_WORD, at..at + found.len(), format!("`{found}` is no {what}")).suggest(
+        ParseError::new(code::UNKNOWN_WORD, at..at + found.len(), format!("`{found}` is not a valid {what}")).suggest(
             found,
-            "words here",
+            "valid values",
             &known,
         )
     })

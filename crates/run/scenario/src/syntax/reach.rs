@@ -134,10 +134,9 @@ pub fn read(text: &str) -> Result<EventTerm, ParseError> {
     let Some(kind) = ReachKind::of(word) else {
         let known: Vec<&str> = ReachKind::ALL.iter().map(|(word, _)| *word).collect();
         let probes: Vec<&str> = probe::PROBES.iter().map(|probe| probe.name).collect();
-        let what = format!("nothing called `{word}` can be reached");
-        let mut error =
-            ParseError::new(code::BAD_REACH, 0..word.len(), what).suggest(word, "what can be reached", &known);
-        error.notes.push("also the branches that `simctl list --probes` names".to_owned());
+        let what = format!("unknown event `{word}`");
+        let mut error = ParseError::new(code::BAD_REACH, 0..word.len(), what).suggest(word, "valid events", &known);
+        error.notes.push("the code paths from `simctl list --probes` are also valid".to_owned());
         if let Some(best) = closest(word, &probes)
             && error.label.is_none()
         {
@@ -146,7 +145,11 @@ pub fn read(text: &str) -> Result<EventTerm, ParseError> {
         return Err(error);
     };
     if scope.is_some() && !kind.has_scope() {
-        return Err(ParseError::new(code::BAD_REACH, word.len()..text.len(), format!("`{word}` has no scope")));
+        return Err(ParseError::new(
+            code::BAD_REACH,
+            word.len()..text.len(),
+            format!("`{word}` does not take an argument in parentheses"),
+        ));
     }
     let (topic, partition) = match scope.map(|scope| (scope, term::partition(scope))) {
         None => (None, None),

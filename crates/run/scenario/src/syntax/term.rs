@@ -150,7 +150,7 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, ParseError>
     let text = &whole[range.clone()];
     if let Some((at, _)) = text.match_indices('(').nth(PARENTHESES_MAX) {
         let at = range.start + at;
-        let error = ParseError::new(code::BAD_TERM, at..at + 1, "this term is nested too deeply");
+        let error = ParseError::new(code::BAD_TERM, at..at + 1, "this host selector is nested too deeply");
         return Err(error.label(format!("at most {PARENTHESES_MAX} parentheses; `except(except(b1))` is `b1`")));
     }
     let word = text.split('(').next().unwrap_or_default().trim_end();
@@ -176,8 +176,12 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, ParseError>
         "leader" | "follower" => {
             let inner = trim(whole, inside()?);
             let (topic, partition) = partition(&whole[inner.clone()]).ok_or_else(|| {
-                ParseError::new(code::BAD_TERM, inner.clone(), format!("`{}` is no partition", &whole[inner.clone()]))
-                    .label(format!("a topic and a number: `{word}(orders/0)`"))
+                ParseError::new(
+                    code::BAD_TERM,
+                    inner.clone(),
+                    format!("`{}` is not a valid partition", &whole[inner.clone()]),
+                )
+                .label(format!("expected TOPIC/PARTITION, like `{word}(orders/0)`"))
             })?;
             Ok(if word == "leader" { NodeTerm::Leader(topic, partition) } else { NodeTerm::Follower(topic, partition) })
         }
@@ -186,8 +190,8 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, ParseError>
             let inner = trim(whole, inside()?);
             let group = &whole[inner.clone()];
             if group.is_empty() {
-                let error = ParseError::new(code::BAD_TERM, range, "`coordinator()` names no group");
-                return Err(error.label("like `coordinator(billing)`"));
+                let error = ParseError::new(code::BAD_TERM, range, "`coordinator()` needs a group name");
+                return Err(error.label("for example `coordinator(billing)`"));
             }
             Ok(NodeTerm::Coordinator(group.to_owned()))
         }
@@ -196,11 +200,12 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, ParseError>
         _ => {
             let known =
                 ["leader", "follower", "coordinator", "controller", "any", "minority", "majority", "except", "rack"];
-            let mut error = ParseError::new(code::BAD_TERM, range, format!("`{text}` names no host"));
+            let mut error =
+                ParseError::new(code::BAD_TERM, range, format!("`{text}` is not a valid host name or selector"));
             if let Some(best) = diagnostic::closest(word, &known) {
                 error = error.label(format!("did you mean `{best}`?"));
             }
-            error.notes.push(format!("host terms: {}", WORDS.join(", ")));
+            error.notes.push(format!("host selectors: {}", WORDS.join(", ")));
             Err(error)
         }
     }
@@ -212,8 +217,8 @@ pub fn link(text: &str) -> Result<LinkTerm, ParseError> {
         (Some(at), None) => (at, 2, true),
         (None, Some(at)) => (at, 1, false),
         _ => {
-            return Err(ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is no link"))
-                .label("two sides: `b1 -> b2` one way, `b1 | {b2, b3}` both ways"));
+            return Err(ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is not a valid link"))
+                .label("write `b1 -> b2` for one direction, or `b1 | {b2, b3}` for both"));
         }
     };
     Ok(LinkTerm { from: side(text, 0..at)?, to: side(text, at + width..text.len())?, one_way })

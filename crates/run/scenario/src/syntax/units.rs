@@ -91,19 +91,20 @@ pub fn duration(text: &str) -> Result<u64, ParseError> {
     };
     let Quantity { number, unit, .. } = written;
     if number.is_empty() {
-        return refuse(0..text.len(), format!("`{text}` is no duration"));
+        return refuse(0..text.len(), format!("`{text}` is not a valid duration"));
     }
     if unit == "M" {
-        return Err(
-            ParseError::new(code::BAD_DURATION, written.unit_at(), "`M` may be minutes or months").label("write `min`")
-        );
+        return Err(ParseError::new(code::BAD_DURATION, written.unit_at(), "`M` could mean minutes or months")
+            .label("write `min`"));
     }
     let Some(factor) = factor(DURATIONS, unit) else {
         return refuse(written.unit_at(), written.unknown("time"));
     };
     match scaled(number, factor) {
         Some(nanos) => Ok(nanos),
-        None => refuse(written.number_at(), format!("`{number}` is no number, or has parts of a nanosecond")),
+        None => {
+            refuse(written.number_at(), format!("`{number}` is not a number, or is more precise than a nanosecond"))
+        }
     }
 }
 
@@ -121,18 +122,18 @@ pub fn rate(text: &str) -> Result<u64, ParseError> {
         "k" | "K" => Some(1_000_000),
         "M" => Some(1_000_000_000),
         "m" => {
-            return Err(ParseError::new(code::BAD_RATE, written.unit_at(), "`m` may be thousandths or millions")
-                .label("write `M/s` for millions a second"));
+            return Err(ParseError::new(code::BAD_RATE, written.unit_at(), "`m` could mean thousandths or millions")
+                .label("write `M/s` for millions per second"));
         }
         _ => None,
     };
     let Some(factor) = factor else {
-        return refuse(written.unit_at(), written.comma().unwrap_or_else(|| format!("`{text}` is no rate")));
+        return refuse(written.unit_at(), written.comma().unwrap_or_else(|| format!("`{text}` is not a valid rate")));
     };
     match scaled(number, factor) {
-        Some(0) => refuse(written.number_at(), "a rate of zero does nothing".to_owned()),
+        Some(0) => refuse(written.number_at(), "the rate must be greater than zero".to_owned()),
         Some(rate) => Ok(rate),
-        None => refuse(written.number_at(), format!("`{number}` is no number of operations a second")),
+        None => refuse(written.number_at(), format!("`{number}` is not a valid number of operations per second")),
     }
 }
 
@@ -145,14 +146,14 @@ pub fn size(text: &str) -> Result<u64, ParseError> {
     };
     let Quantity { number, unit, .. } = written;
     let mistake = match unit {
-        "k" | "K" | "m" | "M" | "g" | "G" => Some(format!("`{unit}` may be powers of 1000 or of 1024")),
-        "Kb" | "Mb" | "Gb" => Some(format!("`{unit}` may be bits")),
+        "k" | "K" | "m" | "M" | "g" | "G" => Some(format!("`{unit}` could mean powers of 1000 or of 1024")),
+        "Kb" | "Mb" | "Gb" => Some(format!("`{unit}` could mean bits or bytes")),
         _ => None,
     };
     if let Some(title) = mistake {
         let letter = unit[..1].to_uppercase();
         let decimal = if letter == "K" { "kB".to_owned() } else { format!("{letter}B") };
-        let label = format!("write `{decimal}` for powers of 1000, `{letter}iB` for those of 1024");
+        let label = format!("write `{decimal}` for powers of 1000, `{letter}iB` for powers of 1024");
         return Err(ParseError::new(code::BAD_SIZE, written.unit_at(), title).label(label));
     }
     let Some(factor) = factor(SIZES, unit) else {
@@ -160,7 +161,7 @@ pub fn size(text: &str) -> Result<u64, ParseError> {
     };
     match scaled(number, factor) {
         Some(bytes) => Ok(bytes),
-        None => refuse(written.number_at(), format!("`{number}` is no number of whole bytes")),
+        None => refuse(written.number_at(), format!("`{number}` is not a whole number of bytes")),
     }
 }
 
@@ -198,9 +199,11 @@ impl fmt::Display for Distribution {
 
 /// `2s`, `exp(2s)`, `uniform(1s..3s)`.
 pub fn distribution(text: &str) -> Result<Distribution, ParseError> {
-    let forms = "`2s` (always), `exp(2s)` (the mean) or `uniform(1s..3s)`";
+    let forms = "`2s` (fixed), `exp(2s)` (random with this mean) or `uniform(1s..3s)`";
     let positive = |text: &str, at: usize| match duration(text.trim()) {
-        Ok(0) => Err(ParseError::new(code::OUT_OF_RANGE, at..at + text.len(), "an interval of no length")),
+        Ok(0) => {
+            Err(ParseError::new(code::OUT_OF_RANGE, at..at + text.len(), "the interval must be greater than zero"))
+        }
         Ok(nanos) => Ok(nanos),
         Err(error) => Err(error.shifted(at + (text.len() - text.trim_start().len())).label(forms)),
     };
@@ -216,9 +219,9 @@ pub fn distribution(text: &str) -> Result<Distribution, ParseError> {
                 return Err(ParseError::new(
                     code::BAD_DURATION,
                     inner_at..inner_at + inner.len(),
-                    "a range has two ends",
+                    "a range needs a lower and an upper bound",
                 )
-                .label("like `uniform(1s..3s)`"));
+                .label("for example `uniform(1s..3s)`"));
             };
             let to_at = inner_at + from.len() + 2;
             let from = positive(from, inner_at)?;
@@ -233,7 +236,7 @@ pub fn distribution(text: &str) -> Result<Distribution, ParseError> {
             Ok(Distribution::Uniform(from, to))
         }
         other => {
-            Err(ParseError::new(code::BAD_DURATION, 0..word.len(), format!("`{other}` is no distribution"))
+            Err(ParseError::new(code::BAD_DURATION, 0..word.len(), format!("`{other}` is not a valid distribution"))
                 .label(forms))
         }
     }
@@ -241,13 +244,17 @@ pub fn distribution(text: &str) -> Result<Distribution, ParseError> {
 
 /// `5%`, `0.01%`, `100%` in parts per million; never 0.
 pub fn share(text: &str) -> Result<u32, ParseError> {
-    let label = "a share is a percentage above 0% and up to 100%: `5%`, `0.1%`";
+    let label = "expected a percentage above 0% and up to 100%, like `5%` or `0.1%`";
     match percent(text).map(|hundredths| hundredths * 100) {
         Some(share @ 1..=1_000_000) => Ok(u32::try_from(share).expect("at most a million")),
         Some(_) => {
-            Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no share")).label(label))
+            Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is not a valid percentage"))
+                .label(label))
         }
-        None => Err(ParseError::new(code::BAD_SHARE, 0..text.len(), format!("`{text}` is no share")).label(label)),
+        None => {
+            Err(ParseError::new(code::BAD_SHARE, 0..text.len(), format!("`{text}` is not a valid percentage"))
+                .label(label))
+        }
     }
 }
 
@@ -263,8 +270,12 @@ pub fn signed_duration(text: &str) -> Result<i64, ParseError> {
     let nanos = duration(rest).map_err(|error| error.shifted(shift))?;
     match i64::try_from(nanos) {
         Ok(nanos) if nanos > 0 => Ok(if back { -nanos } else { nanos }),
-        _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` moves no clock"))
-            .label("forward like `5s` or back like `-5s`")),
+        _ => Err(ParseError::new(
+            code::OUT_OF_RANGE,
+            0..text.len(),
+            format!("a shift of `{text}` does not change the clock"),
+        )
+        .label("forward like `5s` or back like `-5s`")),
     }
 }
 
@@ -297,14 +308,14 @@ impl<'a> Quantity<'a> {
     fn unknown(&self, of: &str) -> String {
         match self.unit {
             "" => format!("`{}` has no unit", self.text),
-            unit => self.comma().unwrap_or_else(|| format!("`{unit}` is no unit of {of}")),
+            unit => self.comma().unwrap_or_else(|| format!("`{unit}` is not a valid unit of {of}")),
         }
     }
 
     /// Refuses a comma, which means a decimal point to some people and nothing to others.
     fn comma(&self) -> Option<String> {
         let is_one = self.unit.strip_prefix(',').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
-        is_one.then(|| format!("a comma in `{}`: a fraction has a point, and thousands have no separator", self.text))
+        is_one.then(|| format!("unexpected comma in `{}`: use a decimal point and no thousands separator", self.text))
     }
 }
 
@@ -405,12 +416,12 @@ mod tests {
     #[test]
     fn ambiguous_units_are_refused() {
         for (error, said) in [
-            (duration("5M").unwrap_err(), "`M` may be minutes or months"),
-            (rate("5m/s").unwrap_err(), "`m` may be thousandths or millions"),
-            (size("1K").unwrap_err(), "`K` may be powers of 1000 or of 1024"),
-            (size("1Mb").unwrap_err(), "`Mb` may be bits"),
-            (duration("1,5s").unwrap_err(), "a comma in `1,5s`"),
-            (rate("1,000/s").unwrap_err(), "a comma in `1,000/s`"),
+            (duration("5M").unwrap_err(), "`M` could mean minutes or months"),
+            (rate("5m/s").unwrap_err(), "`m` could mean thousandths or millions"),
+            (size("1K").unwrap_err(), "`K` could mean powers of 1000 or of 1024"),
+            (size("1Mb").unwrap_err(), "`Mb` could mean bits or bytes"),
+            (duration("1,5s").unwrap_err(), "unexpected comma in `1,5s`"),
+            (rate("1,000/s").unwrap_err(), "unexpected comma in `1,000/s`"),
         ] {
             assert!(error.title.starts_with(said), "{error:?}");
         }
@@ -435,8 +446,8 @@ mod tests {
             assert_eq!(distribution(text).unwrap().to_string(), text);
         }
         assert_eq!(distribution("exp(2)").unwrap_err().at, 5..5);
-        assert_eq!(distribution("exp(0s)").unwrap_err().title, "an interval of no length");
-        assert_eq!(distribution("poisson(2s)").unwrap_err().title, "`poisson` is no distribution");
+        assert_eq!(distribution("exp(0s)").unwrap_err().title, "the interval must be greater than zero");
+        assert_eq!(distribution("poisson(2s)").unwrap_err().title, "`poisson` is not a valid distribution");
         assert_eq!(distribution("uniform(3s..1s)").unwrap_err().title, "the range ends before it begins");
         assert!(distribution("uniform(3s)").is_err());
         assert!(distribution("exp(2s").is_err());

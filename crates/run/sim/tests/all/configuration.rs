@@ -103,14 +103,14 @@ fn a_cluster_that_cannot_work_is_refused_by_the_name_of_the_property() {
         ("transaction.state.log.replication.factor=4", "no transaction can begin"),
         ("group.min.session.timeout.ms=3001", "must be at most 3000"),
         ("group.max.session.timeout.ms=2999", "must be at least 3000"),
-        ("transaction.max.timeout.ms=3999", "`transaction_timeout` of `payers`"),
-        ("message.max.bytes=150", "no record of `writers` fits"),
-        ("log.segment.bytes=150", "no record of `writers` fits"),
+        ("transaction.max.timeout.ms=3999", "`payers` uses that `transaction_timeout`"),
+        ("message.max.bytes=150", "every record of `writers` is too large"),
+        ("log.segment.bytes=150", "every record of `writers` is too large"),
         ("broker.heartbeat.interval.ms=1500", "`broker.session.timeout.ms`"),
-        ("group.coordinator.rebalance.protocols=classic", "the protocol of `audit`"),
+        ("group.coordinator.rebalance.protocols=classic", "`audit` uses that group protocol"),
         ("controller.quorum.fetch.timeout.ms=0", "a round trip"),
         ("offsets.topic.segment.bytes=1000", "smaller segments"),
-        ("group.max.size=1", "so many members"),
+        ("group.max.size=1", "that many members"),
         ("replica.lag.time.max.ms=50", "must be at least `replica.fetch.wait.max.ms`"),
     ] {
         let problems = shown(&read("", &[set]).expect_err(set));
@@ -146,7 +146,7 @@ fn properties_are_checked_with_what_a_swarm_draws() {
     let other = "[swarm]\ncluster.brokers = [3, 4]\n";
     assert!(read(other, &["replica.lag.time.max.ms=50"]).is_err());
     let drawn = "[swarm]\ncluster.config.\"replica.fetch.wait.max.ms\" = \"100..700\"\n";
-    assert!(shown(&read(drawn, &[]).expect_err("some seeds wait too long")).contains("[swarm] draws"));
+    assert!(shown(&read(drawn, &[]).expect_err("some seeds wait too long")).contains("[swarm] can pick"));
     good(drawn, &["replica.socket.timeout.ms=700"]);
 }
 
@@ -172,7 +172,7 @@ load.writers.acks = [0, 1]
     assert_eq!(Vec::from_iter(effective.values(&plan.topics[0], "retention.ms")), ["7200000"]);
     assert!(!plan.resolved().contains("idempotent = false"));
     let problems = read(swarm, &["cluster.brokers=5", "topics.orders.replicas=5", "swarm.cluster.brokers=[3,5]"]);
-    assert!(shown(&problems.expect_err("two replicas would be dropped")).contains("some seeds draw 3 brokers"));
+    assert!(shown(&problems.expect_err("two replicas would be dropped")).contains("some seeds generate 3 brokers"));
 }
 
 #[test]

@@ -110,7 +110,7 @@ fn a_wrong_command_is_explained_and_changes_nothing() {
             (r#"kil = "b1""#, ErrorKind::Invalid, "did you mean `kill`?"),
             (r#"kill = "b9""#, ErrorKind::Invalid, "there is no host `b9`"),
             (r#"kill = "leader(order/0)""#, ErrorKind::Invalid, "did you mean `orders`?"),
-            (r#"kill = "b1", at = "3s""#, ErrorKind::Invalid, "begins at once"),
+            (r#"kill = "b1", at = "3s""#, ErrorKind::Invalid, "starts immediately"),
             ("{ kill = \"b1\" }\nmore = 1", ErrorKind::Invalid, "one fault"),
             (r#"kill = "coordinator(billing)""#, ErrorKind::Refused, "found no host"),
             (r#"alter_config = "orders", config = { "cleanup.policy" = "compact" }"#, ErrorKind::Refused, "the start"),

@@ -76,7 +76,7 @@ fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service()
     workdir.run("compare a/small/1 again/small/1 --gate", 4, "B lacks: lost");
     workdir.run("compare a/small/1 again/small/1 --gate --allow lost=any", 0, "only A has: lost");
     workdir.run("compare a/small/1 a/small/2", 2, "no seed in common");
-    workdir.run("compare a slow --allow p98=3%", 2, "there is no figure `p98`");
+    workdir.run("compare a slow --allow p98=3%", 2, "unknown metric `p98`");
 }
 
 #[test]
@@ -256,7 +256,7 @@ fn survive_tells_hosts_from_racks_and_its_report_repeats() {
     let printed = workdir.run(
         "survive small.toml --fault kill --set topics.orders.replicas=2",
         0,
-        "no broker of topic `orders` may fail",
+        "topic `orders` tolerates no broker failure",
     );
     assert!(printed.contains("ONE HOST CAN STOP IT") && printed.contains("orders 2 of 3"), "{printed}");
 
@@ -343,7 +343,7 @@ fn a_sweep_over_values_marks_the_knee() {
         0,
         "1 passed",
     );
-    workdir.run("sweep small.toml --set load.writers.rate=1/s,fast", 2, "`fast` is no rate");
+    workdir.run("sweep small.toml --set load.writers.rate=1/s,fast", 2, "`fast` is not a valid rate");
     workdir.run("sweep small.toml", 2, "--seeds");
 }
 
@@ -384,5 +384,5 @@ fn a_calibrated_profile_is_compared_with_real_brokers() {
     let mut left =
         ["", folder(&printed)].into_iter().flat_map(|folder| std::fs::read_dir(workdir.path(folder)).unwrap());
     assert!(left.all(|entry| !entry.unwrap().file_name().to_string_lossy().contains("scratch")));
-    workdir.run("bench clock-jump --target local", 2, "real brokers take only `kill`");
+    workdir.run("bench clock-jump --target local", 2, "this command supports only `kill`");
 }

@@ -27,9 +27,9 @@ fn a_file_gives_its_cluster_and_says_what_is_assumed() {
         (
             "process.roles=broker\ncontroller.quorum.bootstrap.servers=all:9093".to_owned(),
             "controllers = 3",
-            "bootstrap servers are not the voters",
+            "bootstrap servers, not voters",
         ),
-        ("zookeeper.connect=zk:2181".to_owned(), "controllers = 3", "the file is for ZooKeeper"),
+        ("zookeeper.connect=zk:2181".to_owned(), "controllers = 3", "the file uses ZooKeeper"),
         ("broker.rack=east".to_owned(), r#"config_b1 = { "broker.rack" = "east" }"#, "3 racks: east (b1), "),
         ("num.partitions=6\ndefault.replication.factor=2".to_owned(), "partitions = 6\nreplicas = 2", ""),
     ] {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::support::{Workdir, wait_until, words};
-use super::targets::{GROUP, Process, foreign, scenario};
+use super::targets::{GROUP, Process, foreign, foreign_with, scenario};
 
 /// The folders of the broker's partitions.
 fn logs(workdir: &Workdir) -> BTreeSet<String> {
@@ -19,10 +19,10 @@ fn the_scenario_of_a_running_cluster_has_its_topics_and_groups_and_runs() {
 
     // Not even the topic of groups is created, which a search for a coordinator, a join or a commit would do.
     let before = logs(&workdir);
-    workdir.run(&format!("init empty.toml {from} --watch 1s --sample-records"), 0, "the cluster shows no topic");
+    workdir.run(&format!("init empty.toml {from} --watch 1s --sample-records"), 0, "no topics are visible");
     workdir.run(&format!("init {from} --topic orders"), 2, "`--topic orders` matches no topic");
     workdir.run(&format!("init {from} --group billing"), 2, "`--group billing` matches no group");
-    workdir.run(&format!("init empty.toml {from}"), 2, "is not written over");
+    workdir.run(&format!("init empty.toml {from}"), 2, "was not overwritten");
     assert_eq!(logs(&workdir), before);
 
     let long = r#"timeline.phases = [{ name = "work", for = "10min" }]"#;
@@ -66,7 +66,9 @@ expect.slo = ["throughput >= 99k/s", "throughput <= 101k/s", "lag >= 190000", "l
 #[test]
 fn a_share_group_is_imported_and_the_summary_fits_one_screen() {
     let workdir = Workdir::new();
-    let (_broker, on) = foreign(&workdir);
+    let state_topic =
+        ["replication.factor", "min.isr", "num.partitions"].map(|key| format!("share.coordinator.state.topic.{key}=1"));
+    let (_broker, on) = foreign_with(&workdir, &state_topic.join("\n"));
     let from = on.replace("--on", "--from");
     let queue = r#"load.r = { consume = "orders", group = "workers", clients = 2, protocol = "share" }
 timeline.phases = [{ name = "work", for = "10min" }]"#;

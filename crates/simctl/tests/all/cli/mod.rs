@@ -391,7 +391,7 @@ fn an_explained_plan_gives_the_same_run() {
     assert_eq!(hash(&drawn)[..8], hash(&planned)[..8], "{}{}", text(&drawn.stdout), text(&planned.stdout));
     let over = simctl(&["explain", plan, "-o", plan]);
     assert_eq!(over.status.code(), Some(2));
-    assert!(text(&over.stderr).contains("that is the scenario itself"), "{}", text(&over.stderr));
+    assert!(text(&over.stderr).contains("would overwrite the scenario itself"), "{}", text(&over.stderr));
 }
 
 #[test]
@@ -501,5 +501,5 @@ fn a_first_scenario_runs_and_is_not_replaced() {
     assert_eq!(run.status.code(), Some(0), "{}{}", text(&run.stdout), text(&run.stderr));
     assert!(folder.path().join("results/runs/my-first/42/summary.txt").exists());
     let again = init();
-    assert!(again.status.code() == Some(2) && text(&again.stderr).contains("not written over"));
+    assert!(again.status.code() == Some(2) && text(&again.stderr).contains("not overwritten"));
 }

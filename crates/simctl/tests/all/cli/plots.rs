@@ -108,7 +108,7 @@ fn the_page_of_a_sweep_knows_whether_its_clusters_were_random() {
 #[test]
 fn a_pattern_of_the_project_finds_its_scenarios_in_any_folder() {
     let workdir = Workdir::new();
-    let printed = workdir.run("check scenarios/applications/*.toml", 0, "the scenarios that come with simctl");
+    let printed = workdir.run("check scenarios/applications/*.toml", 0, "using the built-in scenarios");
     assert!(printed.contains("applications/sensors.toml") && !printed.contains("kip-101"), "{printed}");
     std::fs::create_dir(workdir.path("scenarios")).unwrap();
     workdir.run("check scenarios/*.toml", 2, "no such file");

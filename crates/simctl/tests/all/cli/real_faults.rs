@@ -57,8 +57,8 @@ expect.keep = "nothing""#;
     workdir.run("run t.toml --on local --broker broker.toml", 6, "no such option");
     assert!(workdir.read("results/runs/nodes.log").contains("no such option"));
     workdir.write("broker.toml", "timeout = '1s'\r\nstart = '''\r\nsleep \\\r\n  60\r\n'''\r\n");
-    workdir.run("run t.toml --on local --broker broker.toml", 6, "did not form within 1s: no broker has answered");
-    workdir.run("run t.toml --on kafka:127.0.0.1:1 --broker broker.toml", 2, "--broker is for --on local");
+    workdir.run("run t.toml --on local --broker broker.toml", 6, "did not form within 1s: no broker responded");
+    workdir.run("run t.toml --on kafka:127.0.0.1:1 --broker broker.toml", 2, "--broker needs --on local");
 }
 
 #[test]
@@ -72,7 +72,7 @@ chaos = { window = "work", every = "200ms", menu = { pause = 1, bit_rot = 9 }, m
     workdir
         .write("t.toml", &text.replace("allow = [", r#"allow = [{ what = "effect(wipe)", why = "it is refused" }, "#));
     let printed = workdir.run("run t.toml --seed 1 --on local", 0, "PASS");
-    assert!(words(&printed).contains("drawn without bit_rot"), "{printed}");
+    assert!(words(&printed).contains("random faults exclude bit_rot"), "{printed}");
     let result = workdir.json("results/runs/latest/result.json");
     let skipped = result["skipped"].as_array().unwrap();
     assert!(skipped[0]["what"] == "wipe b1" && skipped[0]["reason"] == "budget", "{}", skipped[0]);
@@ -80,7 +80,7 @@ chaos = { window = "work", every = "200ms", menu = { pause = 1, bit_rot = 9 }, m
     assert_eq!(result["measured"]["faults"][0]["kind"], "pause");
 
     workdir.write("t.toml", &workdir.read("t.toml").replace("pause = 1, ", ""));
-    workdir.run("run t.toml --on local", 2, "none of the faults of [chaos] (bit_rot)");
+    workdir.run("run t.toml --on local", 2, "none of the faults in [chaos] (bit_rot)");
 }
 
 #[test]
@@ -97,7 +97,7 @@ load.odd = { unusual = "records", clients = 4, rate = "200/s" }"#;
     workdir.write("broker.toml", &(workdir.read("broker.toml") + template));
     workdir.run("run t.toml --seed 1 --on local --broker broker.toml", 1, "api-conduct");
     assert!(workdir.read("results/runs/latest/conduct.txt").contains("not INVALID_SESSION_TIMEOUT"));
-    workdir.run("run t.toml --on kafka:127.0.0.1:1", 2, "needs a cluster of its own");
+    workdir.run("run t.toml --on kafka:127.0.0.1:1", 2, "needs a dedicated cluster");
 }
 
 #[test]
@@ -109,5 +109,5 @@ timeline.faults = [{ at = "work + 2s", kill = "b1", restart_after = "100ms" }]"#
     workdir.write("t.toml", &scenario(1, timeline));
     workdir.write("hooks.toml", r#"kill = { begin = "true", end = "" }"#);
     let printed = workdir.run(&format!("run t.toml {on} --hooks hooks.toml"), 4, "INCONCLUSIVE");
-    assert!(words(&printed).contains("was no kill: b1 still answered"), "{printed}");
+    assert!(words(&printed).contains("did not kill the broker: b1 still responded"), "{printed}");
 }

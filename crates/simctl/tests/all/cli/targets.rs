@@ -120,7 +120,7 @@ fn a_run_takes_the_defaults_of_its_cluster_and_says_what_it_does_not_take() {
         "team.wavetank-mine-orders: 4 partitions, 1 replica, retention.ms=420000",
         "team.wavetank-mine-open: 5 partitions",
         "num.partitions=5, not 1",
-        "not used linger.ms of --command-config",
+        "not used linger.ms in --command-config",
     ] {
         assert!(printed.contains(expected), "{expected}: {printed}");
     }
@@ -224,8 +224,8 @@ timeline.faults = [{{ at = "work", slow_disk = "b1", write = "1ms", for = "1s" }
             ),
         ),
     );
-    workdir.run("run t.toml --on local", 2, "`slow_disk` needs the simulation");
-    workdir.run("run t.toml --on kafka:127.0.0.1:1", 2, "it needs a table [slow_disk]");
+    workdir.run("run t.toml --on local", 2, "`slow_disk` works only in simulation");
+    workdir.run("run t.toml --on kafka:127.0.0.1:1", 2, "it needs a [slow_disk] table");
     workdir.run("run t.toml --on local --skip-faults --dry-run", 0, "left out   slow_disk");
     workdir.run("run t.toml --on local --skip-faults --max-bytes 1KiB", 2, "--max-bytes 1MiB allows it");
     workdir.run("run t.toml --on kafka:nowhere", 2, "kafka:HOST:PORT");
@@ -262,9 +262,9 @@ timeline.faults = [{{ at = "work + 2s", pause = "b1" }}]"#
 
     let killed = Process::start(&workdir, &run);
     wait_until(|| calls().lines().count() == 5);
-    workdir.run("clean", 0, "its run goes on");
+    workdir.run("clean", 0, "the run is still active");
     drop(killed);
-    workdir.run(&format!("{run} --dry-run"), 2, "the cluster has wavetank-mine-orders already");
+    workdir.run(&format!("{run} --dry-run"), 2, "wavetank-mine-orders already exists");
     workdir.run("clean --dry-run", 0, "would end pause of b1, delete the topic wavetank-mine-orders");
     workdir.run("clean", 0, "1 fault ended, 1 topic and 1 group deleted");
     assert_eq!(calls().lines().last(), Some("end"));
@@ -321,7 +321,7 @@ fn clean_deletes_no_topic_with_another_id() {
     let mut manifest = workdir.json(path);
     manifest["topics"]["wavetank-mine-orders"] = "AAAAAAAAAAAAAAAAAAAAAg".into();
     workdir.write(path, &manifest.to_string().replace("simulated-000", "simulated-001"));
-    workdir.run("clean", 6, "is at its address");
+    workdir.run("clean", 6, "its address now belongs to");
     workdir.write(path, &manifest.to_string());
     workdir.run("clean", 0, "0 topics and 0 groups deleted");
     workdir.run(&format!("run t.toml {on} --run mine --dry-run"), 2, "already");

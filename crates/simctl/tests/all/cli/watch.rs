@@ -44,7 +44,7 @@ fn a_watch_outlasts_its_phases_and_reports_the_outage_that_it_has_shown() {
     let code = watch.0.wait().unwrap().code();
 
     let printed = workdir.read("printed");
-    assert!(code == Some(0) && printed.contains("goes on since") && !printed.contains("BROKEN"), "{printed}");
+    assert!(code == Some(0) && printed.contains("ongoing since") && !printed.contains("BROKEN"), "{printed}");
     let result = workdir.json("results/runs/latest/result.json");
     assert!(result["outages"][0].is_object(), "{printed}");
     let in_bins: f64 =

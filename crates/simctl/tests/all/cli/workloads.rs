@@ -49,7 +49,7 @@ fn a_driver_goes_to_all_topics_and_loads_and_the_command_line_wins() {
     ] {
         assert_eq!(plan.matches(part).count(), times, "{part} in {plan}");
     }
-    workdir.run("check w.yaml --driver d.yaml --brokers 3", 2, "`--set replicationFactor=3` takes fewer");
+    workdir.run("check w.yaml --driver d.yaml --brokers 3", 2, "lower it with `--set replicationFactor=3`");
     workdir.run("check w.yaml --driver d.yaml --brokers 3 --set replicationFactor=3", 0, "ok");
 }
 
@@ -66,7 +66,7 @@ fn what_a_driver_says_in_vain_is_named_and_its_secrets_are_not_shown() {
         "send.buffer.bytes: ",
         "enable.auto.commit: ",
         "reset: ",
-        "d.yaml:13: Kafka's clients have no property `lingr.ms`",
+        "d.yaml:13: unknown Kafka client property `lingr.ms`",
         "--command-config",
         "security.protocol, sasl.jaas.config, ssl.key.password",
     ] {
@@ -96,7 +96,7 @@ fn mistakes_have_their_places_in_the_driver() {
             "kafka.KafkaBenchmarkDriver",
             "pulsar.Pulsar\nclient:\n  a: b",
             "d.yaml:3:14",
-            "`Pulsar` is no driver of Kafka",
+            "`Pulsar` is not a Kafka driver",
         ),
     ] {
         let printed = all_output(&workdir(&DRIVER.replace(old, new)), "check w.yaml --driver d.yaml", 2);
@@ -106,8 +106,8 @@ fn mistakes_have_their_places_in_the_driver() {
     let workdir = workdir(DRIVER);
     workdir.run("check w.yaml --driver none.yaml", 2, "cannot be read");
     workdir.run("check w.yaml --driver w.yaml", 2, "this is a workload");
-    workdir.run("check d.yaml", 2, "give it with --driver");
-    workdir.run("check echo --driver d.yaml", 2, "a driver is for a workload");
+    workdir.run("check d.yaml", 2, "pass it with --driver");
+    workdir.run("check echo --driver d.yaml", 2, "--driver applies only to");
 }
 
 #[test]
@@ -171,6 +171,7 @@ fn on_real_brokers_full_speed_runs_until_it_has_written_its_bytes() {
     let run = "run w.yaml --on local --brokers 1 --set subscriptionsPerTopic=0 --set warmupDurationMinutes=0";
     workdir.run(&format!("{run} --set producerRate=0 --dry-run"), 0, "sustainable: ");
     let fast = "--set producerRate=10000000 --set testDurationMinutes=10 --max-bytes 100MiB";
-    let printed = words(&workdir.run(&format!("{run} {fast}"), 4, "the phases were ended at the limit of 100MiB"));
+    let printed =
+        words(&workdir.run(&format!("{run} {fast}"), 4, "the run stopped early at the write limit of 100MiB"));
     assert!(printed.contains("The load generator") && !printed.contains("overloaded"), "{printed}");
 }

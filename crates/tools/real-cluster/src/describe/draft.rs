@@ -162,13 +162,16 @@ impl Draft<'_> {
         let Selection { topics_left_out, groups_left_out, share_groups_left_out, .. } = self.selection;
         let mut parts: Vec<String> = self.observed.unseen.iter().take(UNSEEN_SHOWN).cloned().collect();
         if self.observed.unseen.len() > UNSEEN_SHOWN {
-            parts.push(format!("{} more of that kind", self.observed.unseen.len() - UNSEEN_SHOWN));
+            parts.push(format!("{} more items that could not be imported", self.observed.unseen.len() - UNSEEN_SHOWN));
         }
         let idle = self.observed.groups.iter().filter(|group| !pace::is_alive(group));
         let idle: Vec<&str> = idle.map(|group| group.name.as_str()).collect();
         for (names, what) in [
-            (topics_left_out, "topics for which a simulation has no room (--topic picks them)"),
-            (groups_left_out, "groups without room, or whose topics have no load here (--group picks them)"),
+            (topics_left_out, "topics beyond the simulation's size limit (select them with --topic)"),
+            (
+                groups_left_out,
+                "groups beyond the size limit, or whose topics have no simulated traffic (select them with --group)",
+            ),
             (share_groups_left_out, "share groups, which cannot be simulated with `scale.records` above 1"),
             (&idle, "groups without members and without new commits"),
         ] {
@@ -177,10 +180,10 @@ impl Draft<'_> {
             }
         }
         if self.observed.no_sizes == Some(super::observed::Unread::Denied) {
-            parts.push("any topic or group that this user may not describe".to_owned());
+            parts.push("any topic or group that this user is not authorized to describe".to_owned());
         }
         for (name, why) in self.refused {
-            parts.push(format!("the setting {name}, which a scenario refuses: {why}"));
+            parts.push(format!("the setting {name}, which is not valid in a scenario: {why}"));
         }
         parts.iter().map(|part| printable(part)).collect()
     }
@@ -194,9 +197,8 @@ impl Draft<'_> {
             observed.address
         ));
         self.document.write_comment(&format!("{}.", summary(observed)));
-        self.document.write_comment(
-            "Correct the values that are marked as assumed. The manual's docs/guides/import.md explains each.",
-        );
+        self.document
+            .write_comment("Review the values marked as assumed. docs/guides/import.md in the manual explains them.");
         for warning in warnings(observed) {
             self.document.write_comment(&format!("Warning: {warning}"));
         }
@@ -231,13 +233,13 @@ impl Draft<'_> {
         let rest = &selection.rest;
         match &stand_in {
             Some(topic) if rest.topics > 0 => {
-                let why = format!("{} as one", counted(rest.topics, "quieter topic"));
+                let why = format!("the combined traffic of {}", counted(rest.topics, "low-traffic topic"));
                 loads.stand_in(topic, rest.rate, rest.bytes_per_s / rest.rate, &why);
                 for _ in 0..(rest.read_rate / rest.rate).round().min(3.0) as usize {
                     loads.plain_reader(topic, rest.rate);
                 }
             }
-            Some(topic) => loads.stand_in(topic, 10.0, USUAL_SIZE, "the cluster shows no topic"),
+            Some(topic) => loads.stand_in(topic, 10.0, USUAL_SIZE, "no topics are visible in the cluster"),
             None => {}
         }
         for group in &selection.groups {
@@ -257,17 +259,21 @@ impl Draft<'_> {
             self.document.write_explained(
                 "brokers",
                 hosts.brokers,
-                &format!("for {}: see [scale]", observed.brokers.len()),
+                &format!("representing {} real brokers; see [scale]", observed.brokers.len()),
             );
         } else if down > 0 {
             self.document.write_assumed(
                 "brokers",
                 hosts.brokers,
-                &format!("with {down} that are down and have replicas"),
+                &format!("including {down} offline with assigned replicas"),
             );
         } else {
             let ids: Vec<String> = observed.brokers.iter().map(|broker| broker.id.to_string()).collect();
-            self.document.write_explained("brokers", hosts.brokers, &format!("from b1 on, the ids {}", ids.join(", ")));
+            self.document.write_explained(
+                "brokers",
+                hosts.brokers,
+                &format!("b1, b2, … are the brokers with ids {}", ids.join(", ")),
+            );
         }
         self.document.assumed_if("controllers", hosts.controllers, hosts.why_controllers);
         self.document.write_value("conduct", "\"kafka\"");
@@ -283,7 +289,7 @@ impl Draft<'_> {
         let settings = match &observed.settings {
             Ok(settings) => settings,
             Err(why) => {
-                return self.document.write_assumed("config", "{}", &format!("DescribeConfigs of a broker {why}"));
+                return self.document.write_assumed("config", "{}", &format!("DescribeConfigs for a broker {why}"));
             }
         };
         for (name, setting) in settings {
@@ -321,12 +327,12 @@ impl Draft<'_> {
         self.document.write_assumed(
             "profile",
             "\"kafka\"",
-            "8 cores, NVMe and 10 Gbit/s; brokers do not show their machines",
+            "8 cores, NVMe and 10 Gbit/s; brokers do not report their hardware",
         );
         if self.hosts.racks.len() > 1 {
             self.document.write_table(&["hardware", "between_racks"]);
-            self.document.write_assumed("latency", "\"1ms\"", "usual between the zones of a cloud");
-            self.document.write_assumed("price", "\"0.02/GB\"", "usual between the zones of a cloud");
+            self.document.write_assumed("latency", "\"1ms\"", "typical between cloud availability zones");
+            self.document.write_assumed("price", "\"0.02/GB\"", "typical between cloud availability zones");
         }
     }
 
@@ -339,10 +345,10 @@ impl Draft<'_> {
         self.document.write_explained(
             "records",
             records,
-            "a simulated record stands for so many; this file has the real rates",
+            "real records per simulated record; the rates in this file are the real rates",
         );
         if self.hosts.each > 1 {
-            self.document.write_explained("brokers", self.hosts.each, "a broker of this file stands for so many");
+            self.document.write_explained("brokers", self.hosts.each, "real brokers per simulated broker");
         }
     }
 
@@ -350,22 +356,24 @@ impl Draft<'_> {
         let topic = kept.topic;
         self.document.write_table(&["topics", &topic.name]);
         if !kept.has_load && kept.traffic.rate > 0.0 {
-            self.document.write_comment("Too quiet for a load of its own at this scale; --topic describes it alone.");
+            self.document.write_comment(
+                "Too little traffic for a separate load at this scale; use --topic to import this topic alone.",
+            );
         } else if kept.traffic.rate == 0.0 && kept.traffic.unread == 0 {
-            self.document.write_comment("No record came during the watch.");
+            self.document.write_comment("No records were produced while the cluster was observed.");
         }
         if kept.partitions < topic.partitions.len() {
             self.document.write_assumed(
                 "partitions",
                 kept.partitions,
-                &format!("they stand for {}", topic.partitions.len()),
+                &format!("reduced from {} real partitions", topic.partitions.len()),
             );
         } else {
             self.document.write_value("partitions", kept.partitions);
         }
         self.document.write_value("replicas", topic.replicas.min(self.hosts.brokers as u32));
         match &topic.settings {
-            Err(why) => self.document.write_assumed("config", "{}", &format!("DescribeConfigs of a topic {why}")),
+            Err(why) => self.document.write_assumed("config", "{}", &format!("DescribeConfigs for a topic {why}")),
             Ok(settings) => {
                 for (name, setting) in settings {
                     let is_unseen = setting.origin == Origin::Broker && self.observed.settings.is_err();
@@ -390,7 +398,11 @@ impl Draft<'_> {
         let brokers = self.hosts.brokers;
         let replicas = if rest.topics > 0 { rest.replicas as usize } else { 3 };
         self.document.write_table(&["topics", &name]);
-        self.document.write_assumed("partitions", 2 * brokers, "the real cluster has no such topic");
+        self.document.write_assumed(
+            "partitions",
+            2 * brokers,
+            "a placeholder topic that does not exist in the real cluster",
+        );
         self.document.write_value("replicas", replicas.min(brokers));
         Some(name)
     }
@@ -420,7 +432,7 @@ impl Draft<'_> {
         }
         self.document.write_table(&["timeline"]);
         self.document.write_value("phases", format!("[\n  {},\n]", phases.join(",\n  ")));
-        self.document.write_explained("early_end", true, "a run ends as soon as the cluster is whole");
+        self.document.write_explained("early_end", true, "end the final recovery as soon as all replicas are in sync");
     }
 
     fn expect(&mut self, quiet: &[String]) {
@@ -432,7 +444,9 @@ impl Draft<'_> {
         );
         if !quiet.is_empty() {
             let allow = |load: &String| {
-                format!("  {{ what = \"work({load})\", why = \"a run may be too short for its records\" }},\n")
+                format!(
+                    "  {{ what = \"work({load})\", why = \"the rate is so low that a run may see no records\" }},\n"
+                )
             };
             self.document.write_value("allow", format!("[\n{}]", quiet.iter().map(allow).collect::<String>()));
         }

@@ -33,14 +33,17 @@ impl Hosts {
         let voters = &observed.voters;
         let voting = real.iter().filter(|broker| voters.contains(&broker.id)).count();
         let (controllers, why_controllers) = if voters.is_empty() {
-            let why = "DescribeQuorum is denied, or the cluster has ZooKeeper, whose failovers differ";
+            let why = "DescribeQuorum is denied, or the cluster uses ZooKeeper, which fails over differently";
             (if real.len() < 3 { 0 } else { 3 }, Some(why))
         } else if voting == voters.len() && voting == real.len() {
             (0, None)
         } else if voting == 0 {
             (voters.len().min(CONTROLLERS_MAX), None)
         } else {
-            (voters.len().min(CONTROLLERS_MAX), Some("only some brokers vote; here the voters have hosts of their own"))
+            (
+                voters.len().min(CONTROLLERS_MAX),
+                Some("only some brokers are KRaft voters; they are simulated as dedicated controllers"),
+            )
         };
 
         let mut hosts =
@@ -58,14 +61,14 @@ impl Hosts {
                 && let Some(smallest) = hosts.racks.values_mut().min_by_key(|hosts| hosts.len())
             {
                 smallest.push(format!("b{number}"));
-                hosts.why_racks = Some("a broker that shows no rack stands in the smallest one");
+                hosts.why_racks = Some("brokers that report no rack are placed in the smallest rack");
             }
         }
         let names: Vec<String> = hosts.racks.keys().cloned().collect();
         for (index, voter) in (0..controllers).map(|index| (index, voters.get(index))) {
             let own = real.iter().find(|broker| Some(&broker.id) == voter).and_then(|broker| broker.rack.as_ref());
             let rack = own.filter(|rack| names.contains(rack)).unwrap_or_else(|| {
-                hosts.why_racks = Some("controllers show no rack, and stand in the racks in turn");
+                hosts.why_racks = Some("controllers do not report their racks, so they are assigned round-robin");
                 &names[index % names.len()]
             });
             hosts.racks.entry(rack.clone()).or_default().push(format!("c{}", index + 1));

@@ -56,9 +56,9 @@ impl Loads<'_> {
             let is_read = self.selection.groups.iter().any(|group| group.topics.contains(&topic.name));
             if is_read || self.first_writer.is_none() {
                 let why = if traffic.unread > 0 {
-                    "the ends of its logs could not be read"
+                    "the topic's log end offsets could not be read"
                 } else {
-                    "no record came during the watch"
+                    "no records were produced while the cluster was observed"
                 };
                 self.begin_writer("write", &topic.name);
                 self.document.write_assumed("rate", rate(1.0), why);
@@ -82,7 +82,7 @@ impl Loads<'_> {
             self.document.write_explained(
                 "partitions",
                 partitions,
-                "so many get these records beyond what the others get",
+                "the number of hot partitions that receive this extra traffic",
             );
             self.records(kept, hot);
         }
@@ -108,7 +108,7 @@ impl Loads<'_> {
         self.document.write_assumed(
             "consume",
             quoted(topic),
-            "it stands for the groups of those topics, and takes no time",
+            "represents the groups of the combined topics, with no processing time",
         );
         self.write_racks();
     }
@@ -129,10 +129,13 @@ impl Loads<'_> {
             self.quiet.push(load);
         }
         if traffic.unread > 0 {
-            let why = format!("{} could not be read, and count like the others", counted(traffic.unread, "partition"));
+            let why = format!(
+                "{} could not be read; the average rate of the other partitions is used",
+                counted(traffic.unread, "partition")
+            );
             self.document.write_assumed("rate", rate(per_second), &why);
         } else if traffic.markers > 0.0 {
-            let comment = format!("without the {:.0} % of offsets that end transactions", 100.0 * traffic.markers);
+            let comment = format!("excluding transaction markers ({:.0} % of offsets)", 100.0 * traffic.markers);
             self.document.write_explained("rate", rate(per_second), &comment);
         } else {
             self.document.write_value("rate", rate(per_second));
@@ -144,23 +147,23 @@ impl Loads<'_> {
         let size = size_text(traffic.size);
         match (&topic.sample, traffic.size_from) {
             _ if traffic.size > SIZE_MAX => {
-                self.document.write_assumed("record", size, "a scenario has no larger records")
+                self.document.write_assumed("record", size, "capped at the largest record size that can be imported")
             }
             (Some(sample), _) => self.write_sampled(sample),
             (None, SizeFrom::Growth) => {
                 self.document.write_explained(
                     "record",
                     size,
-                    "by the growth of the logs: with key and headers, as compressed",
+                    "estimated from log growth; includes key and headers, after compression",
                 );
             }
             (None, SizeFrom::WholeLog) => {
-                self.document.write_assumed("record", size, "the mean of all that the logs hold")
+                self.document.write_assumed("record", size, "the average size of the records already in the topic")
             }
             (None, _) => {
                 let why = match self.observed.no_sizes {
-                    Some(why) => format!("DescribeLogDirs {why}; --sample-records measures it"),
-                    None => "the logs show no size".to_owned(),
+                    Some(why) => format!("DescribeLogDirs {why}; --sample-records measures the record size"),
+                    None => "the record size cannot be derived from the log sizes".to_owned(),
                 };
                 self.document.write_assumed("record", size, &why);
             }
@@ -168,32 +171,46 @@ impl Loads<'_> {
         match &topic.sample {
             Some(sample) if topic.is_compacted() => {
                 let keys = format!("\"uniform({})\"", sample.distinct_keys.max(100 * topic.partitions.len() as u64));
-                self.document.write_assumed("keys", keys, "a sample does not show all keys");
+                self.document.write_assumed(
+                    "keys",
+                    keys,
+                    "the number of distinct keys cannot be derived from a sample",
+                );
             }
             None if topic.is_compacted() => {
                 self.document.write_assumed("keys", "\"uniform(10000)\"", "a compacted topic has keys")
             }
             Some(sample) if 2 * sample.keyed > sample.sizes.len() as u64 => {
-                self.document.write_assumed("keys", "\"seq\"", "the records have keys; these spread evenly");
+                self.document.write_assumed(
+                    "keys",
+                    "\"seq\"",
+                    "the sampled records have keys; an even key distribution is assumed",
+                );
             }
             Some(_) => self.document.write_value("keys", "\"none\""),
-            None => self.document.write_assumed("keys", "\"none\"", "only --sample-records shows keys and compression"),
+            None => {
+                self.document.write_assumed("keys", "\"none\"", "use --sample-records to detect keys and compression")
+            }
         }
         let clients = self.clients(traffic.producers);
         if traffic.markers > 0.0 {
             let least = per_second / clients as f64 / TRANSACTIONS_PER_S;
             let records = (1.0 / traffic.markers - 1.0).max(least).clamp(1.0, 10_000.0).round();
-            self.document.write_assumed("transaction", records, "a log shows only its own part of a transaction");
+            self.document.write_assumed(
+                "transaction",
+                records,
+                "a partition shows only its own part of each transaction",
+            );
         }
         if traffic.producers.is_some() {
-            self.document.write_explained("acks", "\"all\"", "its producers are idempotent");
+            self.document.write_explained("acks", "\"all\"", "the topic's producers are idempotent");
         } else {
-            self.document.write_assumed("acks", "\"all\"", "brokers do not show it");
+            self.document.write_assumed("acks", "\"all\"", "brokers do not report this producer setting");
         }
         self.document.write_assumed(
             "arrivals",
             "\"poisson\"",
-            "only the mean rate is seen; batch and linger are Java's defaults",
+            "only the average rate was measured; batch size and linger are the Java defaults",
         );
     }
 
@@ -211,7 +228,7 @@ impl Loads<'_> {
         self.document.write_explained(
             "record",
             record,
-            &format!("of {}, with key and headers", counted(sizes.len(), "record")),
+            &format!("sampled from {}, including key and headers", counted(sizes.len(), "record")),
         );
         let usual = sample.stored.iter().max_by_key(|(_, bytes)| **bytes);
         if let Some((codec, _)) = usual
@@ -236,11 +253,11 @@ impl Loads<'_> {
                 producers
             }
             Some(producers) => {
-                self.document.write_assumed("clients", most, &format!("they stand for {producers} producers"));
+                self.document.write_assumed("clients", most, &format!("representing {producers} real producers"));
                 most
             }
             None => {
-                self.document.write_assumed("clients", racks, "DescribeProducers has shown no producer");
+                self.document.write_assumed("clients", racks, "DescribeProducers returned no active producers");
                 racks
             }
         };
@@ -253,7 +270,7 @@ impl Loads<'_> {
             self.document.write_assumed(
                 "racks",
                 list(self.hosts.racks.keys()),
-                "brokers do not know where clients stand",
+                "brokers do not report which racks clients are in",
             );
         }
     }
@@ -268,7 +285,8 @@ impl Loads<'_> {
         if missing.is_empty() {
             self.document.write_value("consume", consume);
         } else {
-            let why = format!("it also reads {}, so it has less to do here", some_of(&missing));
+            let why =
+                format!("the real group also consumes {}, so the simulated group has less work", some_of(&missing));
             self.document.write_assumed("consume", consume, &why);
         }
         self.document.write_value("group", quoted(&group.name));
@@ -300,7 +318,7 @@ impl Loads<'_> {
     fn members(&mut self, group: &Group, topics: &[&Kept<'_>]) -> f64 {
         let real = group.membership.members.len();
         if real == 0 {
-            self.document.write_assumed("clients", 1, "it commits without members that the cluster knows");
+            self.document.write_assumed("clients", 1, "the group commits offsets but has no registered members");
             return 1.0;
         }
         let clients = real.min(MEMBERS_MAX);
@@ -308,7 +326,10 @@ impl Loads<'_> {
             self.document.write_assumed(
                 "clients",
                 clients,
-                &format!("they stand for {real} members, and work faster; so do those that `size` counts"),
+                &format!(
+                    "representing {real} real members, so each is faster; `simctl size` also counts these faster \
+                     consumers"
+                ),
             );
         } else {
             self.document.write_value("clients", clients);
@@ -333,7 +354,7 @@ impl Loads<'_> {
         match known {
             Some(word) => self.document.write_value("assignor", quoted(word)),
             None if membership.assignor.is_empty() => {
-                self.document.write_assumed("assignor", "\"range\"", "the group was in a rebalance")
+                self.document.write_assumed("assignor", "\"range\"", "the group was rebalancing")
             }
             None => {
                 let word = match membership.assignor.as_str() {
@@ -372,7 +393,11 @@ impl Loads<'_> {
                 let shown = if seconds >= 1.0 { seconds.round() } else { (seconds * 10.0).ceil() / 10.0 };
                 let commit = format!("\"every {shown}s\"");
                 if 2.0 * poll_s > seconds {
-                    self.document.write_assumed("commit", commit, "its polls take long, so its setting may be shorter");
+                    self.document.write_assumed(
+                        "commit",
+                        commit,
+                        "slow polls delay commits, so the configured interval may be shorter",
+                    );
                 } else {
                     self.document.write_value("commit", commit);
                 }
@@ -380,14 +405,14 @@ impl Loads<'_> {
             Some(_) => self.document.write_assumed(
                 "commit",
                 "\"every 500ms\"",
-                "it commits more often than its offsets were read",
+                "the group commits more often than its offsets were sampled",
             ),
             None => self.document.write_assumed("commit", "\"every 5s\"", "too few commits were seen"),
         }
     }
 
     fn process(&mut self, group: &Group, pace: Pace, topics: &[&Kept<'_>], each: f64) {
-        const ADVICE: &str = "write your own time, or watch it while it has a backlog";
+        const ADVICE: &str = "enter your own processing time, or import while the group has a backlog";
         let markers = topics.iter().map(|kept| kept.traffic.markers).sum::<f64>() / topics.len() as f64;
         let of_a_record = |of_an_offset: f64| of_an_offset / (1.0 - markers) / each;
         let seconds = match pace {
@@ -397,10 +422,14 @@ impl Loads<'_> {
                     self.document.write_assumed(
                         "process",
                         time(seconds),
-                        "measured by offsets, of which compaction leaves some empty",
+                        "measured per offset, but compaction leaves some offsets without a record",
                     );
                 } else if group.membership.members.is_empty() {
-                    self.document.write_assumed("process", time(seconds), "measured for all its consumers together");
+                    self.document.write_assumed(
+                        "process",
+                        time(seconds),
+                        "measured for all of the group's consumers together",
+                    );
                 } else {
                     let comment = format!("measured on {} with a backlog", counted(members, "member"));
                     self.document.write_explained("process", time(seconds), &comment);
@@ -411,7 +440,7 @@ impl Loads<'_> {
                 let bound = of_a_record(seconds);
                 let seconds = (bound / 2.0).min(PROCESS_MAX_S);
                 let why = format!(
-                    "it keeps up, which shows only that it takes at most {}; {ADVICE}",
+                    "the group keeps up, so only an upper bound of {} per record is known; {ADVICE}",
                     time(bound).trim_matches('"')
                 );
                 self.document.write_assumed("process", time(seconds), &why);
@@ -419,7 +448,7 @@ impl Loads<'_> {
             }
             Pace::Unknown => {
                 let why = match group.no_offsets {
-                    Some(why) => format!("OffsetFetch {why}; write your own time"),
+                    Some(why) => format!("OffsetFetch {why}; enter your own processing time"),
                     None => format!("no member committed new offsets twice; {ADVICE}"),
                 };
                 let per_second: f64 = topics.iter().map(|kept| kept.traffic.rate).sum();
@@ -433,7 +462,7 @@ impl Loads<'_> {
             self.document.write_assumed(
                 "config.\"max.poll.records\"",
                 records,
-                "with Java's 500 a poll would take minutes",
+                "with the Java default of 500, processing one poll would take over a minute",
             );
         }
     }
@@ -445,11 +474,12 @@ impl Loads<'_> {
         let seconds = records as f64 / per_second;
         let records = counted(records, "record");
         if seconds > PAUSE_MAX_S {
-            self.document
-                .write_comment(&format!("Its backlog of {records} takes too long to build up, and is not simulated."));
+            self.document.write_comment(&format!(
+                "The group's backlog of {records} takes too long to build up, and is not simulated."
+            ));
         } else if seconds >= PAUSE_MIN_S {
             self.document
-                .write_comment(&format!("It has a backlog of {records}, which a pause in [timeline] builds up."));
+                .write_comment(&format!("The group has a backlog of {records}; a pause in [timeline] recreates it."));
             self.backlogs.push(Backlog { load, pause: Duration::from_secs_f64(seconds) });
         }
     }

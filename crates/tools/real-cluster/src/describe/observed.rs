@@ -9,13 +9,13 @@ use protocol::batch::Codec;
 /// Why a request has brought nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unread {
-    #[error("is denied to this user")]
+    #[error("is denied for this user")]
     Denied,
-    #[error("is not served by this cluster")]
+    #[error("is not supported by this cluster")]
     Unsupported,
     #[error("got no response")]
     NoResponse,
-    #[error("got the error {0}")]
+    #[error("failed with {0}")]
     Code(ErrorCode),
 }
 

@@ -33,11 +33,11 @@ pub enum DescribeError {
     Login(#[from] ClientFileError),
     #[error(transparent)]
     Survey(#[from] SurveyError),
-    #[error("the cluster gives no metadata: {0}")]
+    #[error("cannot fetch the cluster's metadata: {0}")]
     NoMetadata(String),
-    #[error("`--{what} {pattern}` matches no {what} that this user may describe; {advice}")]
+    #[error("`--{what} {pattern}` matches no {what} that this user is authorized to describe; {advice}")]
     NoMatch { what: &'static str, pattern: String, advice: String },
-    #[error("the cluster cannot be simulated as it is; --topic and --group leave parts of it out\n{0}")]
+    #[error("the whole cluster cannot be simulated; select part of it with --topic or --group\n{0}")]
     Rejected(String),
 }
 
@@ -72,9 +72,9 @@ pub(super) fn check_patterns(what: &'static str, patterns: &[String], names: &[&
         }
         let advice = match scenario::closest(pattern, names) {
             Some(best) => format!("did you mean `{best}`?"),
-            None if names.is_empty() => "the cluster shows none".to_owned(),
+            None if names.is_empty() => "none are visible in the cluster".to_owned(),
             None => {
-                format!("`*` stands for any text, and the first names are {}", names[..names.len().min(5)].join(", "))
+                format!("`*` is a wildcard; available names include {}", names[..names.len().min(5)].join(", "))
             }
         };
         return Err(DescribeError::NoMatch { what, pattern: pattern.clone(), advice });

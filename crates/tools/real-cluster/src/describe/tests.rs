@@ -141,7 +141,7 @@ fn only_members_with_a_backlog_show_the_pace() {
 fn the_interval_of_commits_is_assumed_if_polls_take_long() {
     let behind = Reader { rate: 150.0, backlog: 2_000.0, per_second: 100.0 };
     let observed = cluster(3, vec![topic("t", &[150], 550)], vec![group("g", "t", &[behind], 0)]);
-    described(&observed, &["so its setting may be shorter"]);
+    described(&observed, &["so the configured interval may be shorter"]);
 }
 
 #[test]
@@ -156,10 +156,7 @@ fn a_group_that_keeps_up_or_commits_late_shows_only_a_bound() {
     let late = Reader { rate: 50.0, backlog: 1_000.0, per_second: 50.0 };
     for reader in [KEEPS_UP, late] {
         let observed = cluster(3, vec![topic("t", &[50], 200)], vec![group("g", "t", &[reader], 0)]);
-        described(
-            &observed,
-            &[r#"process = "10ms" # assumed: it keeps up, which shows only that it takes at most 20ms"#],
-        );
+        described(&observed, &[r#"process = "10ms" # assumed: the group keeps up, so only an upper bound of 20ms"#]);
     }
 }
 
@@ -229,8 +226,8 @@ fn what_is_denied_is_assumed_and_never_zero() {
     observed.voters.clear();
     let lines = [
         "controllers = 3 # assumed",
-        "config = {} # assumed: DescribeConfigs of a broker is denied",
-        "config = {} # assumed: DescribeConfigs of a topic is denied",
+        "config = {} # assumed: DescribeConfigs for a broker is denied",
+        "config = {} # assumed: DescribeConfigs for a topic is denied",
         r#"rate = "20/s" # assumed: 1 partition could not be read"#,
         r#"record = "1024B" # assumed: DescribeLogDirs is denied"#,
         "# assumed: OffsetFetch is denied",
@@ -252,8 +249,11 @@ fn any_names_give_a_valid_scenario() {
 
 #[test]
 fn an_empty_or_idle_cluster_gets_an_assumed_load() {
-    described(&cluster(1, Vec::new(), Vec::new()), &["# assumed: the cluster shows no topic"]);
-    described(&cluster(1, vec![topic("t", &[0], 0)], Vec::new()), &[r#"rate = "1/s" # assumed: no record came"#]);
+    described(&cluster(1, Vec::new(), Vec::new()), &["# assumed: no topics are visible"]);
+    described(
+        &cluster(1, vec![topic("t", &[0], 0)], Vec::new()),
+        &[r#"rate = "1/s" # assumed: no records were produced"#],
+    );
 }
 
 #[test]

@@ -95,7 +95,7 @@ pub async fn watch(
     let mut seen_groups = Vec::new();
     for mut followed in groups {
         match followed.undescribed {
-            Some(why) => unseen.push(format!("the group {}: describing it {why}", followed.group.name)),
+            Some(why) => unseen.push(format!("the group {}: the describe request {why}", followed.group.name)),
             None => {
                 followed.group.resolution = length / rounds.max(1);
                 seen_groups.push(followed.group);
@@ -125,11 +125,11 @@ async fn find_groups(
 ) -> Result<Vec<WatchedGroup>, DescribeError> {
     let listings = groups::list(brokers).await;
     if let Some(why) = listings.failure {
-        unseen.push(format!("some groups or all: ListGroups {why}"));
+        unseen.push(format!("some or all groups: ListGroups {why}"));
     }
     check_patterns("group", &options.groups, &Vec::from_iter(listings.consumers.keys().map(String::as_str)))?;
     for name in listings.others.iter().filter(|name| is_wanted(&options.groups, name)) {
-        unseen.push(format!("the group {name}, which is no consumer group"));
+        unseen.push(format!("the group {name}, which is neither a consumer group nor a share group"));
     }
     let mut found = Vec::new();
     for (name, listing) in &listings.consumers {

@@ -10,25 +10,25 @@ const EPOCHS_FROM: i16 = 7;
 
 /// What is not checked while a key of a topic is unknown.
 const OF_KEYS: [(&str, &str); 4] = [
-    (TIMESTAMP_TYPE, "a changed timestamp"),
-    (RETENTION_BYTES, "a loss at the start of a log"),
-    (UNCLEAN, "a loss after an election outside the ISR"),
-    (MIN_ISR, "a loss or a delay while the ISR is short"),
+    (TIMESTAMP_TYPE, "changed record timestamps"),
+    (RETENTION_BYTES, "record loss at the start of a log"),
+    (UNCLEAN, "record loss after an unclean leader election"),
+    (MIN_ISR, "record loss or delay while the ISR is shrunk"),
 ];
 
 pub(super) fn of(plan: &Scenario, survey: &Survey, settings: &Settings) -> Vec<String> {
     let lacks = |api: ApiKey, least: i16| survey.versions.get(api).is_none_or(|(_, newest)| newest < least);
     let mut limits = Vec::new();
     if lacks(ApiKey::ListOffsets, NEWEST_LOOKUP_FROM) {
-        limits.push(format!("the lookup of the newest record (no ListOffsets {NEWEST_LOOKUP_FROM})"));
+        limits.push(format!("the max-timestamp offset lookup (needs ListOffsets v{NEWEST_LOOKUP_FROM})"));
     }
     let has_acks_one = plan.loads.iter().any(|load| matches!(&load.work, Work::Produce(it) if it.acks == 1));
     if has_acks_one && (lacks(ApiKey::Metadata, EPOCHS_FROM) || lacks(ApiKey::OffsetForLeaderEpoch, 0)) {
-        limits.push("a loss with acks=1 (no leader epochs)".to_owned());
+        limits.push("record loss with acks=1 (the cluster does not report leader epochs)".to_owned());
     }
     for (key, what) in OF_KEYS {
         if plan.topics.iter().any(|topic| settings.is_unknown(topic, key)) {
-            limits.push(format!("{what}, unless the topics show {key} once they exist"));
+            limits.push(format!("{what}, unless the topics report {key} after they are created"));
         }
     }
     limits

@@ -25,15 +25,15 @@ const NAME_MAX: usize = 249;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProbeError {
-    #[error("the cluster lacks what this run needs:{}", lines(.0))]
+    #[error("the cluster lacks features that this run needs:{}", lines(.0))]
     Versions(Vec<Shortfall>),
     #[error(
-        "the user lacks rights that this run needs:{}\nAll names of a run begin with {prefix}. If you have these rights \
-         on other names, give their beginning with --prefix",
+        "the user lacks permissions that this run needs:{}\nThe run's resource names begin with {prefix}. If you \
+         have these permissions for another prefix, pass it with --prefix",
         lines(denials)
     )]
     Permissions { denials: Vec<Denial>, prefix: String },
-    #[error("the cluster would not create the topic {topic}: {error}")]
+    #[error("the cluster refuses to create the topic {topic}: {error}")]
     Topic { topic: Str, error: AdminError },
     #[error("the name {topic} has more than {NAME_MAX} characters; shorten the topic's name, --prefix or --run")]
     LongName { topic: String },

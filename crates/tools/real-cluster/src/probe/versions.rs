@@ -60,8 +60,10 @@ impl fmt::Display for Shortfall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { of, need: (api, least), newest } = self;
         match newest {
-            Some(newest) => write!(f, "{of} needs {api} {least}, and the newest version there is {newest}"),
-            None => write!(f, "{of} needs {api}, which it does not have"),
+            Some(newest) => {
+                write!(f, "{of} needs {api} {least}, but the cluster supports only versions up to {newest}")
+            }
+            None => write!(f, "{of} needs {api}, which the cluster does not support"),
         }
     }
 }
@@ -133,6 +135,6 @@ expect = {}"#,
         assert!(shortfalls(&plan, &versions).is_empty());
         versions.set(ApiKey::JoinGroup.code(), (0, 4));
         let named = Vec::from_iter(shortfalls(&plan, &versions).iter().map(Shortfall::to_string));
-        assert_eq!(named, ["`static` of the load r needs JoinGroup 5, and the newest version there is 4"]);
+        assert_eq!(named, ["`static` of the load r needs JoinGroup 5, but the cluster supports only versions up to 4"]);
     }
 }

@@ -69,7 +69,7 @@ pub(super) async fn await_arrivals(
             State::StillGrowing => {
                 cluster.state.are_logs_growing = true;
                 cluster.timeline.inconclusive_reasons.push(format!(
-                    "records with acks=0 still arrived after a wait of {}s, so it was not judged whether any is lost",
+                    "records with acks=0 were still arriving after {}s, so record loss was not checked",
                     WAIT_MAX.as_secs()
                 ));
                 return Ok(());

@@ -121,7 +121,7 @@ impl RealBudget {
         asked_at: Time,
     ) -> Result<(), SkipReason> {
         if let Some(host) = &situation.down {
-            return Err(SkipReason { reason: "nobody", why: format!("{host} is down already") });
+            return Err(SkipReason { reason: "nobody", why: format!("{host} is already down") });
         }
         let active = self.acting.values().filter(|is_drawn| **is_drawn).count();
         let is_calm = self.acting.is_empty() && !situation.is_changing && asked_at > self.last_ended;
@@ -147,13 +147,13 @@ impl RealBudget {
         } else if fault.line.details.unclean {
             Some("an unclean leader may lack committed records")
         } else if impact.harm.iter().any(|(_, harm)| !matches!(harm, Harm::Wiped | Harm::Unsynced)) {
-            Some("a disk may stay damaged, and a real one is not replaced")
+            Some("the fault could leave a disk corrupt, and real disks are not replaced")
         } else if impact.harm.iter().any(|(node, harm)| *harm == Harm::Wiped && self.voters.contains(node)) {
-            Some("clients cannot see whether the other voters have all that this one has acknowledged")
+            Some("cannot verify that the other voters have all metadata that this voter acknowledged")
         } else if takes_data && !(is_calm && is_whole) {
-            Some("it takes data while another fault acts, or a replica is not in sync")
+            Some("the fault would destroy data while another fault is active or a replica is out of sync")
         } else if matches!(fault.line.action, Action::Topic(_)) && self.partitions.iter().any(is_damaged) {
-            Some("a replica that has lost data is not in sync again")
+            Some("a replica that lost data has not caught up yet")
         } else {
             None
         }

@@ -35,7 +35,7 @@ pub(super) struct Change {
 /// Why a change is not made.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ChangeError {
-    #[error("there is no such topic now")]
+    #[error("the topic does not currently exist")]
     NoTopic,
     #[error(transparent)]
     Request(#[from] AdminError),

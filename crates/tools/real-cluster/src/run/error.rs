@@ -17,7 +17,7 @@ use super::machines::MachinesError;
 pub enum RunError {
     #[error("{0}")]
     Machines(MachinesError),
-    #[error("a bug of simctl in the task {task}: {message}")]
+    #[error("a bug in simctl, in the task {task}: {message}")]
     Panicked { task: String, message: String },
     #[error(transparent)]
     CreateTopics(CreateError),
@@ -29,9 +29,9 @@ pub enum RunError {
     NotFormed { within: Duration, lack: String },
     #[error("--metrics: cannot listen at {address}: {error}")]
     Metrics { address: Address, error: io::Error },
-    #[error("failed to keep the figures of the watch in a file: {0}")]
+    #[error("failed to write the live metrics to a file: {0}")]
     Spool(io::Error),
-    #[error("the topics were ready {} after --start-at; name a later time", report::duration(nanos(*late)))]
+    #[error("the topics were not ready until {} after --start-at; choose a later time", report::duration(nanos(*late)))]
     StartMissed { late: Duration },
     /// It was stopped before its first phase.
     #[error(transparent)]
@@ -42,14 +42,14 @@ pub enum RunError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StopReason {
-    #[error("the phases were ended at the limit of {}; see --max-bytes", show_size(*max_bytes))]
+    #[error("the run stopped early at the write limit of {}; see --max-bytes", show_size(*max_bytes))]
     ByteLimit { max_bytes: u64 },
     #[error("interrupted")]
     Interrupted,
     /// The regular end of a watch.
-    #[error("the watch was ended")]
+    #[error("monitoring was stopped")]
     WatchEnded,
-    #[error("the phases were ended since the disk is nearly full")]
+    #[error("the run stopped early because the disk is nearly full")]
     DiskFull,
 }
 

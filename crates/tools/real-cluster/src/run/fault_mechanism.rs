@@ -39,31 +39,31 @@ pub enum FaultMechanism {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnsupportedFault {
-    #[error("`on` needs the simulation")]
+    #[error("event triggers (`on`) work only in simulation")]
     FollowsEvent,
-    #[error("a change of the cluster's features needs the simulation")]
+    #[error("feature upgrades work only in simulation")]
     Upgrade,
-    #[error("a change of the voters needs the simulation")]
+    #[error("voter changes work only in simulation")]
     Voters,
-    #[error("a change of the brokers' properties needs the simulation")]
+    #[error("broker config changes work only in simulation")]
     BrokerConfig,
-    #[error("a topic that stays deleted needs the simulation")]
+    #[error("permanent topic deletion works only in simulation")]
     ForGood,
-    #[error("a change of another's topic needs the simulation")]
+    #[error("changing a topic that the run did not create works only in simulation")]
     ForeignTopic,
-    #[error("a choice of messages or files by content needs the simulation")]
+    #[error("selecting messages or files by content works only in simulation")]
     ByContent,
-    #[error("`{word}` needs the simulation")]
+    #[error("`{word}` works only in simulation")]
     OnlySimulated { word: &'static str },
-    #[error("`{word}` is not possible for a client here; if it also names nodes, give those their own line")]
+    #[error("`{word}` cannot target a client in a real run; put any broker targets in a separate fault")]
     OnClient { word: &'static str },
-    #[error("it needs a table [{word}] in the file of --hooks")]
+    #[error("it needs a [{word}] table in the --hooks file")]
     NoHook { word: &'static str },
     #[error("`to` needs --on local, and --broker for the other broker")]
     NoOtherBroker,
-    #[error("shards take only the faults of hooks")]
+    #[error("sharded runs support only faults from --hooks")]
     InShard,
-    #[error("it needs {api} {least}, which the cluster does not have")]
+    #[error("it needs {api} {least}, which the cluster does not support")]
     NoVersion { api: ApiKey, least: i16 },
 }
 
@@ -71,16 +71,16 @@ pub enum UnsupportedFault {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnsupportedPlan {
-    #[error("an echo load needs the simulation")]
+    #[error("echo loads work only in simulation")]
     EchoLoad,
     #[error(
-        "an unusual load changes more than its own topics, so it needs a cluster of its own: --on local, with --broker \
-         for another broker than ours"
+        "a protocol fuzzer (`unusual`) changes more than its own topics, so it needs a dedicated cluster: use --on \
+         local, with --broker to test a different broker"
     )]
     FuzzerLoad,
-    #[error("[security] needs the simulation; --command-config has the login for a real cluster")]
+    #[error("[security] works only in simulation; use --command-config to authenticate to a real cluster")]
     Security,
-    #[error("no load produces")]
+    #[error("the scenario has no producers")]
     NoProducer,
 }
 

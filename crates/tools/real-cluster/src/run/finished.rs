@@ -107,8 +107,8 @@ impl Finished {
         notes.push(("topics".to_owned(), target.settings.note(target.plan)));
         if let Some(ratio) = target.machines.wait_ratio().filter(|ratio| *ratio > CROWDED) {
             let text = format!(
-                "the nodes waited for a core {ratio:.0} times as long as they ran, so latencies, outages and missed \
-                 time bounds may be this machine's"
+                "the nodes waited for a CPU {ratio:.0} times as long as they ran, so latencies, outages and missed \
+                 time bounds may be caused by this overloaded machine"
             );
             notes.push(("busy".to_owned(), text));
         }
@@ -336,7 +336,7 @@ fn add_checks(
             let why = if findings.checks.is_empty() {
                 "the records were not read back"
             } else {
-                "what the clients of this run saw does not decide it"
+                "the clients' observations in this run are not enough for this check"
             };
             let outcome = CheckOutcome::NotJudged { why: why.to_owned() };
             result.checks.push(CheckRow { id: check.id.to_owned(), slug: check.slug.to_owned(), outcome });

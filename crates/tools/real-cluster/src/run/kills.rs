@@ -43,9 +43,9 @@ pub(super) struct BrokerState {
 
 #[derive(PartialEq, Eq, Debug, thiserror::Error)]
 pub(super) enum NoKill {
-    #[error("still answered on the same connection a second after the hook")]
+    #[error("still responded on the same connection one second after the hook ran")]
     Survived,
-    #[error("left the cluster before its session could end, as after SIGTERM")]
+    #[error("left the cluster before its session could expire, as in a controlled shutdown")]
     ShutDown,
 }
 

@@ -26,9 +26,9 @@ pub struct Names {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ShareError {
-    #[error("{shards} shards cannot share the {partitions} partitions of {topic} evenly")]
+    #[error("the {partitions} partitions of {topic} cannot be divided evenly among {shards} shards")]
     UnevenPartitions { topic: String, partitions: u32, shards: u32 },
-    #[error("shards need phases of fixed lengths and rates, and {phase} depends on the run")]
+    #[error("sharded runs need phases with fixed lengths and rates, but phase {phase} varies at run time")]
     VariablePhase { phase: String },
 }
 

@@ -131,7 +131,7 @@ impl Settings {
                 {
                     parts.insert(format!("{key}={value}"));
                 } else if self.is_unknown(topic, key) {
-                    parts.insert(format!("{key} is not shown"));
+                    parts.insert(format!("the cluster does not report {key}"));
                 }
             }
         }

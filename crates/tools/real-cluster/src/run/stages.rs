@@ -226,12 +226,12 @@ impl RealCluster<'_> {
         let brokers = self.site.nodes.iter().filter(|node| node.address.is_some());
         if metadata.brokers.is_empty() {
             let addresses = Vec::from_iter(self.site.bootstrap().iter().map(ToString::to_string));
-            format!("no broker has answered at {}", addresses.join(", "))
+            format!("no broker responded at {}", addresses.join(", "))
         } else if let Some(node) = brokers.into_iter().find(|node| !metadata.brokers.contains_key(&node.id)) {
             let ids = Vec::from_iter(metadata.brokers.keys().map(ToString::to_string));
-            format!("{} must be node {}, and the metadata have only {}", node.host, node.id, ids.join(", "))
+            format!("expected {} to be node {}, but the metadata lists only {}", node.host, node.id, ids.join(", "))
         } else {
-            "all brokers are in the metadata, but not all partitions of the run have a leader that answers".to_owned()
+            "all brokers are in the metadata, but some of the run's partitions have no responding leader".to_owned()
         }
     }
 

@@ -55,34 +55,34 @@ impl Survey {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SurveyError {
-    #[error("no address is given")]
+    #[error("no bootstrap address was given")]
     NoAddress,
     #[error("cannot connect to {address}: {error}")]
     Connect { address: Address, error: io::Error },
     #[error("cannot connect to {address} within 5s")]
     ConnectTimeout { address: Address },
-    #[error("{address} does not answer ({error}); TLS and certificates need --command-config FILE")]
+    #[error("{address} does not respond ({error}); if it uses TLS, pass --command-config FILE")]
     NoCredentials { address: Address, error: RpcError },
-    #[error("no secure connection to {address}: {why}")]
+    #[error("cannot establish a secure connection to {address}: {why}")]
     Handshake { address: Address, why: String },
-    #[error("{address} does not answer ({error})")]
+    #[error("{address} does not respond ({error})")]
     ResponseTimeout { address: Address, error: RpcError },
     #[error(
-        "{address} has ended the connection right after the handshake of TLS ({error}). A broker does that if it \
-         refuses the certificate, or if ssl.keystore.location has none of an authority that it asks for; its log \
-         says which"
+        "{address} closed the connection right after the TLS handshake ({error}). Either the broker rejected the \
+         client certificate, or ssl.keystore.location has no certificate from a CA that the broker trusts; see the \
+         broker's log"
     )]
     ClosedAfterHandshake { address: Address, error: RpcError },
-    #[error("{address} does not answer ({error}); it may demand TLS: compare security.protocol")]
+    #[error("{address} does not respond ({error}); it may require TLS: check security.protocol")]
     PlaintextRefused { address: Address, error: RpcError },
     #[error(
-        "{address} gives no metadata ({error}); it may demand SASL: see security.protocol in the file of \
-         --command-config"
+        "{address} returned no metadata ({error}); it may require SASL: check security.protocol in the \
+         --command-config file"
     )]
     NoMetadata { address: Address, error: RpcError },
-    #[error("{address} knows no broker")]
+    #[error("{address} returned metadata without any brokers")]
     NoBroker { address: Address },
-    #[error("the cluster advertises another address: {0}")]
+    #[error("the cluster's advertised address is not usable: {0}")]
     Advertised(Box<Self>),
 }
 

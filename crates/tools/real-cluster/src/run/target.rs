@@ -239,7 +239,7 @@ impl RealCluster<'_> {
                 Ok(false) => {}
                 Err(why) => {
                     let label = &self.timeline.faults[kill.index].span.label;
-                    let why = format!("the hook of the fault {label} was no kill: {} {why}", kill.host);
+                    let why = format!("the hook for the fault {label} did not kill the broker: {} {why}", kill.host);
                     self.timeline.inconclusive_reasons.push(why);
                 }
             }

@@ -110,7 +110,7 @@ fn fault(keys: &str) -> String {
 #[test]
 fn a_written_fault_owes_an_effect_and_a_drawn_one_does_not() {
     assert_eq!(why(&fault(r#"label = "kill-leader""#), ALL_DONE), "");
-    assert_eq!(why(&fault(r#"label = "cut""#), ALL_DONE), "the fault cut had no effect: it met no traffic");
+    assert_eq!(why(&fault(r#"label = "cut""#), ALL_DONE), "the fault cut had no effect: no traffic was affected");
     assert!(why(&fault(r#"label = "late""#), ALL_DONE).starts_with("the fault late never began"));
     assert_eq!(why(&fault(r#"label = "chaos-01-cut", within_budget = true"#), ALL_DONE), "");
     assert!(why(&fault(r#"label = "cut-2", within_budget = true"#), ALL_DONE).starts_with("the fault cut-2 never"));

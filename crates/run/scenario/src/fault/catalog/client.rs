@@ -6,7 +6,7 @@ pub(super) const FAMILY: Family = Family { title: "Clients", faults: FAULTS, wri
 
 const FAULTS: &[FaultSpec] = &[FaultSpec {
     kind: FaultKind::Rest,
-    help: "The clients stop their work, and go on at the end. A member leaves its group meanwhile",
+    help: "The clients stop working until the fault ends. A group member leaves its group for that time",
     example: r#"rest = "readers-1", for = "5s""#,
     traits: Traits {
         target: TargetKind::Other("clients"),
@@ -16,7 +16,7 @@ const FAULTS: &[FaultSpec] = &[FaultSpec {
     },
     parse: |keys| Some(ClientAction::Rest(keys.hosts()?).into()),
     impact: |_, _| &[],
-    no_effect: "it names no client of a load",
+    no_effect: "its target is not a workload client",
     random: Generated(|targets, dice| {
         let client = placeless(targets.client(dice)?);
         Some(lasting(ClientAction::Rest(vec![client]), dice.log(200 * MS, 10 * S)))

@@ -11,7 +11,7 @@ const CLOCK: Traits = Traits { adds_up: true, ..Traits::NODES };
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::ClockOffset,
-        help: "The wall clock is wrong by this time, and right again afterwards",
+        help: "The wall clock is off by this amount until the fault ends",
         example: r#"clock_offset = "b1", by = "-5s", for = "5s""#,
         traits: CLOCK,
         parse: |keys| {
@@ -19,7 +19,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(ClockAction::Offset { hosts: keys.hosts()?, by: by? }.into())
         },
         impact: |_, _| &[],
-        no_effect: "no process read a wrong time",
+        no_effect: "no process read the affected clock",
         random: Generated(|targets, dice| {
             let hosts = targets.some(dice);
             let by = dice.either_way(MS, 24 * 3_600 * S);
@@ -28,7 +28,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::ClockDrift,
-        help: "All clocks and timers run faster by so many millionths; negative: slower",
+        help: "All clocks and timers run faster by this many parts per million, or slower if the value is negative",
         example: r#"clock_drift = ["b2", "b3"], ppm = 500, for = "5s""#,
         traits: CLOCK,
         parse: |keys| {
@@ -38,7 +38,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(ClockAction::Drift { hosts: keys.hosts()?, ppm: ppm? }.into())
         },
         impact: |_, _| &[Disturbs],
-        no_effect: "no process read a wrong time",
+        no_effect: "no process read the affected clock",
         random: Generated(|targets, dice| {
             // From a bad crystal to a virtual machine that gets four fifths of its time.
             let hosts = targets.some(dice);
@@ -48,7 +48,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::ClockJump,
-        help: "The wall clock is set forward or back, for good",
+        help: "The wall clock jumps forward or back permanently",
         example: r#"clock_jump = "controller", by = "1h""#,
         traits: Traits { has_duration: false, ..CLOCK },
         parse: |keys| {
@@ -56,7 +56,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(ClockAction::Jump { hosts: keys.hosts()?, by: by? }.into())
         },
         impact: |_, _| &[],
-        no_effect: "no process read a wrong time",
+        no_effect: "no process read the affected clock",
         random: Generated(|targets, dice| {
             // A jump is not corrected later, and a broker whose clock is an hour late refuses the timestamps of
             // its producers (`message.timestamp.after.max.ms`). The sum of several jumps must stay far below
@@ -68,12 +68,12 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::ClockFreeze,
-        help: "The wall clock stands still",
+        help: "The wall clock stops",
         example: r#"clock_freeze = "b2", for = "5s""#,
         traits: CLOCK,
         parse: |keys| Some(ClockAction::Freeze(keys.hosts()?).into()),
         impact: |_, _| &[],
-        no_effect: "no process read a wrong time",
+        no_effect: "no process read the affected clock",
         random: Generated(|targets, dice| {
             Some(lasting(ClockAction::Freeze(targets.some(dice)), dice.log(500 * MS, 15 * S)))
         }),

@@ -11,8 +11,8 @@ const DIRECTORY: Traits =
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::FailDisk,
-        help: "Every read and write fails in the directory `dir`, in the one that has the replica `of`, or else in \
-               the last of `log.dirs`",
+        help: "All reads and writes fail in one log directory: `dir`, the directory that holds the replica `of`, or \
+               by default the last entry of `log.dirs`",
         example: r#"fail_disk = "b2", dir = "/disk2", restart_after = "5s""#,
         traits: Traits { stops_process: StopsProcess::Possibly, details: &[Detail::Dir, Detail::Of], ..DIRECTORY },
         parse: |keys| Some(Action::Directory(DirectoryFault::Fail(keys.host()?))),
@@ -23,8 +23,8 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::MoveReplicas,
-        help: "An administrator moves the broker's replicas, or only the replica `of`, to `dir`; without `dir`, each \
-               to the next directory",
+        help: "An administrator moves the broker's replicas, or only the replica `of`, to the log directory `dir`. \
+               Without `dir`, each replica moves to the next directory",
         example: r#"move_replicas = "b2", of = "orders/0", dir = "/disk2""#,
         traits: Traits { has_duration: false, details: &[Detail::Dir, Detail::RepeatAfter, Detail::Of], ..DIRECTORY },
         parse: |keys| Some(Action::Directory(DirectoryFault::Move(keys.host()?))),
@@ -34,8 +34,9 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::BadStart,
-        help: "The node is killed and started with a mistake in `dir`, or else in all its directories. At the end it \
-               is killed again, and started with the disks that it had",
+        help: "The node is killed and restarted with an operator `mistake` in the log directory `dir`, or by \
+               default in all directories. When the fault ends, the node is killed again and restarted with its \
+               original disks",
         example: r#"bad_start = "b3", mistake = "unmounted", dir = "/disk2", for = "4s""#,
         traits: Traits { details: &[Detail::Dir], ..DIRECTORY },
         parse: |keys| {
@@ -51,7 +52,7 @@ const FAULTS: &[FaultSpec] = &[
             }
             _ => &[EndsProcess, MayEndLater],
         },
-        no_effect: "no replica began to move",
+        no_effect: "no node was restarted with the mistake",
         random: Generated(|targets, dice| Some(directories::bad_start(targets, dice))),
     },
 ];

@@ -17,8 +17,8 @@ const IO_ERROR: Traits = Traits { stops_process: StopsProcess::Possibly, details
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::SlowDisk,
-        help: "These operations take so long, or so many times as long; at least one key is needed. `x` also divides \
-               the bandwidth of a drive",
+        help: "Disk operations take the given time, or are slowed by the given factor; at least one key is \
+               required. `x` also divides the drive's bandwidth",
         example: r#"slow_disk = "b2", write = "20ms", fsync = "x40", for = "5s""#,
         traits: Traits { details: &[Detail::Dir, Detail::Files], ..IO },
         parse: |keys| {
@@ -26,8 +26,13 @@ const FAULTS: &[FaultSpec] = &[
             let [read, write, fsync, all] = KEYS.map(|key| keys.optional(key, slower));
             let host = keys.spanned(keys.name, parse_disk)?;
             if !keys.has_any(&KEYS) {
-                let help = r#"say `read`, `write`, `fsync` or `x`: "20ms" or "x40""#;
-                return keys.reject(keys.name, code::MISSING_KEY, "this disk gets no slower", help);
+                let help = r#"set `read`, `write`, `fsync` or `x`, like "20ms" or "x40""#;
+                return keys.reject(
+                    keys.name,
+                    code::MISSING_KEY,
+                    "`slow_disk` needs a latency or a slowdown factor",
+                    help,
+                );
             }
 
             // At least one of the values must be valid.
@@ -35,7 +40,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(DiskAction::Slow { host, read: read.or(all), write: write.or(all), fsync: fsync.or(all) }.into())
         },
         impact: |_, _| &[Disturbs],
-        no_effect: "it delayed no operation",
+        no_effect: "no disk operation was delayed",
         random: Generated(|targets, dice| {
             let host = placeless(targets.one(dice));
             let slower = |dice: &mut Dice| Some(Slower::Takes(dice.log(2 * MS, 500 * MS)));
@@ -51,13 +56,13 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::StallDisk,
-        help: "No operation completes",
+        help: "All disk operations hang until the fault ends",
         example: r#"stall_disk = "b1", for = "1s""#,
         traits: IO,
         parse: |keys| Some(DiskAction::Stall(keys.spanned(keys.name, parse_disk)?).into()),
         // The process still answers the controllers, but requests that need the disk wait.
         impact: |_, _| &[GreyFailure, Unreachable],
-        no_effect: "it delayed no operation",
+        no_effect: "no disk operation was delayed",
         random: Generated(|targets, dice| {
             Some(lasting(DiskAction::Stall(placeless(targets.one(dice))), dice.log(50 * MS, 10 * S)))
         }),
@@ -98,20 +103,20 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::FsyncLie,
-        help: "Fsyncs succeed, and nothing becomes durable",
+        help: "Fsyncs report success without making the data durable",
         example: r#"fsync_lie = "b1", for = "5s""#,
         traits: DISK,
         parse: |keys| Some(DiskAction::SyncLie(keys.spanned(keys.name, parse_disk)?).into()),
         impact: |_, _| &[Damages(Harm::Lies)],
-        no_effect: "no fsync lied",
+        no_effect: "no fsync was affected",
         random: Generated(|targets, dice| {
             Some(lasting(DiskAction::SyncLie(placeless(targets.one(dice))), dice.log(500 * MS, 15 * S)))
         }),
     },
     FaultSpec {
         kind: FaultKind::DiskFull,
-        help: "There is room for so many bytes more, then writes fail with ENOSPC. A broker that cannot start, or \
-               ends as it does with `conduct = \"kafka\"`, is started again when the fault ends",
+        help: "Writes fail with ENOSPC after this many more bytes. A broker that cannot start, or that exits (as it \
+               does with `conduct = \"kafka\"`), is restarted when the fault ends",
         example: r#"disk_full = "b2", after = "64KiB", for = "5s""#,
         traits: DISK,
         parse: |keys| {
@@ -136,12 +141,12 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::ShortWrite,
-        help: "Only a part is written, and the caller is told how much",
+        help: "A write stores only part of its data and returns the shorter length",
         example: r#"short_write = "b3", share = "50%", for = "5s""#,
         traits: IO,
         parse: |keys| parse_operations(keys, DiskAction::ShortWrite, None),
         impact: |_, _| &[Disturbs],
-        no_effect: "it changed no write",
+        no_effect: "no write was affected",
         random: Generated(|targets, dice| {
             let action =
                 DiskAction::ShortWrite(placeless(targets.one(dice)), Which::Share(random_share(dice, 100, 10_000)));
@@ -150,7 +155,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::LostRename,
-        help: "If the power fails meanwhile, names that were not fsynced are gone",
+        help: "If the power fails during the fault, directory entries that were not fsynced are lost",
         example: r#"lost_rename = "b1", for = "5s""#,
         traits: DISK,
         parse: |keys| Some(DiskAction::LostRename(keys.spanned(keys.name, parse_disk)?).into()),
@@ -163,7 +168,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::BitRot,
-        help: "One bit flips in this share of the stored sectors",
+        help: "One bit flips in this percentage of the stored sectors",
         example: r#"bit_rot = "b1", files = "*.index", share = "10%", restart_after = "1s""#,
         traits: Traits { has_duration: false, stops_process: StopsProcess::Possibly, ..DISK },
         parse: |keys| {
@@ -172,7 +177,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(DiskAction::BitRot { host: keys.spanned(keys.name, parse_disk)?, files: files?, share: share? }.into())
         },
         impact: |_, _| &[GreyFailure, Unreachable, Damages(Harm::Rot)],
-        no_effect: "it changed no file",
+        no_effect: "no file was affected",
         random: Generated(|targets, dice| {
             let files = *dice.pick(&["*.log", "*.log", "*.index", "*-checkpoint", "*"]);
             // Indexes and checkpoints have only a sector or two.
@@ -193,12 +198,12 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::MisdirectedWrite,
-        help: "A sector of the write lands elsewhere",
+        help: "One sector of a write lands at the wrong position",
         example: r#"misdirected_write = "b1", nth = 3, for = "2s", restart_after = "3s""#,
         traits: Traits { stops_process: StopsProcess::Possibly, ..DISK },
         parse: |keys| parse_operations(keys, DiskAction::MisdirectedWrite, None),
         impact: |_, _| &[GreyFailure, Unreachable, Damages(Harm::Rot)],
-        no_effect: "it changed no write",
+        no_effect: "no write was affected",
         random: Generated(|targets, dice| {
             let action = DiskAction::MisdirectedWrite(
                 placeless(targets.one(dice)),
@@ -209,13 +214,13 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::ZeroTail,
-        help: "If the power fails meanwhile, files keep their new length, with zeros at the end",
+        help: "If the power fails during the fault, files keep their new length, with zeros at the end",
         example: r#"zero_tail = "b1", for = "2s""#,
         traits: DISK,
         parse: |keys| Some(DiskAction::ZeroTail(keys.spanned(keys.name, parse_disk)?).into()),
         // The next power failure loses unsynced data, even one that would lose nothing by itself.
         impact: |_, _| &[Damages(Harm::DropsPages)],
-        no_effect: "it changed no file",
+        no_effect: "no file was affected",
         random: Generated(|targets, dice| {
             Some(lasting(DiskAction::ZeroTail(targets.storing(dice)), dice.log(S, 20 * S)))
         }),
@@ -256,16 +261,18 @@ fn parse_operations(keys: &mut Keys<'_>, action: OfOperations, default: Option<W
     let share = keys.optional("share", units::share).map(Which::Share);
     let nth = keys.integer("nth", 1..=1_000_000_000).map(Which::Nth);
     let which = if share.is_some() && nth.is_some() {
-        let help = "either a share of them all, or one by its number";
-        keys.reject("nth", code::NOT_TOGETHER, "`share` and `nth` in one fault", help)
+        let help = "choose either a percentage of the operations or a single operation";
+        keys.reject("nth", code::NOT_TOGETHER, "`share` and `nth` cannot be combined in one fault", help)
     } else if keys.has_any(&["share", "nth"]) {
         share.or(nth)
     } else if default.is_some() {
         default
     } else {
         let span = keys.fields.get(keys.name)?.key_span.clone();
-        let help = r#"say `share = "1%"` for so many of them, or `nth = 3` for the third from now on"#;
-        keys.problems.error(code::MISSING_KEY, span, format!("`{}` of which operations?", keys.name)).label(help);
+        let help = r#"set `share = "1%"` for a percentage, or `nth = 3` for the third operation"#;
+        keys.problems
+            .error(code::MISSING_KEY, span, format!("`{}` must specify which disk operations it affects", keys.name))
+            .label(help);
         None
     };
 
@@ -278,7 +285,7 @@ fn parse_disk(text: &str) -> Result<NodeTerm, ParseError> {
     if device != DEVICE {
         let at = text.len() - device.len() - 1..text.len();
         return Err(ParseError::new(code::BAD_TERM, at, format!("no node has a disk `/{device}`"))
-            .label(format!("a single disk is `/{DEVICE}`; the key `dir` names one of several")));
+            .label(format!("the default disk is `/{DEVICE}`; use `dir` to select a log directory")));
     }
     term::node(host)
 }
@@ -287,7 +294,7 @@ fn slower(text: &str) -> Result<Slower, ParseError> {
     match text.trim().strip_prefix(['x', 'X', '×']) {
         Some(times) => match units::percent(&format!("{}%", times.trim())) {
             Some(hundredths) if hundredths > 0 => Ok(Slower::Times(hundredths * 10)),
-            _ => Err(ParseError::new(code::BAD_DURATION, 0..text.len(), format!("`{text}` is no factor"))
+            _ => Err(ParseError::new(code::BAD_DURATION, 0..text.len(), format!("`{text}` is not a valid factor"))
                 .label("like `x40`")),
         },
         None => units::duration(text).map(Slower::Takes).map_err(|mut error| {

@@ -12,7 +12,7 @@ pub(super) const FAMILY: Family = Family { title: "Forced errors", faults: FAULT
 
 const FAULTS: &[FaultSpec] = &[FaultSpec {
     kind: FaultKind::ForceError,
-    help: "The next request of a client or a node gets this error, before it has any effect",
+    help: "The next matching request from a client or node is rejected with this error code, without being processed",
     example: r#"force_error = "Produce writers-1 -> leader(orders/0)", code = "NOT_ENOUGH_REPLICAS", times = 3"#,
     traits: Traits { adds_up: true, on_real_cluster: Support::SimulationOnly, ..MESSAGES },
     parse: parse_forced_error,
@@ -35,8 +35,8 @@ fn write(action: &Action, out: &mut KeyWriter) {
 /// Reads which requests get the error.
 fn parse_requests(text: &str) -> Result<MessageTerm, ParseError> {
     let error = |title: String| ParseError::new(code::BAD_TERM, 0..text.len(), title);
-    let example = "like `Produce app-1 -> leader(orders/0)`";
-    let no_api = || error(format!("`{text}` names no API that can get an error")).label(example);
+    let example = "for example `Produce app-1 -> leader(orders/0)`";
+    let no_api = || error(format!("`{text}` does not name an API that `force_error` supports")).label(example);
     if term::link(text).is_ok() {
         return Err(no_api());
     }
@@ -45,12 +45,14 @@ fn parse_requests(text: &str) -> Result<MessageTerm, ParseError> {
         return Err(no_api());
     }
     if term.answers || !term.link.value.one_way {
-        return Err(error("`force_error` takes requests, from their sender to a node".to_owned()).label(example));
+        return Err(
+            error("`force_error` applies only to requests, written as `SENDER -> NODE`".to_owned()).label(example)
+        );
     }
     if let Some(api) = term.apis.iter().find(|api| forced_errors(**api).is_empty()) {
         let known = ApiKey::ALL.iter().filter(|api| !forced_errors(**api).is_empty());
         let known: Vec<&str> = known.map(|api| api.name()).collect();
-        return Err(error(format!("no error can be forced on {api}")).suggest("", "APIs with errors", &known));
+        return Err(error(format!("`force_error` does not support {api}")).suggest("", "supported APIs", &known));
     }
     Ok(term)
 }
@@ -76,11 +78,11 @@ fn parse_forced_error(keys: &mut Keys<'_>) -> Option<Action> {
             let times = if times.is_none() && !keys.fields.has("for") { Some(1) } else { times };
             return Some(Action::ForceError(ForcedError { requests, code: *code, times }));
         }
-        Some(code) => format!("{code} cannot be forced on {names}"),
-        None => format!("Kafka has no error `{written}`"),
+        Some(code) => format!("`force_error` cannot return {code} for {names}"),
+        None => format!("unknown Kafka error code `{written}`"),
     };
     let possible = possible.iter().map(|code| code.name());
     let problem = keys.problems.error(code::UNKNOWN_WORD, node.span.clone(), title);
-    problem.suggest(&written, &format!("errors of {names}"), possible);
+    problem.suggest(&written, &format!("error codes for {names}"), possible);
     None
 }

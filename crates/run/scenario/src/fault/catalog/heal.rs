@@ -6,7 +6,7 @@ pub(super) const FAMILY: Family = Family { title: "Healing", faults: FAULTS, wri
 
 const FAULTS: &[FaultSpec] = &[FaultSpec {
     kind: FaultKind::Heal,
-    help: "These faults end now: all of them, the one with this label, or all of this link",
+    help: "Ends active faults: all faults, the fault with this label, or all faults on this link",
     example: r#"heal = "all""#,
     traits: Traits {
         target: TargetKind::Other("`all`, a label or a link"),
@@ -22,6 +22,6 @@ const FAULTS: &[FaultSpec] = &[FaultSpec {
         Some(Action::Heal(if label.value == "all" { Heal::All } else { Heal::Label(label) }))
     },
     impact: |_, _| &[],
-    no_effect: "it ended no fault",
-    random: Random::Never("`for`, `restart_after` and `heal_at_end` say when a fault ends"),
+    no_effect: "no matching fault was active",
+    random: Random::Never("use `for`, `restart_after` or `heal_at_end` to end faults"),
 }];

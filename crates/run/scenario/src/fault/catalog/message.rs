@@ -15,7 +15,7 @@ pub(super) const MESSAGES: Traits =
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::LateMessage,
-        help: "The message arrives later by this time, and what follows on its connection arrives after it",
+        help: "The message is delayed by this time. Later messages on the same connection queue behind it",
         example: r#"late_message = "Fetch requests follower(orders/0) -> leader(orders/0)", by = "800ms", nth = 3"#,
         traits: Traits { details: &[Detail::With, Detail::Of, Detail::Until], ..MESSAGES },
         parse: |keys| {
@@ -24,7 +24,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(NetworkAction::LateMessage { of, nth, by: by? }.into())
         },
         impact: impact_on_link,
-        no_effect: "no such message came",
+        no_effect: "no matching message was sent",
         random: Generated(|targets, dice| {
             let exchange = targets.exchange(2, dice)?;
             let (nth, lasts) = choose_messages(&exchange, dice);
@@ -44,7 +44,7 @@ const FAULTS: &[FaultSpec] = &[
         traits: MESSAGES,
         parse: |keys| parse_messages(keys).map(|(of, nth)| NetworkAction::LostMessage { of, nth }.into()),
         impact: impact_on_link,
-        no_effect: "no such message came",
+        no_effect: "no matching message was sent",
         random: Generated(|targets, dice| {
             let exchange = targets.exchange(2, dice)?;
             let (nth, lasts) = choose_messages(&exchange, dice);

@@ -11,12 +11,12 @@ pub(super) const LINK: Traits = Traits { target: TargetKind::Link, ..NETWORK };
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::Cut,
-        help: "The link carries nothing. Neither side is notified: connections wait and time out",
+        help: "The link drops all traffic. Neither side is notified: connections wait and time out",
         example: r#"cut = "b3 -> b1", for = "3s""#,
         traits: LINK,
         parse: |keys| Some(NetworkAction::Cut(keys.link()?).into()),
         impact: |_, _| &[CutsLink],
-        no_effect: "it met no traffic",
+        no_effect: "no traffic was affected",
         random: Generated(|targets, dice| {
             Some(lasting(NetworkAction::Cut(placeless(targets.link(dice)?)), dice.log(100 * MS, 10 * S)))
         }),
@@ -28,14 +28,14 @@ const FAULTS: &[FaultSpec] = &[
         traits: Traits { target: TargetKind::Host, ..HOSTS },
         parse: |keys| Some(NetworkAction::Isolate(keys.host()?).into()),
         impact: |_, _| &[Unreachable],
-        no_effect: "it met no traffic",
+        no_effect: "no traffic was affected",
         random: Generated(|targets, dice| {
             Some(lasting(NetworkAction::Isolate(placeless(targets.one_or_member(dice))), dice.log(100 * MS, 10 * S)))
         }),
     },
     FaultSpec {
         kind: FaultKind::SlowLink,
-        help: "The link gets these values; at least one is needed",
+        help: "Overrides the link's latency, jitter or bandwidth; at least one key is required",
         example: r#"slow_link = "b1 | b2", latency = "50ms", jitter = "5ms", mbit_s = 10, for = "5s""#,
         traits: LINK,
         parse: |keys| {
@@ -44,13 +44,18 @@ const FAULTS: &[FaultSpec] = &[
             let mbit_s = keys.integer("mbit_s", 1..=1_000_000);
             let link = keys.link()?;
             if !keys.has_any(&["latency", "jitter", "mbit_s"]) {
-                let help = "say `latency`, `jitter` or `mbit_s`";
-                return keys.reject(keys.name, code::MISSING_KEY, "this link gets no slower", help);
+                let help = "set `latency`, `jitter` or `mbit_s`";
+                return keys.reject(
+                    keys.name,
+                    code::MISSING_KEY,
+                    "`slow_link` needs a latency, jitter or bandwidth",
+                    help,
+                );
             }
             Some(NetworkAction::SlowLink { link, latency, jitter, mbit_s }.into())
         },
         impact: |_, _| &[DegradesLink],
-        no_effect: "it delayed no traffic",
+        no_effect: "no traffic was delayed",
         random: Generated(|targets, dice| {
             let link = placeless(targets.link(dice)?);
             let latency = dice.log(5 * MS, 500 * MS);
@@ -62,7 +67,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::Loss,
-        help: "This share of the packets is lost and sent again",
+        help: "This percentage of packets is lost and retransmitted",
         example: r#"loss = "b1 | except(b1)", share = "5%", for = "5s""#,
         // The proxy sees messages, not packets.
         traits: Traits { on_real_cluster: Support::Hook, ..LINK },
@@ -71,7 +76,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(NetworkAction::Loss { link: keys.link()?, share: share? }.into())
         },
         impact: |_, _| &[DegradesLink],
-        no_effect: "it dropped no traffic",
+        no_effect: "no packet was dropped",
         random: Generated(|targets, dice| {
             let link = placeless(targets.link(dice)?);
             let share = random_share(dice, 10, 3_000);
@@ -80,7 +85,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::Flap,
-        help: "The link is cut for this time, whole for this time, and so on",
+        help: "The link alternates between down and up at this interval",
         example: r#"flap = "b1 | b3", every = "300ms", for = "5s""#,
         traits: LINK,
         parse: |keys| {
@@ -88,7 +93,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(NetworkAction::Flap { link: keys.link()?, every: every? }.into())
         },
         impact: |_, _| &[CutsLink, DegradesLink],
-        no_effect: "it met no traffic",
+        no_effect: "no traffic was affected",
         random: Generated(|targets, dice| {
             let link = placeless(targets.link(dice)?);
             let every = dice.log(20 * MS, 3 * S);
@@ -97,7 +102,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::DelayMessages,
-        help: "This share of the packets arrives later by this time",
+        help: "This percentage of packets is delayed by the given time",
         example: r#"delay_messages = "b2 -> b3", share = "0.1%", by = "2s", for = "5s""#,
         traits: LINK,
         parse: |keys| {
@@ -106,7 +111,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(NetworkAction::DelayMessages { link: keys.link()?, share: share?, by: by? }.into())
         },
         impact: |_, _| &[DegradesLink],
-        no_effect: "it delayed no traffic",
+        no_effect: "no traffic was delayed",
         random: Generated(|targets, dice| {
             let link = placeless(targets.link(dice)?);
             let share = random_share(dice, 1, 1_000);
@@ -139,45 +144,45 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::RefuseConnections,
-        help: "New connections to the host are refused; open ones live",
+        help: "New connections to the host are refused; existing connections stay open",
         example: r#"refuse_connections = ["b1", "b2"], for = "1s""#,
         traits: HOSTS,
         parse: |keys| Some(NetworkAction::RefuseConnections(keys.hosts()?).into()),
         // Connections that the node opens itself still work.
         impact: |_, _| &[GreyFailure],
-        no_effect: "nobody tried to connect",
+        no_effect: "no connection was attempted",
         random: Generated(|targets, dice| {
             Some(lasting(NetworkAction::RefuseConnections(targets.some(dice)), dice.log(100 * MS, 10 * S)))
         }),
     },
     FaultSpec {
         kind: FaultKind::Swizzle,
-        help: "The hosts are cut off one after the other, then come back in another order; `for` is needed",
+        help: "The hosts are isolated one by one, then reconnected in a different order; `for` is required",
         example: r#"swizzle = ["b1", "b2", "b3"], for = "6s""#,
         traits: Traits { on_real_cluster: Support::Hook, ..HOSTS },
         parse: |keys| {
             let hosts = keys.hosts()?;
             if !keys.fields.has("for") {
-                let help = "hosts are cut off in its first half and come back in the second";
+                let help = "hosts are isolated in the first half of `for` and reconnected in the second";
                 return keys.reject("for", code::MISSING_KEY, "the fault `swizzle` needs the key `for`", help);
             }
             Some(NetworkAction::Swizzle(hosts).into())
         },
         impact: |_, _| &[Unreachable],
-        no_effect: "it met no traffic",
+        no_effect: "no traffic was affected",
         random: Generated(|targets, dice| {
             Some(lasting(NetworkAction::Swizzle(targets.several(dice)), dice.log(S, 15 * S)))
         }),
     },
     FaultSpec {
         kind: FaultKind::Hang,
-        help: "The process accepts connections and requests, and never answers them. Its own connections, disk and \
-               timers work, so it keeps its session and its leadership",
+        help: "The process accepts connections and requests but never responds. Its outgoing connections, disk and \
+               timers still work, so it keeps its broker session and its partition leadership",
         example: r#"hang = "b2", for = "4s""#,
         traits: Traits { needs_process: NeedsProcess::AtStart, ..NETWORK },
         parse: |keys| Some(NetworkAction::Hang(keys.hosts()?).into()),
         impact: |_, _| &[GreyFailure, Unreachable],
-        no_effect: "it met no traffic",
+        no_effect: "no traffic was affected",
         random: Generated(|targets, dice| {
             Some(lasting(NetworkAction::Hang(targets.some(dice)), dice.log(100 * MS, 10 * S)))
         }),
@@ -208,7 +213,7 @@ fn parse_flap_period(keys: &mut Keys<'_>) -> Option<u64> {
     let period = keys.positive_duration("every")?;
     if period < MIN_PERIOD {
         let help = format!("at least {}; to drop single packets, use `loss`", show_duration(MIN_PERIOD));
-        return keys.reject("every", code::OUT_OF_RANGE, "`every` of the fault `flap` is too short", &help);
+        return keys.reject("every", code::OUT_OF_RANGE, "the `every` interval of `flap` is too short", &help);
     }
     Some(period)
 }

@@ -14,34 +14,35 @@ const STOPPING: Traits = Traits { has_duration: false, stops_process: StopsProce
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::Kill,
-        help: "The process ends at once, as by `kill -9`; the page cache stays",
+        help: "The process is killed immediately, as with `kill -9`; the page cache survives",
         example: r#"kill = "b1", restart_after = "1s""#,
         traits: Traits { clients: Clients::Killable, needs_process: NeedsProcess::AtStart, ..STOPPING },
         parse: |keys| Some(ProcessAction::Kill(keys.hosts()?).into()),
         impact: |_, _| &[EndsProcess],
-        no_effect: "it ended no running process",
+        no_effect: "no running process was terminated",
         random: Generated(|targets, dice| {
             Some(returning(ProcessAction::Kill(targets.some_or_member(dice)), dice.log(100 * MS, 10 * S)))
         }),
     },
     FaultSpec {
         kind: FaultKind::Stop,
-        help: "A controlled shutdown, as by SIGTERM",
+        help: "A controlled shutdown, as with SIGTERM",
         example: r#"stop = "leader(orders/0)", restart_after = "1s""#,
         traits: Traits { clients: Clients::Services, needs_process: NeedsProcess::AtStart, ..STOPPING },
         parse: |keys| Some(ProcessAction::Stop(keys.hosts()?).into()),
         impact: |_, _| &[EndsProcess],
-        no_effect: "it ended no running process",
+        no_effect: "no running process was terminated",
         random: Generated(|targets, dice| {
             Some(returning(ProcessAction::Stop(targets.some(dice)), dice.log(100 * MS, 10 * S)))
         }),
     },
     FaultSpec {
         kind: FaultKind::Roll,
-        help: "A rolling restart: one host after the other gets a controlled shutdown, is started again, and is \
-               waited for until it is unfenced. That takes two or three `broker.heartbeat.interval.ms` for each host. \
-               The ISRs need not be whole by then, except on [real brokers](docs/guides/real-clusters.md#on-a-cluster-that-others-use). \
-               With members of a group it is a [rolling deployment](docs/guides/consumers.md#a-rolling-deployment)",
+        help: "A rolling restart: each host in turn is shut down cleanly and restarted, and must be unfenced before \
+               the next host stops. That takes two or three `broker.heartbeat.interval.ms` for each host. The roll \
+               does not wait for replicas to rejoin the ISR, except on [real \
+               brokers](docs/guides/real-clusters.md#on-a-cluster-that-others-use). For consumer group members, \
+               this is a [rolling deployment](docs/guides/consumers.md#a-rolling-deployment)",
         example: r#"roll = ["b1", "b2", "b3"], pause = "500ms", to = "this""#,
         traits: Traits {
             has_duration: false,
@@ -56,7 +57,7 @@ const FAULTS: &[FaultSpec] = &[
         },
         // One host stops at a time, but when its turn comes is unpredictable.
         impact: |_, _| &[EndsProcess, MayEndLater],
-        no_effect: "it restarted no process",
+        no_effect: "no process was restarted",
         random: Generated(|targets, dice| {
             let hosts = targets.several(dice);
             let pause = dice.log(50 * MS, 3 * S);
@@ -65,7 +66,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::Pause,
-        help: "The process stands still, as by SIGSTOP or a long garbage collection",
+        help: "The process freezes, as with SIGSTOP or a long garbage collection pause",
         example: r#"pause = "b3", for = "800ms""#,
         traits: Traits { clients: Clients::All, needs_process: NeedsProcess::AtStart, ..Traits::NODES },
         parse: |keys| Some(ProcessAction::Pause(keys.hosts()?).into()),
@@ -77,8 +78,9 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::CrashAt,
-        help: "The process ends exactly before or after one of its [effects](docs/reference/faults.md#effects-for-crash_at); \
-               with `for` it waits at most so long for that",
+        help: "The process crashes immediately before or after one of its side \
+               [effects](docs/reference/faults.md#effects-for-crash_at); `for` limits how long the fault waits for \
+               that effect",
         example: r#"crash_at = "c1", effect = "quorum.persist", nth = 2, for = "5s", restart_after = "1s""#,
         traits: Traits { has_duration: true, on_real_cluster: Support::SimulationOnly, ..STOPPING },
         parse: |keys| {
@@ -89,7 +91,7 @@ const FAULTS: &[FaultSpec] = &[
             Some(ProcessAction::CrashAt { hosts, effect: keys.require("effect", effect)?, side, nth }.into())
         },
         impact: |_, _| &[EndsProcess, MayEndLater],
-        no_effect: "it ended no running process",
+        no_effect: "no running process was terminated",
         random: Generated(|targets, dice| {
             let hosts = targets.some(dice);
             let effect = EffectPoint::of_row(dice.below(EFFECTS.len() as u64));
@@ -103,7 +105,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::PowerOff,
-        help: "The machine is gone: connections fall silent, and unsynced data are lost",
+        help: "The machine loses power: its connections go silent, and data that was not fsynced is lost",
         example: r#"power_off = ["b1", "b2"], lose = "mix", torn_write = "4KiB", restart_after = "1s""#,
         traits: Traits { clients: Clients::Killable, ..STOPPING },
         parse: |keys| {
@@ -115,7 +117,7 @@ const FAULTS: &[FaultSpec] = &[
             Action::Process(ProcessAction::PowerOff { lose: Lose::Nothing, .. }) => &[EndsProcess],
             _ => &[EndsProcess, Damages(Harm::Unsynced)],
         },
-        no_effect: "it ended no running process",
+        no_effect: "no running process was terminated",
         random: Generated(|targets, dice| {
             let hosts = targets.some(dice);
             let lose = *dice.pick(&[Lose::Unsynced, Lose::Unsynced, Lose::Mix, Lose::Mix, Lose::Nothing]);
@@ -131,7 +133,7 @@ const FAULTS: &[FaultSpec] = &[
         traits: STOPPING,
         parse: |keys| Some(ProcessAction::Wipe(keys.hosts()?).into()),
         impact: |_, _| &[EndsProcess, Damages(Harm::Wiped)],
-        no_effect: "it erased nothing",
+        no_effect: "no data was erased",
         random: Generated(|targets, dice| {
             let host = placeless(targets.one_without_a_vote(dice)?);
             Some(returning(ProcessAction::Wipe(vec![host]), dice.log(100 * MS, 10 * S)))
@@ -139,8 +141,9 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::Twin,
-        help: "A duplicate broker: a second process with the same `node.id` and a copy of the disk starts on another \
-               machine. In the end it is killed, and the original is started again if it has given up",
+        help: "A duplicate broker: a second process with the same `node.id` and a copy of the disk starts on \
+               another machine. When the fault ends, the duplicate is killed, and the original broker is restarted \
+               if it has exited",
         example: r#"twin = "b2", for = "1s""#,
         traits: Traits { on_real_cluster: Support::SimulationOnly, ..Traits::NODES },
         parse: |keys| Some(ProcessAction::Twin(keys.hosts()?).into()),
@@ -190,10 +193,10 @@ fn parse_effect(text: &str) -> Result<EffectPoint, ParseError> {
         return Ok(point);
     }
     let names: Vec<&str> = EFFECTS.iter().map(|effect| effect.name).collect();
-    let error = ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no machine has an effect `{text}`"));
+    let error = ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("unknown crash point `{text}`"));
     let mut error = match closest(text, &names) {
         Some(best) => error.label(format!("did you mean `{best}`?")),
-        None => error.label("`machine.effect`, like `quorum.persist`"),
+        None => error.label("expected `COMPONENT.EFFECT`, like `quorum.persist`"),
     };
     let mut machines: Vec<&str> = names.iter().filter_map(|name| name.split('.').next()).collect();
     machines.dedup();
@@ -209,6 +212,6 @@ fn parse_page_size(text: &str) -> Result<u64, ParseError> {
     if bytes >= 512 && bytes.is_power_of_two() {
         return Ok(bytes);
     }
-    Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "`torn_write` is the size of a page")
-        .label("a power of two from 512B"))
+    Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "`torn_write` must be a page size")
+        .label("expected a power of two, at least 512B"))
 }

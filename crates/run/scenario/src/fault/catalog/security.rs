@@ -7,7 +7,7 @@ use crate::model::security::Security;
 use crate::syntax::permissions;
 
 pub(super) const FAMILY: Family =
-    Family { title: "Certificates, passwords and rights", faults: FAULTS, write: |_, _| {} };
+    Family { title: "Certificates, passwords and permissions", faults: FAULTS, write: |_, _| {} };
 
 const SECURITY: Traits = Traits { has_duration: true, adds_up: false, ..Traits::ADMIN };
 
@@ -19,8 +19,9 @@ const ACLS: Precondition = Precondition { is_met: Security::has_authorizer, what
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::ExpireCertificate,
-        help: "Peers refuse TLS connections to these hosts. With SSL they also refuse connections from them, and the \
-               hosts can be clients. At the end the hosts have a new certificate, without a restart",
+        help: "The hosts' certificates expire, so peers refuse TLS connections to them. With the SSL protocol, \
+               peers also refuse connections from them, and the hosts can be clients. When the fault ends, the \
+               hosts get new certificates without a restart",
         example: r#"expire_certificate = "leader(orders/0)", for = "5s""#,
         traits: Traits { details: &[], needs_security: Some(TLS), ..SECURITY },
         parse: |keys| Some(Action::Security(SecurityFault::ExpireCertificate(keys.hosts()?))),
@@ -33,8 +34,8 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::ChangePassword,
-        help: "An administrator gives a user of SCRAM a password that its clients lack. At the end the passwords \
-               match again",
+        help: "An administrator changes a SCRAM user's password while its clients keep the old password. When the \
+               fault ends, the passwords match again",
         example: r#"change_password = "writers", for = "5s""#,
         traits: Traits { target: TargetKind::Other("user"), needs_security: Some(SCRAM), ..SECURITY },
         parse: |keys| {
@@ -50,8 +51,9 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::Revoke,
-        help: "An administrator creates an ACL that denies the right, and deletes the ACL at the end. A member that \
-               is denied its group begins anew, and may have to wait for the end of its former session",
+        help: "An administrator creates an ACL that denies the permission, and deletes the ACL when the fault ends. \
+               A consumer that is denied access to its group rejoins as a new member, and may have to wait for its \
+               old session to expire",
         example: r#"revoke = "writers write topic orders", for = "5s""#,
         traits: Traits { target: TargetKind::Other("right"), needs_security: Some(ACLS), ..SECURITY },
         parse: |keys| Some(Action::Security(SecurityFault::Revoke(keys.spanned(keys.name, permissions::right)?))),

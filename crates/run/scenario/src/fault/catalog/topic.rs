@@ -23,7 +23,7 @@ const TOPIC: Traits =
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::CreateTopic,
-        help: "The topic is created, and deleted at the end",
+        help: "The topic is created, and deleted when the fault ends",
         example: r#"create_topic = "extra", partitions = 4, replicas = 2, for = "5s""#,
         traits: Traits { target: TargetKind::Other("new topic"), has_duration: true, ..TOPIC },
         parse: |keys| {
@@ -42,7 +42,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::DeleteTopic,
-        help: "The topic is deleted, and created again at the end",
+        help: "The topic is deleted, and recreated when the fault ends",
         example: r#"delete_topic = "orders", for = "1s""#,
         traits: Traits { has_duration: true, details: &[Detail::RepeatAfter, Detail::ForGood], ..TOPIC },
         parse: |keys| parse_topic(TopicOrder::Delete, keys),
@@ -59,8 +59,8 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::RecreateTopic,
-        help: "The topic is deleted and created again at once. The replicas of each partition are drawn, so leaders \
-               may be spread unevenly",
+        help: "The topic is deleted and immediately recreated. Replicas are assigned at random, so leaders may be \
+               spread unevenly",
         example: r#"recreate_topic = "orders""#,
         traits: TOPIC,
         parse: |keys| parse_topic(TopicOrder::Recreate, keys),
@@ -72,10 +72,10 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::AlterConfig,
-        help: "The topic gets these properties, and its former ones back at the end. If a late copy of the request \
-               sets them again, a simulated run undoes that when it heals. `broker(b2)` is one broker, \
-               `broker(default)` the default of all; brokers take the properties that topics inherit, those of the \
-               cleaner, and the rates of [replication throttles](docs/broker/security.md#quotas)",
+        help: "Sets these topic properties, and restores the old values when the fault ends. If a delayed duplicate \
+               of the request sets them again, a simulated run restores them when it heals. The target `broker(b2)` \
+               is one broker, and `broker(default)` is the cluster-wide default. Brokers accept topic defaults, log \
+               cleaner properties and [replication throttle](docs/broker/security.md#quotas) rates",
         example: r#"alter_config = "orders", config = { "retention.ms" = 1000 }, for = "5s""#,
         traits: Traits { target: TargetKind::Other("topic or brokers"), has_duration: true, ..TOPIC },
         parse: parse_alter_config,
@@ -85,7 +85,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::DeleteRecords,
-        help: "DeleteRecords, for all records but the last so many of each partition",
+        help: "Sends DeleteRecords, keeping only the given number of records at the end of each partition",
         example: r#"delete_records = "orders", leave = 100"#,
         traits: TOPIC,
         parse: |keys| {
@@ -115,7 +115,8 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::Reassign,
-        help: "The partitions get other replicas: as many as `[topics]` says, or so many",
+        help: "Reassigns the partitions to other brokers. The replication factor is `replicas`, or by default the \
+               value in `[topics]`",
         example: r#"reassign = "orders""#,
         traits: Traits { details: &[Detail::RepeatAfter, Detail::Back], ..TOPIC },
         parse: |keys| {
@@ -133,7 +134,8 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::AddPartitions,
-        help: "The topic gets so many more. Groups share them out; producers keep to the partitions of `[topics]`",
+        help: "Adds this many partitions to the topic. Consumer groups are assigned the new partitions, but \
+               producers keep writing only to the partitions declared in `[topics]`",
         example: r#"add_partitions = "orders", partitions = 2"#,
         traits: TOPIC,
         parse: |keys| parse_topic(TopicOrder::AddPartitions(keys.integer("partitions", 1..=10_000).unwrap_or(1)), keys),
@@ -146,8 +148,9 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::Upgrade,
-        help: "The feature gets this level. [`wavetank.metadata.version`](docs/broker/compatibility.md#properties-of-the-project) lets a \
-               cluster begin with a lower one",
+        help: "Upgrades the feature to this level. \
+               [`wavetank.metadata.version`](docs/broker/compatibility.md#properties-of-the-project) lets a cluster \
+               start at a lower level",
         example: r#"upgrade = "metadata.version", level = 30"#,
         traits: Traits {
             target: TargetKind::Other("[feature](docs/broker/compatibility.md#features)"),
@@ -207,11 +210,11 @@ fn parse_alter_config(keys: &mut Keys<'_>) -> Option<Action> {
         let help = match inheritance::overriding(name).first() {
             Some(first) if may_change(first) => format!("take `{first}`"),
             _ if name == config::Config::THROTTLED_RATE => {
-                "take `leader.replication.throttled.rate` and `follower.replication.throttled.rate`".to_owned()
+                "use `leader.replication.throttled.rate` and `follower.replication.throttled.rate`".to_owned()
             }
-            _ => "it changes what topics inherit, the properties of the cleaner, and replication throttles".to_owned(),
+            _ => "only topic defaults, log cleaner properties and replication throttles can change".to_owned(),
         };
-        let title = format!("`alter_config` cannot change `{name}` of a broker");
+        let title = format!("`alter_config` cannot change the broker property `{name}`");
         return keys.reject(keys.name, code::UNKNOWN_PROPERTY, &title, &help);
     }
 

@@ -7,7 +7,8 @@ pub(super) const FAMILY: Family = Family { title: "Voters", faults: FAULTS, writ
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::AddVoter,
-        help: "The controller becomes a voter. A voter with its id and a former directory is removed first",
+        help: "Adds the controller to the KRaft voters. A voter with the same node id and an old directory id is \
+               removed first",
         example: r#"add_voter = "c3""#,
         traits: Traits::ADMIN,
         parse: |keys| Some(Action::Voters(VoterFault { order: VoterOrder::Add, hosts: keys.hosts()? })),
@@ -17,7 +18,8 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::RemoveVoter,
-        help: "The controller goes on as an observer. With `for` it is added again at the end",
+        help: "Removes the controller from the KRaft voters; it continues as an observer. With `for`, it is added \
+               back when the fault ends",
         example: r#"remove_voter = "controller", for = "2s""#,
         traits: Traits { has_duration: true, ..Traits::ADMIN },
         parse: |keys| Some(Action::Voters(VoterFault { order: VoterOrder::Remove, hosts: keys.hosts()? })),
@@ -28,8 +30,8 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::ReplaceVoter,
-        help: "The controller loses its disk, as with `wipe`. It is removed, and added with its new directory when it \
-               runs again",
+        help: "The controller loses its disk, as with `wipe`. It is removed from the voters, and added back with \
+               its new directory id after it restarts",
         example: r#"replace_voter = "c2", restart_after = "1s""#,
         traits: Traits { stops_process: StopsProcess::Always, ..Traits::ADMIN },
         parse: |keys| Some(Action::Voters(VoterFault { order: VoterOrder::Replace, hosts: keys.hosts()? })),

@@ -52,7 +52,7 @@ pub(super) fn write(schema: &Schema, kind: &Type, value: &Value, out: &mut Vec<u
             let best = branches.iter().filter_map(rank).min().ok_or_else(|| Mismatch::expected(schema, kind, value))?;
             let mut candidates = branches.iter().enumerate().filter(|(_, branch)| rank(branch) == Some(best));
             let (Some((index, branch)), None) = (candidates.next(), candidates.next()) else {
-                return Err(Mismatch::new("ambiguous union: several branches take this JSON type".to_owned()));
+                return Err(Mismatch::new("ambiguous union: several branches accept this JSON type".to_owned()));
             };
 
             write_long(index as i64, out);

@@ -28,7 +28,7 @@ pub struct Avro {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AvroError {
-    #[error("it is no JSON: {0}")]
+    #[error("invalid JSON: {0}")]
     NoJson(#[from] serde_json::Error),
     #[error(transparent)]
     Mismatch(#[from] Mismatch),

@@ -2,6 +2,7 @@
 
 use super::files::Setting;
 use crate::parse::client_properties::{self, PROPERTIES};
+use crate::parse::dotted_names;
 use crate::parse::key::kafka::{ClientProperty, Of};
 use crate::syntax::diagnostic::{Problems, Spanned, closest, code};
 use crate::syntax::document::{Entry, TomlNode, TomlValue};
@@ -72,8 +73,13 @@ pub(super) fn take_config(load: &mut Vec<Entry>, problems: &mut Problems) -> Vec
             }
             None => {
                 problems
-                    .error(code::WRONG_TYPE, entry.key_span, format!("`{}` is {}", entry.key, entry.node.value.kind()))
-                    .label("a property's name stands in quotes, and its value is text, a number, true or false");
+                    .error(
+                        code::WRONG_TYPE,
+                        entry.key_span.clone(),
+                        format!("`{}` is {}", entry.key, entry.node.value.kind()),
+                    )
+                    .label("expected a quoted property name with a string, number or boolean value");
+                dotted_names::suggest_quotes(&[entry], &["load", "", "config"], problems);
             }
         }
     }
@@ -112,7 +118,7 @@ pub(crate) fn translate(
     let others = settings.iter().map(|(name, _)| name).filter(|name| own().all(|known| known.name != name.value));
     let (idle, unknown): (Vec<_>, Vec<_>) = others.partition(|name| client_properties::is_known(&name.value));
     for name in unknown {
-        let title = format!("Kafka's clients have no property `{}`", name.value);
+        let title = format!("unknown Kafka client property `{}`", name.value);
         let report = if is_file { Problems::warning } else { Problems::error };
         let best = closest(&name.value, &Vec::from_iter(PROPERTIES.iter().map(|known| known.name)));
         report(problems, code::UNKNOWN_PROPERTY, name.span.clone(), title).label =

@@ -33,7 +33,11 @@ pub(super) fn describe(
     let tables = [entry("cluster", TomlValue::Table(entries))].into_iter().chain(file.security()).collect();
     for (code, title, notes) in [
         (code::ASSUMED, "this file does not describe the whole cluster, so the rest is assumed", file.assumed),
-        (code::REPLACED, "the cluster is not as this file says, since other values win", file.replaced),
+        (
+            code::REPLACED,
+            "the simulated cluster differs from this file, because other settings override it",
+            file.replaced,
+        ),
     ] {
         if !notes.is_empty() {
             problems.warning(code, 0..0, title).notes = notes;
@@ -93,28 +97,35 @@ impl<'a> Description<'a> {
         let brokers = own_brokers.unwrap_or(if is_apart { USUAL } else { quorum });
 
         if is_zookeepers {
-            self.assumed
-                .push("the file is for ZooKeeper, and this cluster has KRaft, whose failovers differ".to_owned());
+            self.assumed.push(
+                "the file uses ZooKeeper, but the simulated cluster uses KRaft, which fails over differently"
+                    .to_owned(),
+            );
         }
         if roles == Some("controller") {
-            self.assumed.push("the file is a controller's, and the brokers have its properties, too".to_owned());
+            self.assumed
+                .push("the file configures a controller; its properties are also applied to the brokers".to_owned());
         }
         if own_brokers.is_none() && (is_apart || voters.is_none()) {
-            let which = if is_apart { "" } else { ", which are the controllers" };
+            let which = if is_apart { "" } else { ", which are also the controllers" };
             self.assumed.push(format!("{brokers} brokers{which}; `--brokers N` sets their number"));
         }
         if own_controllers.is_none() && is_apart && voters.is_none() {
-            let why = if self.value(SERVERS).is_some() { "bootstrap servers are not the voters" } else { "no voters" };
+            let why = if self.value(SERVERS).is_some() {
+                "the file lists bootstrap servers, not voters"
+            } else {
+                "the file lists no voters"
+            };
             self.assumed.push(format!("{quorum} controllers ({why}); `--set cluster.controllers=N` sets their number"));
         }
         let voting = if controllers == 0 { brokers } else { controllers };
         if let Some(voters) = voters.filter(|voters| *voters != voting || is_apart == (controllers == 0)) {
-            let kind = |is_apart| if is_apart { "on hosts of their own" } else { "that are brokers" };
+            let kind = |is_apart| if is_apart { "on dedicated controllers" } else { "on brokers" };
             let theirs = kind(is_apart);
             let ours = kind(controllers > 0);
             self.replaced.push(format!(
-                "the file has {voters} voters {theirs}, and the cluster {voting} {ours}; \
-                 `--brokers` and `cluster.controllers` set them"
+                "the file has {voters} voters {theirs}, but the simulated cluster has {voting} {ours}; `--brokers` \
+                 and `cluster.controllers` set them"
             ));
         }
         (brokers, controllers)
@@ -133,7 +144,7 @@ impl<'a> Description<'a> {
         // A load's rack is the name of a host, unless the brokers have racks.
         let reads_elsewhere = has("load", &["rack"]).iter().any(|own| **own != TomlValue::Text(rack.to_owned()));
         if reads_elsewhere || self.own(&["swarm", "cluster"]).is_some() {
-            self.replaced.push("`broker.rack` is left out; `racks` of [cluster] names racks".to_owned());
+            self.replaced.push("`broker.rack` is ignored; define racks in `cluster.racks`".to_owned());
             return None;
         }
         let count = brokers.clamp(1, USUAL);
@@ -148,7 +159,7 @@ impl<'a> Description<'a> {
             let hosts = hosts.into_iter().map(|host| TomlNode { span: 0..0, value: TomlValue::Text(host) });
             racks.push(entry(&name, TomlValue::List(hosts.collect())));
         }
-        self.assumed.push(format!("{count} racks: {}; `racks` of [cluster] names others", shown.join(", ")));
+        self.assumed.push(format!("{count} racks: {}; set `cluster.racks` to change them", shown.join(", ")));
         Some(entry("racks", TomlValue::Table(racks)))
     }
 
@@ -180,8 +191,10 @@ impl<'a> Description<'a> {
         {
             entries.push(entry("acls", TomlValue::List(vec![TomlNode { span: 0..0, value: text(NEEDED) }])));
         }
-        self.assumed
-            .push(format!("all listeners are {}, and loads have their rights; see [security]", protocol.name()));
+        self.assumed.push(format!(
+            "all listeners use {}, and loads have the permissions they need; see [security]",
+            protocol.name()
+        ));
         Some(entry("security", TomlValue::Table(entries)))
     }
 
@@ -191,7 +204,7 @@ impl<'a> Description<'a> {
         let path = ["cluster", "config", own];
         let is_same = own == name && self.own(&path).and_then(TomlValue::as_property).as_deref() == Some(value);
         if !is_same && self.changes.iter().all(|change| change.path != path) {
-            self.replaced.push(format!("`config` of the scenario replaces `{name}`"));
+            self.replaced.push(format!("`cluster.config` overrides `{name}`"));
         }
         true
     }
@@ -227,14 +240,14 @@ impl<'a> Description<'a> {
                 Err(PropertyProblem::Idle(_)) => idle.push(name),
                 Err(PropertyProblem::Name) => {
                     let best = closest(&name.value, &property::names(PropertyOf::Node));
-                    let title = format!("Kafka has no property `{}`", name.value);
+                    let title = format!("unknown Kafka property `{}`", name.value);
                     problems.warning(code::UNKNOWN_PROPERTY, name.span, title).label =
                         best.map(|best| format!("did you mean `{best}`?"));
                 }
                 _ if self.is_replaced(&name.value, value.value.trim()) => {}
                 Ok(()) | Err(PropertyProblem::Value(_)) => {
                     if self.own(&["swarm", "cluster", "config", &name.value]).is_some() {
-                        self.replaced.push(format!("[swarm] draws `{}`", name.value));
+                        self.replaced.push(format!("[swarm] picks a random value for `{}`", name.value));
                     }
                     let node = TomlNode { span: value.span, value: TomlValue::Text(value.value) };
                     entries.push(Entry { key: name.value, key_span: name.span, node });

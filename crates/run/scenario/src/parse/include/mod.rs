@@ -117,10 +117,11 @@ impl Includer<'_> {
         span: &Range<usize>,
         read: impl FnOnce(&dyn Files, &Source, &mut Problems) -> T,
     ) -> Result<Option<T>, Refused> {
-        let opened = self.files.ok_or_else(|| "this reader has no files".to_owned()).and_then(|files| {
-            let (path, bytes) = files.read(name.trim())?;
-            Ok((files, source(path, problem::decode_text(&bytes).map_err(|why| why.to_string())?.text)))
-        });
+        let opened =
+            self.files.ok_or_else(|| "this scenario was loaded without file access".to_owned()).and_then(|files| {
+                let (path, bytes) = files.read(name.trim())?;
+                Ok((files, source(path, problem::decode_text(&bytes).map_err(|why| why.to_string())?.text)))
+            });
         let (files, source) = match opened {
             Ok(opened) => opened,
             Err(why) => {
@@ -151,7 +152,9 @@ impl Includer<'_> {
         let entries = self.read(name, &span, |_, source, problems| {
             let entries = document::parse(source, problems);
             if entries.is_empty() {
-                problems.whole(code::UNREADABLE, "this profile is empty").label("`simctl calibrate` writes one");
+                problems
+                    .whole(code::UNREADABLE, "this profile is empty")
+                    .label("`simctl calibrate` writes a hardware profile");
             } else if !problems.has_errors() {
                 reader::hardware::read(Fields::new("[hardware]", 0..0, &entries), &mut Context::new(problems, source));
             }
@@ -219,8 +222,8 @@ impl Includer<'_> {
             if entry.key == "config" || node(load, &entry.key).is_none() || is_set(&["config", property]) {
                 tree::merge(load, vec![entry]);
             } else if !is_set(&[&entry.key]) {
-                let title = format!("`{property}` is the load's key `{}`, which it has, too", entry.key);
-                self.problems.error(code::NAMED_TWICE, entry.key_span, title).label("take one of them out");
+                let title = format!("`{property}` and the load's key `{}` set the same value", entry.key);
+                self.problems.error(code::NAMED_TWICE, entry.key_span, title).label("remove one of them");
             }
         }
         if let Some((entries, span)) = of_file {

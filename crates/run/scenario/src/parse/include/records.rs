@@ -47,7 +47,7 @@ fn json_values<'a>(source: &'a Source, problems: &mut Problems) -> Option<Vec<&'
             let first_line = text.split(LINE_ENDS).next().unwrap_or(text);
             let is_open = serde_json::from_str::<&RawValue>(first_line).is_err_and(|error| error.is_eof());
             if is_open || has_ending(source, ".json") {
-                let title = "this begins like JSON but is none, so each line is a record";
+                let title = "this file looks like JSON but does not parse, so each line becomes one record";
                 problems.warning(code::IN_VAIN, 0..0, title).label(error.to_string());
             }
             return None;
@@ -61,12 +61,12 @@ fn json_values<'a>(source: &'a Source, problems: &mut Problems) -> Option<Vec<&'
             Ok(_) => {
                 problems
                     .warning(code::IN_VAIN, 0..0, "this is one line with a JSON array, so it is one record")
-                    .label("in a file `*.json` each element is a record; `*.jsonl` keeps the line without a warning");
+                    .label("name the file `*.json` for one record per element, or `*.jsonl` to silence this warning");
             }
             Err(_) if has_long_value => {
                 problems
                     .warning(code::IN_VAIN, 0..0, "this is one JSON object, so it is one record")
-                    .label("for several records, write an array of them, or one in each line");
+                    .label("for several records, use a JSON array or one object per line");
             }
             Err(_) => {}
         }
@@ -140,8 +140,8 @@ mod tests {
     #[test]
     fn a_file_that_may_be_meant_otherwise_has_a_warning() {
         for (path, text, records, warning) in [
-            ("cut.txt", "[\n{\"id\": 1},\n", 2, "begins like JSON but is none"),
-            ("comma.json", "[1, 2,]", 1, "begins like JSON but is none"),
+            ("cut.txt", "[\n{\"id\": 1},\n", 2, "looks like JSON but does not parse"),
+            ("comma.json", "[1, 2,]", 1, "looks like JSON but does not parse"),
             ("export.txt", "[1, 2]", 1, "one line with a JSON array"),
             ("export.json", "{\n\"records\": [1, 2]\n}", 1, "one JSON object"),
         ] {

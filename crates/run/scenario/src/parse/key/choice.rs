@@ -23,10 +23,12 @@ pub(crate) fn range(text: &str, kind: &Kind, name: &str) -> Result<Choice, Parse
         let trimmed = text.trim();
         match value(trimmed, kind, name) {
             Ok(GeneratedValue::Number(number)) => Ok(number),
-            Ok(GeneratedValue::Word(word)) => {
-                Err(ParseError::new(code::OUT_OF_RANGE, at..at + text.len(), format!("`{word}` is no end of a range"))
-                    .label("words stand in a list: [\"one\", \"two\"]"))
-            }
+            Ok(GeneratedValue::Word(word)) => Err(ParseError::new(
+                code::OUT_OF_RANGE,
+                at..at + text.len(),
+                format!("`{word}` cannot be a range bound"),
+            )
+            .label("list the choices instead: [\"one\", \"two\"]")),
             Err(error) => Err(error.shifted(at + (text.len() - text.trim_start().len()))),
         }
     };
@@ -37,7 +39,7 @@ pub(crate) fn range(text: &str, kind: &Kind, name: &str) -> Result<Choice, Parse
     }
     if log && from == 0 {
         return Err(ParseError::new(code::OUT_OF_RANGE, whole(), "a logarithmic range cannot begin at 0")
-            .label("begin at the smallest that makes a difference, or take the log away"));
+            .label("start at a small positive value, or remove `log(…)`"));
     }
     Ok(if log { Choice::Log(from, to) } else { Choice::Even(from, to) })
 }
@@ -56,7 +58,7 @@ pub(crate) fn value(text: &str, kind: &Kind, name: &str) -> Result<GeneratedValu
     match kind.clone() {
         Kind::Count(range) => match text.parse() {
             Ok(number) => within(number, &range),
-            Err(_) => Err(ParseError::new(code::WRONG_TYPE, whole(), format!("`{text}` is no whole number"))),
+            Err(_) => Err(ParseError::new(code::WRONG_TYPE, whole(), format!("`{text}` is not an integer"))),
         },
         Kind::Duration => units::duration(text).map(GeneratedValue::Number),
         Kind::Share => units::share_or_none(text).map(|share| GeneratedValue::Number(share.into())),
@@ -66,7 +68,7 @@ pub(crate) fn value(text: &str, kind: &Kind, name: &str) -> Result<GeneratedValu
         Kind::Size(range) => within(units::size(text)?, &range),
         Kind::Word(words) if words.contains(&text) => Ok(GeneratedValue::Word(text.to_owned())),
         Kind::Word(words) => Err(ParseError::new(code::UNKNOWN_WORD, whole(), format!("`{name}` cannot be `{text}`"))
-            .suggest(text, "words here", words)),
+            .suggest(text, "valid values", words)),
         Kind::Property(of) => {
             let number = if text.parse::<i64>().is_err() && name.ends_with(".bytes") {
                 Some(units::size(text)?)
@@ -84,7 +86,7 @@ pub(crate) fn value(text: &str, kind: &Kind, name: &str) -> Result<GeneratedValu
                     let mut error = ParseError::new(
                         code::UNKNOWN_PROPERTY,
                         whole(),
-                        format!("`{name}` is no property that this version acts on"),
+                        format!("`{name}` is not a supported property"),
                     );
                     if let Some(best) = closest(name, &known) {
                         error = error.label(format!("did you mean `{best}`?"));
@@ -93,10 +95,12 @@ pub(crate) fn value(text: &str, kind: &Kind, name: &str) -> Result<GeneratedValu
                     }
                     Err(error)
                 }
-                Err(PropertyProblem::Ours) => {
-                    Err(ParseError::new(code::UNKNOWN_PROPERTY, whole(), format!("`{name}` follows from the scenario"))
-                        .label("take this line out"))
-                }
+                Err(PropertyProblem::Ours) => Err(ParseError::new(
+                    code::UNKNOWN_PROPERTY,
+                    whole(),
+                    format!("`{name}` is set automatically from the scenario"),
+                )
+                .label("remove this line")),
                 Err(PropertyProblem::Idle(why)) => {
                     Err(ParseError::new(code::UNKNOWN_PROPERTY, whole(), format!("`{name}` has no effect")).label(why))
                 }

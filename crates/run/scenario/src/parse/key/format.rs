@@ -130,7 +130,7 @@ pub(crate) fn short_time() -> Format<u64> {
 
 /// The period of something that repeats.
 pub(crate) fn interval() -> Format<u64> {
-    parsed("time, from 1 ms", formula::interval, show_duration)
+    parsed("time, at least 1 ms", formula::interval, show_duration)
 }
 
 pub(crate) fn time_distribution() -> Format<Quantiles> {

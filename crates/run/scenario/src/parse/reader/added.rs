@@ -33,8 +33,12 @@ impl Scenario {
             if let TomlValue::Table(entries) = &mut entry.node.value {
                 if let Some(at) = entries.iter().find(|entry| entry.key == "at") {
                     cx.problems
-                        .error(code::UNKNOWN_KEY, at.key_span.clone(), "this fault begins at once")
-                        .label("take `at` out; with `on` it follows an event");
+                        .error(
+                            code::UNKNOWN_KEY,
+                            at.key_span.clone(),
+                            "a fault that is added to a running cluster starts immediately",
+                        )
+                        .label("remove `at`, or use `on` to wait for an event");
                     return None;
                 }
                 entries.push(tree::entry("at", TomlValue::Text(show_duration(at_ns))));
@@ -108,7 +112,7 @@ fn read<T>(text: String, read: impl FnOnce(Entry, &mut Context<'_>) -> Option<T>
     let mut entries = document::parse(&source, &mut problems).into_iter();
     let first = entries.next();
     if let Some(second) = entries.next() {
-        problems.error(code::SYNTAX, second.key_span, "a request has one fault");
+        problems.error(code::SYNTAX, second.key_span, "each request can add only one fault");
     }
     if let Some(entry) = first
         && !problems.has_errors()

@@ -37,8 +37,8 @@ fn read(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Opt
     let (text, id) = AVRO.read_all(Default::default(), &mut fields, cx)?;
     let avro = Avro::new(&text, id);
     if let Err(error) = &avro {
-        let problem = cx.problems.error(code::OUT_OF_RANGE, fields.valid("schema")?, "this is no schema of Avro");
-        problem.label(error.to_string()).note("write its JSON here, or name its file: `\"file:order.avsc\"`");
+        let problem = cx.problems.error(code::OUT_OF_RANGE, fields.valid("schema")?, "invalid Avro schema");
+        problem.label(error.to_string()).note("give the schema as inline JSON or as a file: `\"file:order.avsc\"`");
     }
     avro.ok()
 }
@@ -55,13 +55,15 @@ pub(super) fn check(avro: &Avro, values: &Values, span: Range<usize>, cx: &mut C
             }
         }
         Values::Random | Values::Compressible(_) => {
-            cx.problems.error(code::MISSING_KEY, span, "there is nothing to encode").label("add a `value` in JSON");
+            cx.problems
+                .error(code::MISSING_KEY, span, "`avro` is set, but the load has no values to encode")
+                .label("add a `value` in JSON");
             return;
         }
     }
     for (number, text) in (1..).zip(texts) {
         if let Err(error) = avro.encode(&text, Vec::new()) {
-            let title = format!("value {number} of this load does not fit its schema");
+            let title = format!("value {number} of this load does not match its Avro schema");
             cx.problems.error(code::OUT_OF_RANGE, span, title).label(error.to_string());
             return;
         }

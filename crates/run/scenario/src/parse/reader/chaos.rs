@@ -33,15 +33,17 @@ keys! {
     /// Each seed omits each fault of the menu with probability one half. It also scales `every` up or down by a factor
     /// of up to three, and each weight by up to four.
     "swarm": boolean() => field!(swarm), default(false), always;
-    /// The share of faults that wait for a random [event](docs/reference/faults.md#faults-that-follow-an-event). With `swarm`,
-    /// half of the seeds have no such faults.
+    /// The percentage of faults that wait for a random [event](docs/reference/faults.md#faults-that-follow-an-event).
+    /// With `swarm`, half of the seeds have no such faults.
     "on_event": share() => field!(on_event), default("0%"), always;
-    /// The share of generated faults that are [chains](docs/reference/random-faults.md#chains).
+    /// The percentage of generated faults that are [chains](docs/reference/random-faults.md#chains).
     "chains": share() => field!(chains), default("0%"), always;
-    /// The share of generated admin operations that may be
-    /// [repeated, reversed or overlapped](docs/reference/random-faults.md#follow-ups-of-admin-operations). Real targets ignore it.
+    /// The percentage of generated admin operations that may be
+    /// [repeated, reversed or overlapped](docs/reference/random-faults.md#follow-ups-of-admin-operations). Real targets
+    /// ignore it.
     "follow_ups": share() => field!(follow_ups), default("0%");
-    /// The share of seeds in which the cluster [must serve during the faults](docs/reference/random-faults.md#availability-seeds).
+    /// The percentage of seeds in which the cluster
+    /// [must serve during the faults](docs/reference/random-faults.md#availability-seeds).
     "service": share() => field!(service), default("0%"), always;
     /// How many generated faults can be active at a time.
     "max_concurrent": integer(1..=99) => field!(max_concurrent), default(2), always;
@@ -73,19 +75,21 @@ fn show_menu(menu: Vec<(FaultKind, u32)>) -> String {
 
 /// Reads `{ kill = 4, cut = 5 }`: words with weights.
 pub(crate) fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(FaultKind, u32)> {
-    let form = "a table of words and weights: menu = { kill = 4, cut = 5 }: of nine faults, four are kills";
+    let form = "expected faults with weights, like menu = { kill = 4, cut = 5 }";
     let TomlValue::Table(entries) = &entry.node.value else {
         problems
             .error(
                 code::WRONG_TYPE,
                 entry.node.span.clone(),
-                format!("`menu` is {}, so no word has a weight", entry.node.value.kind()),
+                format!("`menu` must be a table, but it is {}", entry.node.value.kind()),
             )
             .label(form);
         return Vec::new();
     };
     if entries.is_empty() {
-        problems.error(code::OUT_OF_RANGE, entry.node.span.clone(), "an empty menu: no fault can be drawn").label(form);
+        problems
+            .error(code::OUT_OF_RANGE, entry.node.span.clone(), "`menu` is empty, so no faults can be generated")
+            .label(form);
     }
     entries.iter().filter_map(|entry| menu_line(entry, problems)).collect()
 }
@@ -95,13 +99,13 @@ fn menu_line(entry: &Entry, problems: &mut Problems) -> Option<(FaultKind, u32)>
     let Some(word) = FaultKind::random().find(|kind| kind.word() == key) else {
         let span = entry.key_span.clone();
         if let Some(Random::Never(why)) = FaultKind::named(key).map(|kind| &kind.spec().random) {
-            problems.error(code::UNKNOWN_WORD, span, format!("`{key}` cannot be drawn at random")).label(*why);
+            problems.error(code::UNKNOWN_WORD, span, format!("`{key}` cannot be used as a random fault")).label(*why);
         } else if fault::words().any(|word| word == key) {
             document::comes_later(problems, span, &format!("the fault `{key}`"));
         } else {
-            problems.error(code::UNKNOWN_WORD, span, format!("no fault is called `{key}`")).suggest(
+            problems.error(code::UNKNOWN_WORD, span, format!("unknown fault `{key}`")).suggest(
                 key,
-                "what may strike",
+                "available faults",
                 words(),
             );
         }
@@ -110,19 +114,19 @@ fn menu_line(entry: &Entry, problems: &mut Problems) -> Option<(FaultKind, u32)>
     let problem = match entry.node.value {
         TomlValue::Integer(weight @ 1..=1_000) => return Some((word, u32::try_from(weight).expect("at most 1,000"))),
         TomlValue::Integer(0) => problems
-            .error(code::OUT_OF_RANGE, entry.node.span.clone(), format!("`{key}` has weight 0 and is never drawn"))
-            .label("take the word out"),
+            .error(code::OUT_OF_RANGE, entry.node.span.clone(), format!("`{key}` has weight 0 and is never injected"))
+            .label("remove it from the menu"),
         TomlValue::Integer(_) => {
             problems.error(code::OUT_OF_RANGE, entry.node.span.clone(), format!("the weight of `{key}`"))
         }
         ref other => problems.error(
             code::WRONG_TYPE,
             entry.node.span.clone(),
-            format!("the weight of `{key}` must be a whole number, this is {}", other.kind()),
+            format!("the weight of `{key}` must be an integer, but it is {}", other.kind()),
         ),
     };
     if problem.label.is_none() {
-        problem.label("from 1 to 1000: the frequency relative to the other words");
+        problem.label("from 1 to 1000: the frequency relative to the other faults");
     }
     None
 }

@@ -33,14 +33,14 @@ keys! {
     /// Kafka's default timeouts, or all of them scaled down together: a broker session lasts 1.5 s instead of 9 s.
     /// Runs with `"fast"` are shorter and find the same bugs. Their outages are shorter too.
     "timers": words(Timers::WORDS) => field!(timers), derived("`\"kafka\"` since schema 2"), swarm, lint_extremes;
-    /// The [compatibility mode](docs/broker/compatibility.md#compatibility-mode). Use `"kafka"` for questions about a Kafka
-    /// cluster. Other keys and properties override it.
+    /// The [compatibility mode](docs/broker/compatibility.md#compatibility-mode). Use `"kafka"` for questions about a
+    /// Kafka cluster. Other keys and properties override it.
     "conduct": words(Conduct::WORDS) => COMPATIBILITY_MODE, derived("Wavetank's own");
-    /// [Kafka properties](docs/reference/scenarios.md#properties) for all nodes. They override `timers`. `config_b3` overrides
-    /// them for the host `b3`.
+    /// [Kafka properties](docs/reference/scenarios.md#properties) for all nodes. They override `timers`. `config_b3`
+    /// overrides them for the host `b3`.
     "config": property_table(PropertyOf::Node) => NODE_CONFIG, swarm, lint_extremes;
-    /// The path of a [`server.properties`](docs/reference/scenarios.md#the-cluster-of-a-file) file. It overrides `timers`, and the
-    /// other keys override it.
+    /// The path of a [`server.properties`](docs/reference/scenarios.md#the-cluster-of-a-file) file. It overrides
+    /// `timers`, and the other keys override it.
     "properties": string();
     /// Fills `[security]` from that file: the protocol and mechanism of its first secure listener, and the ACL `needed`
     /// if it has an authorizer. `simctl whatif --config` sets this key.
@@ -102,7 +102,11 @@ pub(super) fn read(mut fields: Fields<'_>, schema: u32, cx: &mut Context<'_>) ->
     for extra in fields.rest(is_host_config) {
         let Some(entries) = document::table(&extra.node, &extra.key, cx.problems) else { continue };
         for Entry { key, key_span, .. } in entries.iter().filter(|entry| range_in_worlds(&entry.key).is_some()) {
-            cx.conflict(key_span.clone(), format!("`{key}` holds for a whole world"), "set it in `config`");
+            cx.conflict(
+                key_span.clone(),
+                format!("`{key}` applies to the whole simulation and cannot be set per host"),
+                "set it in `config`",
+            );
         }
         let host = extra.key.trim_start_matches("config_").to_owned();
         cluster.host_config.insert(host, configs::read_properties(entries, PropertyOf::Node, cx.problems));
@@ -117,7 +121,7 @@ pub(super) fn read(mut fields: Fields<'_>, schema: u32, cx: &mut Context<'_>) ->
         && Conduct::named(&other) != cluster.named_compatibility_mode()
     {
         let title = format!("the property `{}` is `{other}`", Conduct::PROPERTY);
-        cx.conflict(span, title, "this key sets the same: keep one of them");
+        cx.conflict(span, title, "this key sets the same value; keep only one of them");
     }
     cluster
 }
@@ -140,8 +144,8 @@ pub(super) fn read_topic(entry: &Entry, root: &[Entry], cx: &mut Context<'_>) ->
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if name.len() > 249 || !name.chars().all(is_legal) || matches!(name, "" | "." | "..") {
         cx.problems
-            .error(code::OUT_OF_RANGE, entry.key_span.clone(), format!("`{name}` is no name of a topic"))
-            .label("letters, digits, `.`, `_` and `-`, at most 249");
+            .error(code::OUT_OF_RANGE, entry.key_span.clone(), format!("`{name}` is not a valid topic name"))
+            .label("use at most 249 letters, digits, `.`, `_` and `-`");
     }
 
     let replicas = Spanned::new(1, entry.key_span.clone());
@@ -163,7 +167,7 @@ fn inherited(root: &[Entry], property: &str, max: i64, cx: &mut Context<'_>) -> 
     let node = &tree::find(root, &["cluster", "config", property])?.node;
     let count: i64 = node.value.as_property()?.trim().parse().ok()?;
     if !(1..=max).contains(&count) {
-        let title = format!("`{property}` = {count} is out of range for a topic of a scenario");
+        let title = format!("`{property}` = {count} is out of range for a simulated topic");
         cx.problems.error(code::OUT_OF_RANGE, node.span.clone(), title).label(format!("from 1 to {max}"));
         return None;
     }
@@ -173,7 +177,7 @@ fn inherited(root: &[Entry], property: &str, max: i64, cx: &mut Context<'_>) -> 
 pub(super) fn read_scale(mut fields: Fields<'_>, has_programs: bool, cx: &mut Context<'_>) -> Scale {
     let scale = SCALE.read_all(Scale::default(), &mut fields, cx).unwrap_or_default();
     if has_programs && !scale.is_full() {
-        let advice = "a program works on real records: take [scale] out, and lower the rates";
+        let advice = "programs process real records: remove [scale] and lower the rates";
         cx.conflict(fields.span, "a scenario with a program cannot be scaled down", advice);
     }
     scale

@@ -22,9 +22,11 @@ pub(super) fn file_name(text: &str) -> Result<String, ParseError> {
     let good = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
     match text.char_indices().find(|(_, c)| !good(*c)) {
         None if !text.is_empty() && text.len() <= 80 => Ok(text.to_owned()),
-        Some((at, c)) => Err(ParseError::new(code::OUT_OF_RANGE, at..at + c.len_utf8(), format!("`{c}` in a name"))
-            .label("lower-case letters, digits, `-` and `_`")),
-        None => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a name has 1 to 80 characters")),
+        Some((at, c)) => {
+            Err(ParseError::new(code::OUT_OF_RANGE, at..at + c.len_utf8(), format!("`{c}` is not allowed in a name"))
+                .label("lower-case letters, digits, `-` and `_`"))
+        }
+        None => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a name must have 1 to 80 characters")),
     }
 }
 
@@ -53,7 +55,7 @@ fn read_host_lists(fields: &mut Fields<'_>, key: &'static str, problems: &mut Pr
                 problems.error(
                     code::NAMED_TWICE,
                     host.span.clone(),
-                    format!("`{}` is in `{other}` already", host.value),
+                    format!("`{}` is already listed in `{other}`", host.value),
                 );
             }
             hosts.push(Spanned::new(host.value.to_owned(), host.span));

@@ -23,8 +23,9 @@ keys! {
     "group": parsed("name", parse_name, |name| name) => field!(group_mut()?.name),
         derived("none; a pipeline's own name"), kafka("group.id", Of::Readers, Form::Text);
     /// Consumers: how often a member commits the offsets of processed records. It also commits before it gives up a
-    /// partition. `"after work"` and `"before work"` commit [once per poll](docs/reference/scenarios.md#consumers-that-work).
-    /// `[swarm]` takes plain times, such as `"log(100ms..2s)"`.
+    /// partition. `"after work"` and `"before work"` commit
+    /// [once per poll](docs/reference/scenarios.md#consumers-that-work). `[swarm]` takes plain times, such as
+    /// `"log(100ms..2s)"`.
     "commit": commit(|text| parse_commit(text, false)) => COMMIT, only(Load::is_consumer), default("5s"), always, swarm,
         kafka("enable.auto.commit", Of::Committers, Form::Words(&[("true", ""), ("false", "after work")])),
         kafka("auto.commit.interval.ms", Of::Committers, Form::Interval);
@@ -36,7 +37,7 @@ keys! {
     "protocol": words(&[GROUP_PROTOCOLS, &[SHARE]].concat()) => field!(group_mut()?.protocol), only(Load::is_consumer),
         default("classic"), always, swarm_as(Kind::Word(&["classic", "consumer"])), lint_extremes,
         kafka("group.protocol", Of::Members, Form::Words(&[("classic", "classic"), ("consumer", "consumer")]));
-    /// Pipelines: the same, without share groups.
+    /// Pipelines: the consumer group protocol. Share groups are not supported.
     "protocol": words(GROUP_PROTOCOLS) => field!(group_mut()?.protocol), only(Load::is_pipeline), default("classic"),
         always, swarm;
     /// [How partitions are assigned](docs/guides/consumers.md#several-topics-and-assignors).
@@ -45,7 +46,7 @@ keys! {
         swarm_as(Kind::Word(&["range", "cooperative-sticky", "uniform"])), lint_extremes,
         kafka("partition.assignment.strategy", Of::ClassicMembers, kafka::ASSIGNORS),
         kafka("group.remote.assignor", Of::ModernMembers, Form::Words(&[("uniform", "uniform"), ("range", "range")]));
-    /// Whether members keep their identity across restarts, so that the group waits one session for them.
+    /// Whether members keep their identity across restarts, so that the group waits one session timeout for them.
     "static": boolean() => field!(group_mut()?.is_static), default(false), always, swarm,
         kafka("group.instance.id", Of::Members, Form::Presence);
 }
@@ -83,14 +84,14 @@ pub(super) fn complete(load: &mut Load, fields: &Fields<'_>, cx: &mut Context<'_
     } else if !fields.has("group") {
         for key in GROUP.keys_of(load) {
             let Some(span) = fields.valid(key.spec().name) else { continue };
-            cx.conflict(span, format!("`{}` is about a group", key.spec().name), "name the `group`");
+            cx.conflict(span, format!("`{}` needs a consumer group", key.spec().name), "set `group`");
         }
     }
 }
 
 fn parse_name(text: &str) -> Result<String, ParseError> {
     match text {
-        "" => Err(ParseError::new(code::OUT_OF_RANGE, 0..0, "a group needs a name")),
+        "" => Err(ParseError::new(code::OUT_OF_RANGE, 0..0, "the group name must not be empty")),
         name => Ok(name.to_owned()),
     }
 }
@@ -122,11 +123,12 @@ fn parse_commit(text: &str, is_of_pipeline: bool) -> Result<Commit, ParseError> 
     }
     let Some(time) = text.strip_prefix("every ") else {
         let others = if is_of_pipeline { "" } else { ", `after work` or `before work`" };
-        return Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such `commit`: `{text}`"))
-            .label(format!("like `every 1s`{others}")));
+        return Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("invalid `commit` value `{text}`"))
+            .label(format!("for example `every 1s`{others}")));
     };
     match units::duration(time).map_err(|error| error.shifted(text.len() - time.len()))? {
-        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a commit takes time").label("like `every 1s`")),
+        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "the commit interval must be greater than zero")
+            .label("for example `every 1s`")),
         interval => Ok((interval, None)),
     }
 }

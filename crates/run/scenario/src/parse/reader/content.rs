@@ -63,15 +63,15 @@ pub(super) fn complete(load: &mut Load, fields: &Fields<'_>, cx: &mut Context<'_
     let shape = &load.options.shape;
     let given = Vec::from_iter(["compressible", "template", "value", "lines"].iter().filter_map(|it| fields.valid(it)));
     if let Some(second) = given.get(1) {
-        let advice = "it takes one of `compressible`, `template`, `value` and `lines`";
-        cx.conflict(second.clone(), "this load has two kinds of values", advice);
+        let advice = "use only one of `compressible`, `template`, `value` and `lines`";
+        cx.conflict(second.clone(), "this load defines its record values in two ways", advice);
     }
 
     if let Some(size) = shape.content.size() {
         let is_sized = matches!(&shape.rate, RateSource::Steps(steps) if steps.iter().any(|it| it.record.is_some()));
         if fields.has("record") || is_sized {
-            let advice = "take out `record`, and any sizes of `rate`";
-            cx.conflict(given[0].clone(), "the size of these values is that of their text", advice);
+            let advice = "remove `record`, and any record sizes in `rate`";
+            cx.conflict(given[0].clone(), "the record size is already determined by the record contents", advice);
         }
         if let Work::Produce(produce) = &mut load.work {
             produce.pace.record = size.max(16);
@@ -115,8 +115,8 @@ fn ratio(text: &str) -> Result<u64, ParseError> {
         None => units::percent(text).and_then(|saved| 1_000_000u64.checked_div(10_000u64.checked_sub(saved)?)),
     };
     ratio.filter(|ratio| (100..=2_000).contains(ratio)).ok_or_else(|| {
-        ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no ratio of compression"))
-            .label("from `1x` to `20x`; `4x` and `75%` both leave a quarter")
+        ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is not a valid compression ratio"))
+            .label("from `1x` to `20x`; `4x` and `75%` both compress to a quarter of the size")
     })
 }
 
@@ -127,7 +127,7 @@ fn read_lines(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) 
     if lines.is_empty() || lines.iter().any(|line| line.len() > TEXT_MAX) {
         cx.problems
             .error(code::OUT_OF_RANGE, span, "`lines` needs one line or more, each of at most 1MiB")
-            .label("like `\"file:access.log\"`");
+            .label("for example `\"file:access.log\"`");
         return None;
     }
     Some(Values::Lines(lines.into()))
@@ -151,7 +151,9 @@ fn template(text: &str) -> Result<Template, ParseError> {
     let mut at = 0;
     while let Some(start) = text[at..].find("${").map(|found| at + found) {
         let Some(end) = text[start..].find('}').map(|found| start + found + 1) else {
-            return Err(ParseError::new(code::SYNTAX, start..text.len(), "this field has no end").label("add `}`"));
+            return Err(
+                ParseError::new(code::SYNTAX, start..text.len(), "this template field is not closed").label("add `}`")
+            );
         };
         pieces.push(Piece::Text(text[at..start].to_owned()));
         pieces.push(field(&text[start + 2..end - 1]).map_err(|error| error.shifted(start + 2))?);
@@ -187,13 +189,13 @@ fn field(text: &str) -> Result<Piece, ParseError> {
             (count.filter(|count| *count <= TEXT_MAX).map(Piece::Letters), "(20)")
         }
         other => {
-            let error = ParseError::new(code::UNKNOWN_WORD, 0..name.len(), format!("no such field: `{other}`"));
+            let error = ParseError::new(code::UNKNOWN_WORD, 0..name.len(), format!("unknown template field `{other}`"));
             return Err(error.suggest(other, "fields", &FIELDS));
         }
     };
     match piece {
         Some(piece) if !form.is_empty() || text == name => Ok(piece),
-        _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "this field has wrong arguments")
+        _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "this template field has invalid arguments")
             .label(format!("like `${{{}{form}}}`", name.trim()))),
     }
 }

@@ -24,14 +24,15 @@ keys! {
 
     /// The [checks](docs/internals/checks.md) that run. A violation fails the run.
     "safety": custom("`\"all\"` or a list", read_safety, show_safety) => field!(safety), derived("`\"all\"`");
-    /// [SLOs](docs/reference/scenarios.md#objectives) for latency, throughput and availability. A missed SLO fails the run.
+    /// [SLOs](docs/reference/scenarios.md#objectives) for latency, throughput and availability. A missed SLO fails the
+    /// run.
     "slo": list_of(read_slo, |slo| quoted(&slo.text.value)) => field!(slo);
     /// The fault budget: what the faults must leave intact. `"committed"` preserves acknowledged records. With
     /// `"service"`, every acknowledgement also arrives within a bound that the report prints. With `"nothing"`,
     /// acknowledged records may be lost where Kafka allows it, and are counted.
     "keep": words(KEEP_WORDS) => field!(keep), default("committed"), always;
-    /// [Events](docs/reference/scenarios.md#events-to-reach) that must happen. Otherwise the run is inconclusive, because it did
-    /// not test what it was written for.
+    /// [Events](docs/reference/scenarios.md#events-to-reach) that must happen. Otherwise the run is inconclusive,
+    /// because it did not test what it was written for.
     "reach": list_of(read_reach, |reach| quoted(&reach.text.value)) => field!(reach);
     /// [Expectations that may be missed](#allow).
     "allow": list_of(read_allow, |mut allow| ALLOW.write_inline(&mut allow, &Store::default())) => field!(allow);
@@ -41,9 +42,10 @@ keys! {
     static ALLOW: Allow = "Allow";
 
     /// The name of a check, `"slo"`, `"quorum-loss"` (a majority of the controllers is down at some time),
-    /// `"work(NAME)"` of a load or program, or `"effect(LABEL)"` of a fault. See [work](docs/reference/reports.md#work).
+    /// `"work(NAME)"` of a load or program, or `"effect(LABEL)"` of a fault. See
+    /// [work](docs/reference/reports.md#work).
     "what": custom("text", read_allowed, |what| quoted(&what)) => field!(what), required;
-    /// The reason.
+    /// Why the expectation may be missed.
     "why": string() => field!(why), required;
 }
 
@@ -52,7 +54,11 @@ pub(super) fn read(mut fields: Fields<'_>, chaos_keep: Option<Keep>, cx: &mut Co
     let mut expect = EXPECT.read_all(Expect::default(), &mut fields, cx).unwrap_or_default();
     match (fields.valid("keep"), chaos_keep) {
         (Some(span), Some(keep)) if keep != expect.keep => {
-            cx.conflict(span, format!("[chaos] says `keep = \"{keep}\"`"), "a scenario has one budget: say it once");
+            cx.conflict(
+                span,
+                format!("[chaos] already sets `keep = \"{keep}\"`"),
+                "set `keep` in either [chaos] or [expect]",
+            );
         }
         (None, Some(keep)) => expect.keep = keep,
         _ => {}
@@ -80,7 +86,7 @@ fn check_name(word: &str, span: Range<usize>, cx: &mut Context<'_>) -> Option<St
     let names = || NAMES.iter().copied().chain(PROGRAM_CHECKS.iter().map(|check| (check.id, check.slug)));
     let known = names().find(|(id, slug)| *id == word || *slug == word);
     if known.is_none() {
-        cx.problems.error(code::NOT_A_CHECK, span, format!("no check is called `{word}`")).suggest(
+        cx.problems.error(code::NOT_A_CHECK, span, format!("unknown check `{word}`")).suggest(
             word,
             "checks",
             names().map(|(_, slug)| slug),
@@ -103,7 +109,7 @@ fn read_reach(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Reach>
 }
 
 fn read_allow(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Allow> {
-    let mut fields = Fields::new("an allowance", node.span.clone(), document::table(node, key, cx.problems)?);
+    let mut fields = Fields::new("an `allow` entry", node.span.clone(), document::table(node, key, cx.problems)?);
     ALLOW.read_all(Allow::default(), &mut fields, cx)
 }
 
@@ -119,13 +125,18 @@ fn read_allowed(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>
             Some(meant) => format!("did you mean `{meant}({name})`?"),
             None => format!("write `{}` or `{}`", Requirement::Work(name), Requirement::Effect(name)),
         };
-        cx.problems.error(code::NOT_A_CHECK, what.span, format!("`allow` does not take `{}`", what.value)).label(label);
+        cx.problems
+            .error(code::NOT_A_CHECK, what.span, format!("`{}` is not valid in `allow`", what.value))
+            .label(label);
         return None;
     }
 
     let check = check_name(what.value, what.span, cx);
     if check.is_none() {
-        cx.problems.list.last_mut()?.note("`allow` also takes `slo`, `quorum-loss`, `work(NAME)` and `effect(LABEL)`");
+        cx.problems
+            .list
+            .last_mut()?
+            .note("`allow` also accepts `slo`, `quorum-loss`, `work(NAME)` and `effect(LABEL)`");
     }
     check
 }

@@ -24,7 +24,7 @@ keys! {
     /// Consumers and pipelines: the processing time per record. With 2 ms, a client processes 500 records per second.
     /// For lag and `e2e`, a record counts as read when it has been processed.
     "process": time_distribution().optional() => field!(options.shape.handling.time), only(Load::reads), unset("none");
-    /// Consumers and pipelines: records that take a different time whenever they are read.
+    /// Consumers and pipelines: records with a different processing time, on every delivery.
     "slow_record": nested(&SLOW_RECORD, read_slow).optional() => field!(options.shape.handling.slow), only(Load::reads);
     /// Groups: the number of members over time, like `"steps(0s: 1, 20s: 2)"`. It replaces `clients`. The last members
     /// leave first.
@@ -35,7 +35,7 @@ keys! {
         only(Load::reads);
     /// Groups: how many records of a poll a member processes at a time.
     "threads": integer(1..=10_000) => THREADS, only(Load::reads), default(1), hint("concurrency");
-    /// With `threads`: which records wait for each other.
+    /// With `threads`: which records must be processed in order.
     "order": words(&ThreadOrder::WORDS) => field!(options.shape.handling.threads.as_mut()?.order), only(Load::reads),
         default("none"), always, written_if(|load| load.queue().is_none());
     /// Groups, except pipelines: records that fail at every attempt, in every member.
@@ -55,7 +55,7 @@ keys! {
 
     /// The processing time of a slow record.
     "takes": short_time() => field!(1), required;
-    /// The first record from this time on is slow. Set either `at` or `every`.
+    /// The first record at or after this time is slow. Set either `at` or `every`.
     "at": first_record_at() => field!(0);
     /// One in this many records of each partition is slow.
     "every": every_nth_record() => field!(0);
@@ -64,11 +64,11 @@ keys! {
 keys! {
     static POISON: Poison = "Poison";
 
-    /// The first record from this time on fails. Set either `at` or `every`.
+    /// The first record at or after this time fails. Set either `at` or `every`.
     "at": first_record_at() => field!(which);
     /// One in this many records of each partition fails.
     "every": every_nth_record() => field!(which);
-    /// Further attempts. They are part of the poll, so they count against `max.poll.interval.ms`.
+    /// The number of retries. They are part of the poll, so they count against `max.poll.interval.ms`.
     "retries": integer(0..=1_000_000) => field!(retries), default(0), always;
     /// The pause before each retry.
     "backoff": short_time() => field!(backoff), default("1s"), always;
@@ -123,11 +123,11 @@ pub(super) fn complete(load: &mut Load, fields: &Fields<'_>, cx: &mut Context<'_
     let clients = max_members.or(handling.autoscale.map(|autoscale| autoscale.max)).unwrap_or(load.clients);
     match (fields.valid("members"), fields.valid("clients")) {
         (Some(span), _) if handling.autoscale.is_some() => {
-            cx.conflict(span, "`members` and `autoscale` both decide the number of members", "take one of them out");
+            cx.conflict(span, "`members` and `autoscale` both set the number of members", "remove one of them");
         }
         (Some(_), Some(span)) if load.group_name().is_some() && clients != load.clients => {
-            let title = format!("`members` decides the number of clients: {clients}");
-            cx.conflict(span, title, "take `clients` or `members` out");
+            let title = format!("`members` already sets the number of clients to {clients}");
+            cx.conflict(span, title, "remove `clients` or `members`");
         }
         _ => {}
     }
@@ -136,9 +136,13 @@ pub(super) fn complete(load: &mut Load, fields: &Fields<'_>, cx: &mut Context<'_
     for key in OF_GROUPS {
         let Some(span) = fields.place_of(key) else { continue };
         if load.group_name().is_none() {
-            cx.conflict(span, format!("`{key}` is about a group"), "name the `group`");
+            cx.conflict(span, format!("`{key}` needs a consumer group"), "set `group`");
         } else if load.is_pipeline() && NOT_OF_PIPELINES.contains(&key) {
-            cx.conflict(span, format!("a pipeline cannot have `{key}`"), "it must copy every record exactly once");
+            cx.conflict(
+                span,
+                format!("a pipeline cannot have `{key}`"),
+                "a pipeline must copy every record exactly once",
+            );
         }
     }
 }
@@ -172,7 +176,7 @@ fn selects_records(fields: &Fields<'_>, span: Range<usize>, examples: &str, cx: 
 
 fn read_slow(fields: &mut Fields<'_>, load: &Fields<'_>, cx: &mut Context<'_>) -> Option<(SlowRecord, u64)> {
     let slow = SLOW_RECORD.read_all((SlowRecord::At(0), 0), fields, cx);
-    let examples = "like `{ takes = \"6min\", at = \"20s\" }` or `{ takes = \"2s\", every = 10000 }`";
+    let examples = "for example `{ takes = \"6min\", at = \"20s\" }` or `{ takes = \"2s\", every = 10000 }`";
     if selects_records(fields, load.place_of("slow_record")?, examples, cx) { slow } else { None }
 }
 
@@ -191,9 +195,11 @@ fn read_poison(fields: &mut Fields<'_>, load: &Fields<'_>, cx: &mut Context<'_>)
     let blank = Poison { which: SlowRecord::At(0), retries: 0, backoff: 0, then: GiveUp::Crash, restart_after: None };
     let poison = POISON.read_all(blank, fields, cx);
     if let Some(span) = fields.valid("then").and(fields.valid("dead_letter")) {
-        cx.problems.warning(code::IN_VAIN, span, "no record goes there").label("`then` wins");
+        cx.problems
+            .warning(code::IN_VAIN, span, "the dead letter topic is never used")
+            .label("`then` takes precedence over `dead_letter`");
     }
-    let examples = "like `{ at = \"20s\" }` or `{ every = 10000, retries = 3, dead_letter = \"failed\" }`";
+    let examples = "for example `{ at = \"20s\" }` or `{ every = 10000, retries = 3, dead_letter = \"failed\" }`";
     if selects_records(fields, load.place_of("poison")?, examples, cx) { poison } else { None }
 }
 

@@ -29,13 +29,14 @@ keys! {
     "compared": string().optional() => field!(compared);
     /// The broker on which the CPU costs were measured. Reports print it.
     "prices_of": words(&[("wavetank", false), ("kafka", true)]) => field!(are_kafkas), default("wavetank");
-    /// How far real values were from the predictions. Reports then show [what to expect](docs/guides/benchmarks.md#ranges).
+    /// How far real values were from the predictions. Reports then show
+    /// [what to expect](docs/guides/benchmarks.md#ranges).
     "errors": nested(&ERRORS, read_errors) => field!(errors), unset("none");
-    /// From this size on, brokers send records [directly from files](docs/internals/simulator.md#files-and-limits). Real brokers do
-    /// so from 64 KiB on.
+    /// At or above this size, brokers send records [directly from files](docs/internals/simulator.md#files-and-limits).
+    /// Real brokers do so at 64 KiB.
     "sendfile": size().optional() => field!(kernel.sendfile), unset("never");
-    /// The [open file limit](docs/broker/operation.md#open-files) of each process. A controller that is also a broker has an
-    /// eighth of it for its connections, and each broker needs up to five.
+    /// The [open file limit](docs/broker/operation.md#open-files) of each process. A controller that is also a broker
+    /// has an eighth of it for its connections, and each broker needs up to five.
     "open_files": integer(64..=1 << 20).optional() => field!(kernel.open_files), unset("no limit");
     /// Hosts, loads or `all` that share the cores, disk and NIC of the first host in their list. Links between them
     /// take 1 µs.
@@ -69,12 +70,12 @@ keys! {
 keys! {
     static DISK: Machine = "Disk";
 
-    /// A read from the page cache.
+    /// The latency of a read from the page cache.
     "read": duration().optional() => field!(disk.read), unset("5 µs"), swarm;
-    /// A write into the page cache.
+    /// The latency of a write into the page cache.
     "write": duration().optional() => field!(disk.write), unset("5 µs"), swarm;
-    /// An fsync whose pages are already written. With Kafka's defaults, only the metadata log waits for fsyncs. Topics
-    /// wait with `flush.messages` or `flush.ms`.
+    /// The latency of an fsync whose pages are already written. With Kafka's defaults, only the metadata log waits for
+    /// fsyncs. Topics wait with `flush.messages` or `flush.ms`.
     "fsync": parsed("time or distribution", parse_fsync, show_figure) => FSYNC, derived("100 µs"),
         swarm_as(Kind::Duration);
     /// The read bandwidth in MiB/s.
@@ -145,9 +146,9 @@ keys! {
     "compress": cost() => OF_CPU;
     /// A consumer receives the records of a partition.
     "consume": cost() => OF_CPU;
-    /// A thread gets a core.
+    /// A context switch.
     "switch": cost() => OF_CPU;
-    /// The core that a thread gets was idle.
+    /// An idle core wakes up to run a thread.
     "wake": cost() => OF_CPU;
     /// A process resumes after sleeping for 0.5 ms.
     "cold": cost() => OF_CPU;
@@ -291,7 +292,7 @@ fn error_range() -> Format<[i32; 2]> {
 }
 
 fn read_errors(fields: &mut Fields<'_>, _: &Fields<'_>, cx: &mut Context<'_>) -> Option<Errors> {
-    fields.title = "the errors of predictions".to_owned();
+    fields.title = "the prediction errors".to_owned();
     ERRORS.read_all(Errors::new(), fields, cx)
 }
 

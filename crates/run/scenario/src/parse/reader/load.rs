@@ -44,10 +44,11 @@ keys! {
     "consume": custom("a name or a list", read_topics, show_topics) => TOPICS, only(Load::is_consumer);
     /// Makes the load a [pipeline](docs/reference/scenarios.md#a-pipeline), which copies records in transactions.
     "transact": nested(&TRANSACT, read_transact) => PIPELINE_TOPICS, only(Load::is_pipeline);
-    /// The first host sends [echo requests](docs/reference/random-faults.md#a-load-of-echoes), and the second one responds.
+    /// The first host sends [echo requests](docs/reference/random-faults.md#a-load-of-echoes), and the second one
+    /// responds.
     "echo": parsed("`\"HOST -> HOST\"`", parse_echo, |hosts| hosts.join(" -> ")).spanned() => ECHO, only(Load::is_echo);
-    /// Makes the clients [protocol fuzzers](docs/reference/random-faults.md) for this subject. Each client has its own topics,
-    /// groups and transactional ids.
+    /// Makes the clients [protocol fuzzers](docs/reference/random-faults.md) for this subject. Each client has its own
+    /// topics, groups and transactional ids.
     "unusual": words(FuzzerKind::WORDS) => FUZZER_KIND, only(|load| load.fuzzer().is_some());
 }
 
@@ -94,7 +95,11 @@ pub(super) fn read(entry: &Entry, all: &[Entry], compatibility_mode: Conduct, cx
 
     if load.fuzzer().is_some() && !entry.key.bytes().all(|it| it.is_ascii_alphanumeric() || b"._-".contains(&it)) {
         cx.problems
-            .error(code::OUT_OF_RANGE, entry.key_span.clone(), "the topics of this load cannot be named after it")
+            .error(
+                code::OUT_OF_RANGE,
+                entry.key_span.clone(),
+                "this load's name is used in topic names, but is not valid there",
+            )
             .label("use letters, digits, `.`, `_` and `-`");
     }
     producer::complete(&mut load, compatibility_mode, &fields, cx);
@@ -131,13 +136,13 @@ pub(super) fn put(load: &mut Load, key: &str, text: &str, store: &mut Store) -> 
 /// Why `[swarm]` cannot vary a key of this load.
 pub(crate) fn why_not_variable(load: &Load, name: &str) -> &'static str {
     if consumer::GROUP.spec(name).is_some() {
-        return "its clients are in no group";
+        return "its clients are not in a consumer group";
     }
     if producer::PACE.spec(name).or(producer::PRODUCER.spec(name)).is_some() {
-        return "it does not produce";
+        return "this key applies only to producers";
     }
     let key = TABLES.iter().flat_map(|table| table.keys_of(load)).find(|key| key.spec().name == name);
-    key.and_then(|key| key.obstacle(load)).unwrap_or("it is a key of another kind of load")
+    key.and_then(|key| key.obstacle(load)).unwrap_or("this key applies to a different kind of load")
 }
 
 /// The one key of [`KINDS`] that the load has.
@@ -147,7 +152,7 @@ fn find_kind(entry: &Entry, all: &[Entry], fields: &Fields<'_>, cx: &mut Context
         [kind] => return Some(kind),
         [first, second, ..] => {
             let span = tree::find(all, &[&entry.key, second])?.key_span.clone();
-            let does = if second == "unusual" { "is unusual".to_owned() } else { format!("{second}s") };
+            let does = if second == "unusual" { "is a protocol fuzzer".to_owned() } else { format!("{second}s") };
             cx.problems.error(code::NOT_TOGETHER, span, format!("{title} both {first}s and {does}"));
         }
         [] if fields.has("admin") => {}
@@ -196,7 +201,7 @@ fn read_topics(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>)
     let mut topics: Vec<Spanned<String>> = Vec::new();
     for Spanned { value, span } in fields.one_or_more(key, cx.problems) {
         if topics.iter().any(|known| known.value == value) {
-            cx.problems.error(code::NAMED_TWICE, span, format!("this load reads `{value}` already"));
+            cx.problems.error(code::NAMED_TWICE, span, format!("this load already consumes `{value}`"));
         } else {
             topics.push(Spanned::new(value.to_owned(), span));
         }
@@ -219,7 +224,11 @@ const PIPELINE_TOPICS: Place<Load, [Spanned<String>; 2]> = Place::Computed(
 fn read_transact(fields: &mut Fields<'_>, _: &Fields<'_>, cx: &mut Context<'_>) -> Option<[Spanned<String>; 2]> {
     let [from, to] = TRANSACT.read_all(Default::default(), fields, cx)?;
     if from.value == to.value {
-        cx.conflict(to.span.clone(), "this load would read its own records for ever", "name another topic");
+        cx.conflict(
+            to.span.clone(),
+            "this load would consume its own output in an endless loop",
+            "use a different topic",
+        );
     }
     Some([from, to])
 }
@@ -239,8 +248,10 @@ fn parse_echo(text: &str) -> Result<[String; 2], ParseError> {
     let link = term::link(text)?;
     match (link.one_way, link.from.as_slice(), link.to.as_slice()) {
         (true, [NodeTerm::Host(from)], [NodeTerm::Host(to)]) if from != to => Ok([from.clone(), to.clone()]),
-        _ => Err(ParseError::new(code::BAD_TERM, 0..text.len(), "an echo goes from one host to another")
-            .label("like `b2 -> b1`")),
+        _ => {
+            Err(ParseError::new(code::BAD_TERM, 0..text.len(), "`echo` needs one sending host and one receiving host")
+                .label("like `b2 -> b1`"))
+        }
     }
 }
 

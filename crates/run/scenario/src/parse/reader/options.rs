@@ -26,7 +26,7 @@ keys! {
     /// Producers: the compression codec.
     "compression": as_in_swarm(codec()) => field!(options.compression), only(Load::is_producer), default("none"), swarm,
         kafka("compression.type", Of::Producers, kafka::CODECS);
-    /// Producers: timestamps are ahead of the clock by a random time up to this one, so they are not monotonic.
+    /// Producers: timestamps are ahead of the clock by a random time up to this limit, so they are not monotonic.
     "time_spread": duration() => field!(options.time_spread), only(Load::is_producer), default("0s"), swarm;
     /// Producers, and consumers without a group: each client alternately works for about this time and idles for it.
     "silence": duration() => field!(options.silence), only(|load| !load.is_pipeline()), unless(is_member),
@@ -48,23 +48,24 @@ keys! {
     /// Consumers and pipelines: the maximum data per partition in a fetch response.
     "fetch": as_in_swarm(Format { kind: Some(Kind::Size(1..=1 << 30)), ..size() }) => field!(options.fetch),
         only(Load::reads), default("1MiB"), swarm, kafka("max.partition.fetch.bytes", Of::Readers, Form::Bytes),
-        unless(|load| load.queue().map(|_| "a share fetch has only `fetch_max` and `max.poll.records`"));
+        unless(|load| load.queue().map(|_| "share consumers support only `fetch_max` and `max.poll.records`"));
     /// Consumers and pipelines: how long a fetch waits for data.
     "fetch_wait": duration() => field!(options.fetch_wait), only(Load::reads), unset("500 ms; 100 ms with fast timers"),
         swarm, kafka("fetch.max.wait.ms", Of::Readers, Form::Millis);
     /// Producers: write transactions of this many records. The other transaction keys need this key or a pipeline.
     "transaction": integer(1..=10_000) => field!(options.transaction), only(Load::is_producer), unset("none"), swarm;
-    /// The share of transactions that the client aborts. A pipeline copies aborted records again.
+    /// The percentage of transactions that the client aborts. A pipeline copies aborted records again.
     "aborts": wide_share() => field!(options.aborts), only(Load::writes), unless(no_transactions), default("0%"), swarm;
-    /// Producers: the share of transactions that are left to time out. The client continues with a new transactional
-    /// id.
+    /// Producers: the percentage of transactions that are left to time out. The client continues with a new
+    /// transactional id.
     "abandons": wide_share() => field!(options.abandons), only(Load::is_producer), unless(no_transactions),
         default("0%"), swarm;
-    /// Producers: the share of transactions during which a second producer takes over the transactional id, while the
-    /// first one continues as a zombie.
+    /// Producers: the percentage of transactions during which a second producer takes over the transactional id, while
+    /// the first one continues as a zombie.
     "twins": wide_share() => field!(options.twins), only(Load::is_producer), unless(no_transactions), default("0%"),
         swarm;
-    /// Producers: the share of transactions that also commit an offset for a new group. It is read back at the end.
+    /// Producers: the percentage of transactions that also commit an offset for a new group. It is read back at the
+    /// end.
     "offsets": wide_share() => field!(options.offsets), only(Load::is_producer), unless(no_transactions), default("0%"),
         swarm;
     /// The transaction protocol. Version 2 has an epoch per transaction (KIP-890). Clients use version 1 if the
@@ -88,7 +89,8 @@ keys! {
 keys! {
     static PROTOCOL: Load = "Client properties and requests", only(|load| load.reads() || load.writes());
 
-    /// The path of a file with [client properties](docs/reference/scenarios.md#properties-of-clients). Other keys override it.
+    /// The path of a file with [client properties](docs/reference/scenarios.md#properties-of-clients). Other keys
+    /// override it.
     "properties": string();
     /// [Client properties](docs/reference/scenarios.md#properties-of-clients), by their names in Kafka.
     "config": custom("table", read_config, |it| toml_text::properties(&it)) => field!(options.shape.config), unset("");
@@ -103,7 +105,7 @@ keys! {
     /// Consumers and pipelines: whether they use fetch sessions (KIP-227), as they do with `conduct = "kafka"`.
     "fetch_session": boolean().optional() => field!(options.shape.has_fetch_session), only(Load::reads),
         unset("depends on `conduct`");
-    /// Consumers and pipelines: the data that a fetch waits for.
+    /// Consumers and pipelines: the minimum amount of data that a fetch waits for.
     "fetch_min": size().optional() => field!(options.shape.fetch_min), only(Load::reads), unset("1 B"),
         kafka("fetch.min.bytes", Of::Readers, Form::Bytes);
     /// Consumers and pipelines: the maximum data in a fetch response.
@@ -114,26 +116,26 @@ keys! {
 /// Checks the rules that apply to a file, but not to generated values.
 pub(super) fn check(load: &Load, fields: &Fields<'_>, cx: &mut Context<'_>) {
     if let (Some(span), Work::Produce(Produce { idempotent: false, .. })) = (fields.valid("transaction"), &load.work) {
-        let why = "it takes an idempotent load, with all acks and `in_flight = 5` or less";
+        let why = "transactions need an idempotent producer with acks=all and `in_flight` of at most 5";
         cx.conflict(span, "this load cannot have `transaction`", why);
     }
 
     let Some((span, version)) = fields.valid("api_version").zip(load.options.shape.api_version) else { return };
     let title = "this load cannot have this `api_version`";
     if load.group().is_some() || load.options.transacts() {
-        cx.conflict(span, title, "it is for loads without a group and without transactions");
+        cx.conflict(span, title, "`api_version` cannot be used with groups or transactions");
     } else if version < 7 && load.options.compression == Codec::Zstd {
-        cx.conflict(span, title, "zstd came with version 7");
+        cx.conflict(span, title, "zstd needs Produce version 7 or later");
     }
 }
 
 fn no_transactions(load: &Load) -> Option<&'static str> {
-    let why = "it is about transactions: give their number of records, like `transaction = 5`";
+    let why = "this key needs transactions: set the records per transaction, like `transaction = 5`";
     if load.options.transacts() { None } else { Some(why) }
 }
 
 fn is_member(load: &Load) -> Option<&'static str> {
-    load.group_name().map(|_| "members of a group come and go by the faults `rest` and `kill`")
+    load.group_name().map(|_| "to make group members leave and rejoin, use the faults `rest` and `kill`")
 }
 
 /// Validates a value with the limits and messages of `[swarm]`.

@@ -40,7 +40,7 @@ keys! {
     /// picks one of 1,000 keys, and `"zipf(1000, 1.1)"` picks the k-th key with the weight 1/k^1.1. Compacted topics
     /// need keys, so `"none"` means `"uniform(100)"` there.
     "keys": parsed("text", parse_keys, show_keys) => KEYS, default("none"), always;
-    /// In compacted topics, the share of records that delete their key.
+    /// In compacted topics, the percentage of records that delete their key.
     "tombstones": parsed("share", units::share, show_share) => field!(produce_mut()?.tombstones), unset("none");
     /// The replicas that must have a record before it is acknowledged.
     "acks": acks() => field!(produce_mut()?.acks), default("all"), always, swarm,
@@ -75,15 +75,19 @@ pub(super) fn complete(load: &mut Load, compatibility_mode: Conduct, fields: &Fi
         load.options.shape.rate = RateSource::Steps(Vec::new());
     }
     if load.is_echo() && std::mem::take(&mut load.options.shape) != Shape::default() {
-        cx.problems.error(code::NOT_TOGETHER, fields.span.clone(), "an echo load has one rate, one size and no bursts");
+        cx.problems.error(
+            code::NOT_TOGETHER,
+            fields.span.clone(),
+            "an echo load needs a fixed rate and size, without bursts",
+        );
     }
 
     // Like Kafka's producer, a load is idempotent by default only if its other values allow it.
     let Work::Produce(produce) = &mut load.work else { return };
     let obstacles = [
-        (produce.acks != -1, "it takes `acks = \"all\"`"),
-        (load.options.shape.number("retries") == Some(0), "it takes `retries` above 0"),
-        (produce.in_flight > IDEMPOTENT_IN_FLIGHT, "it takes `in_flight = 5` or less"),
+        (produce.acks != -1, "idempotence needs `acks = \"all\"`"),
+        (load.options.shape.number("retries") == Some(0), "idempotence needs `retries` above 0"),
+        (produce.in_flight > IDEMPOTENT_IN_FLIGHT, "idempotence needs `in_flight` of at most 5"),
     ];
     if let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies && produce.idempotent) {
         produce.idempotent = false;
@@ -191,7 +195,7 @@ fn parse_keys(text: &str) -> Result<(Keys, Option<u64>), ParseError> {
         ("seq", _) => Ok((Keys::Seq, None)),
         (_, Some(count @ 1..)) => Ok((Keys::Uniform(count), None)),
         _ if text.starts_with("zipf(") => formula::zipf(text).map(|(count, skew)| (Keys::Uniform(count), Some(skew))),
-        _ => Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such keys: `{text}`"))
+        _ => Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("invalid `keys` value `{text}`"))
             .label("`none`, `seq`, `uniform(1000)` or `zipf(1000, 1.1)`")),
     }
 }
@@ -212,7 +216,9 @@ fn acks() -> Format<i16> {
             TomlValue::Text(text) if text == "all" => Some(-1),
             TomlValue::Integer(acks @ -1..=1) => Some(*acks as i16),
             _ => {
-                cx.problems.error(code::UNKNOWN_WORD, fields.place_of(key)?, "no such `acks`").label("0, 1 or \"all\"");
+                cx.problems
+                    .error(code::UNKNOWN_WORD, fields.place_of(key)?, "invalid `acks` value")
+                    .label("0, 1 or \"all\"");
                 None
             }
         }),

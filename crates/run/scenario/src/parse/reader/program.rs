@@ -46,9 +46,10 @@ keys! {
     /// The guarantees for the copies: `"at-least-once"`, `"exactly-once"` and `"order"`.
     "promise": list_of(read_promise, |promise| quoted(promise.word())) => field!(promises),
         derived("`[\"at-least-once\"]`"), written_if(|program| program.copies.is_some());
-    /// Whether an input may have no output.
+    /// Whether the program may drop input records without producing an output.
     "filters": boolean() => field!(filters), default(false), always, written_if(|program| program.copies.is_some());
-    /// Recognizes output lines about records. The program must flush these lines.
+    /// Patterns for the lines in which the program reports a record as stored or processed. The program must flush
+    /// these lines.
     "says": nested(&SAYS, |fields, _, cx| SAYS.read_all(Says::default(), fields, cx)) => field!(says);
     /// How long the phases wait for each instance's first request. With `once`, they do not wait by default.
     "startup": duration() => field!(startup), default("30s"), always;
@@ -69,7 +70,7 @@ keys! {
     "match": parsed("text", identity, |it| it.to_string()) => field!(by), required;
     /// The schema of the outputs.
     "avro": avro::schema() => field!(avro);
-    /// Where the output has the common part.
+    /// Where the `match` value is in the output record, if it differs from the input.
     "as": parsed("text", identity, |it| it.to_string()) => field!(output_by), derived("as in `match`"),
         written_if(|copies| copies.output_by != copies.by);
 }
@@ -99,11 +100,15 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
 
     if let Some(command) = tree::find(std::slice::from_ref(entry), &[&entry.key, "command"]) {
         let advice = "give it on the command line: simctl test FILE -- COMMAND";
-        cx.conflict(command.key_span.clone(), "a scenario never holds a command", advice);
+        cx.conflict(command.key_span.clone(), "a scenario file cannot contain the program's command", advice);
     }
     let lives = LIVES.iter().filter(|(key, _)| fields.value(key) == Some(&TomlValue::Boolean(true)));
     if let [(first, _), .., (last, _)] = Vec::from_iter(lives)[..] {
-        cx.conflict(fields.place_of(first)?, format!("`{last}` runs once anyway"), format!("take `{first}` out"));
+        cx.conflict(
+            fields.place_of(first)?,
+            format!("a program with `{last}` already runs only once"),
+            format!("remove `{first}`"),
+        );
     }
     if !fields.has("copies") && (program.filters || !program.promises.is_empty()) {
         let span = match fields.value("promise") {
@@ -111,7 +116,7 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
             _ => fields.place_of("filters")?,
         };
         let advice = "add `copies = { from = \"orders\", to = \"invoices\", match = \"key\" }`";
-        cx.conflict(span, "this is about copies, and the program has none", advice);
+        cx.conflict(span, "this key applies only to a program with `copies`", advice);
     }
 
     if program.copies.is_some() && !fields.has("promise") {
@@ -131,15 +136,18 @@ fn env(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> BTreeMap<String, String
         };
         match node.value.as_property() {
             _ if key.is_empty() || key.contains(['=', '\0']) => {
-                refuse(format!("`{key}` is no name of an environment variable"), "like `KAFKA_BROKERS`");
+                refuse(format!("`{key}` is not a valid environment variable name"), "for example `KAFKA_BROKERS`");
             }
             Some(value) if value == "{password}" => drop(env.insert(key.clone(), value)),
             _ if problem::secret::is_secret(key) => refuse(
-                format!("`{key}` may be a secret, and every report has the scenario"),
+                format!("`{key}` looks like a secret, and the scenario is copied into every report"),
                 "export it in the shell: programs inherit the environment of simctl",
             ),
             Some(value) if !value.contains('\0') => drop(env.insert(key.clone(), value)),
-            _ => refuse(format!("`{key}` has no value that an environment can hold"), "text, a number, true or false"),
+            _ => refuse(
+                format!("the value of `{key}` is not valid for an environment variable"),
+                "expected a string, a number or a boolean",
+            ),
         }
     }
     env
@@ -166,8 +174,12 @@ fn identity(text: &str) -> Result<Identity, ParseError> {
         ("value", _) => Ok(Identity::Value),
         (_, Some(("header", name))) if !name.is_empty() => Ok(Identity::Header(name.to_owned())),
         (_, Some(("json", pointer))) if pointer.starts_with('/') => Ok(Identity::Json(pointer.to_owned())),
-        _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no part of a record"))
-            .label("`key`, `value`, `header:NAME`, `number:1`, or a JSON pointer like `json:/id`")),
+        _ => Err(ParseError::new(
+            code::OUT_OF_RANGE,
+            0..text.len(),
+            format!("`{text}` does not select a part of a record"),
+        )
+        .label("`key`, `value`, `header:NAME`, `number:1`, or a JSON pointer like `json:/id`")),
     }
 }
 
@@ -175,7 +187,7 @@ fn read_promise(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Guar
     let Spanned { value, span } = document::text(node, key, cx.problems)?;
     let known = Guarantee::WORDS.iter().find(|(word, _)| *word == value);
     if known.is_none() {
-        let problem = cx.problems.error(code::OUT_OF_RANGE, span, format!("there is no promise `{value}`"));
+        let problem = cx.problems.error(code::OUT_OF_RANGE, span, format!("unknown guarantee `{value}`"));
         problem.suggest(value, "promises", Guarantee::WORDS.iter().map(|(word, _)| *word));
     }
     known.map(|(_, guarantee)| *guarantee)
@@ -189,7 +201,8 @@ fn pattern(text: &str) -> Result<Pattern, ParseError> {
     let error = |title: String| ParseError::new(code::OUT_OF_RANGE, 0..text.len(), title);
     match Regex::new(text) {
         Ok(regex) if regex.captures_len() > 1 => Ok(Pattern(regex)),
-        Ok(_) => Err(error("this pattern names no record".to_owned()).label(r"put a group around it: 'sent (\S+)'")),
-        Err(why) => Err(error("this is no regular expression".to_owned()).label(why.to_string())),
+        Ok(_) => Err(error("this pattern has no capture group for the record id".to_owned())
+            .label(r"put parentheses around the id: 'sent (\S+)'")),
+        Err(why) => Err(error("this is not a valid regular expression".to_owned()).label(why.to_string())),
     }
 }

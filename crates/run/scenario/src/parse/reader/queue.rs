@@ -15,11 +15,11 @@ use crate::syntax::units::show_share;
 keys! {
     static QUEUE: Load = "Share groups", only(Load::is_consumer);
 
-    /// These records are redelivered immediately, up to the delivery limit.
+    /// The percentage of records that are released and redelivered immediately, up to the delivery limit.
     "release": share() => field!(options.shape.handling.queue.as_mut()?.release), default("0%"), always;
-    /// These records are not delivered again.
+    /// The percentage of records that are rejected and never redelivered.
     "reject": share() => field!(options.shape.handling.queue.as_mut()?.reject), default("0%"), always;
-    /// These records are not acknowledged, and are redelivered when their locks expire.
+    /// The percentage of records that are not acknowledged, and are redelivered when their locks expire.
     "ignore": share() => field!(options.shape.handling.queue.as_mut()?.ignore), default("0%"), always;
     /// Whether a member renews the locks of unfinished records halfway through the lock duration.
     "renew": boolean() => field!(options.shape.handling.queue.as_mut()?.renews), default(false), always;
@@ -27,14 +27,14 @@ keys! {
 
 /// The keys of other consumers, each with the reason why a queue does not have it.
 const REFUSED: [(&str, &str); 8] = [
-    ("assignor", "its coordinator has only one"),
+    ("assignor", "the share group coordinator has only one assignor"),
     ("static", "a share group has no static members"),
-    ("reset", "it begins at the start of the log"),
-    ("poison", "`release` and `reject` make deliveries fail"),
-    ("autoscale", "`members` changes their number over time"),
-    ("order", "a queue keeps no order"),
-    ("fetch_session", "its members always have share sessions"),
-    ("api_version", "its members send ShareFetch in the newest version"),
+    ("reset", "simulated share groups always start at the beginning of the log"),
+    ("poison", "use `release` or `reject` to simulate failed deliveries"),
+    ("autoscale", "use `members` to change the number of consumers over time"),
+    ("order", "share groups do not preserve record order"),
+    ("fetch_session", "share consumers always use share sessions"),
+    ("api_version", "share consumers always use the latest ShareFetch version"),
 ];
 
 /// Checks the rules between keys. `group` is the name of the load's share group, if it has one.
@@ -48,8 +48,8 @@ pub(super) fn complete(
     let Some(group) = group else {
         let uses = [("release", release > 0), ("reject", reject > 0), ("ignore", ignore > 0), ("renew", renews)];
         for (key, _) in uses.into_iter().filter(|(_, is_used)| *is_used) {
-            let advice = "it takes a `group` with `protocol = \"share\"`";
-            cx.conflict(fields.place_of(key)?, format!("`{key}` is about a share group"), advice);
+            let advice = "set `group` and `protocol = \"share\"`";
+            cx.conflict(fields.place_of(key)?, format!("`{key}` needs a share group"), advice);
         }
         return None;
     };
@@ -59,7 +59,8 @@ pub(super) fn complete(
         cx.conflict(span, format!("a share group cannot have `{key}`"), why);
     }
     if fields.has("commit") && fields.peek("commit") != CommitAt::AfterWork.word() {
-        let advice = "without `commit`, acknowledgements go with the next fetch; `after work` waits for them";
+        let advice =
+            "omit `commit` to acknowledge with the next fetch, or use `after work` to acknowledge synchronously";
         cx.conflict(fields.place_of("commit")?, "a share group commits no offsets", advice);
     }
 

@@ -69,8 +69,12 @@ fn place(cluster: &mut Cluster, name: &Spanned<String>, clients: u32, racks: &mu
         *racks = with_brokers.map(|(rack, _)| rack).collect();
         if racks.is_empty() {
             cx.problems
-                .error(code::NO_SUCH_HOST, name.span.clone(), format!("`{}` is to stand in all racks", name.value))
-                .label("there are none: write `racks = { east = [\"b1\"], west = [\"b2\"] }` in [cluster]");
+                .error(
+                    code::NO_SUCH_HOST,
+                    name.span.clone(),
+                    format!("`{}` is spread over all racks, but the cluster has no racks", name.value),
+                )
+                .label("add `racks = { east = [\"b1\"], west = [\"b2\"] }` in [cluster]");
         }
     }
     let nodes = cluster.hosts();
@@ -130,7 +134,8 @@ fn show_links(links: RackLinks, store: &Store) -> String {
 fn pair(text: &str) -> Result<[String; 2], ParseError> {
     match Vec::from_iter(text.split('|').map(str::trim))[..] {
         [one, other] if one != other && !one.is_empty() && !other.is_empty() => Ok([one, other].map(str::to_owned)),
-        _ => Err(ParseError::new(code::BAD_TERM, 0..text.len(), "this names no two racks").label("like `east | west`")),
+        _ => Err(ParseError::new(code::BAD_TERM, 0..text.len(), "expected a pair of racks")
+            .label("for example `east | west`")),
     }
 }
 
@@ -144,8 +149,8 @@ fn read_link(fields: &mut Fields<'_>, currency: &mut String, cx: &mut Context<'_
         && !priced.currency.is_empty()
         && priced.currency != *currency
     {
-        let title = "this price has another currency than the first one";
-        cx.conflict(span, title, "costs are added up, so write all in one");
+        let title = "this price uses a different currency than the first price";
+        cx.conflict(span, title, "costs are summed, so all prices must use the same currency");
     }
     priced.link
 }
@@ -160,11 +165,11 @@ struct BytePrice {
 fn price(text: &str) -> Result<BytePrice, ParseError> {
     const UNITS: [(&str, f64); 4] = [("GB", 1e9), ("GiB", 1_073_741_824.0), ("TB", 1e12), ("TiB", 1_099_511_627_776.0)];
     let refusal = |title: &str| {
-        ParseError::new(code::OUT_OF_RANGE, 0..text.len(), title).label("like `$0.02/GB` or `0.018 EUR/GiB`")
+        ParseError::new(code::OUT_OF_RANGE, 0..text.len(), title).label("for example `$0.02/GB` or `0.018 EUR/GiB`")
     };
-    let (amount, unit) = text.rsplit_once('/').ok_or_else(|| refusal("this price does not say for how many bytes"))?;
+    let (amount, unit) = text.rsplit_once('/').ok_or_else(|| refusal("this price has no data unit"))?;
     let bytes = UNITS.iter().find(|(word, _)| *word == unit.trim()).map(|(_, bytes)| *bytes);
-    let bytes = bytes.ok_or_else(|| refusal("a price is for a GB, GiB, TB or TiB"))?;
+    let bytes = bytes.ok_or_else(|| refusal("a price must be per GB, GiB, TB or TiB"))?;
     let is_of_currency = |letter: char| !letter.is_ascii_digit() && !".,-+".contains(letter);
     let number = amount.trim_matches(is_of_currency);
     let currency = amount.replacen(number, "", 1).trim().to_owned();
@@ -173,7 +178,7 @@ fn price(text: &str) -> Result<BytePrice, ParseError> {
         Ok(millionths @ ..=1e12) if is_plain && currency.chars().count() <= 4 && !currency.contains(' ') => {
             Ok(BytePrice { millionths_per_gb: millionths.round() as u64, currency })
         }
-        _ => Err(refusal("a price is a number with a decimal point, and perhaps a currency")),
+        _ => Err(refusal("a price must be a decimal number with an optional currency")),
     }
 }
 

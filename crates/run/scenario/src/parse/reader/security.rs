@@ -31,8 +31,8 @@ keys! {
         written_if(|security| security.protocol.has_sasl()), swarm;
     /// Loads and programs that share a user. Every other load or program authenticates with its own name.
     "users": host_lists(|lines| lines.join("\n")) => field!(users), dotted;
-    /// At most 100,000 entries: `allow RIGHT`, `deny RIGHT` or `needed`. `needed` grants each load its minimal
-    /// permissions, and each program all permissions on topics, groups and transactional ids.
+    /// At most 100,000 entries: `allow PERMISSION`, `deny PERMISSION` or `needed`. `needed` grants each load its
+    /// minimal permissions, and each program all permissions on topics, groups and transactional ids.
     "acls": custom("list", read_acls, show_acls) => ACLS, derived("no authorizer"), hint("authorizer");
     /// For one user, or as `default` for each user: `producer_byte_rate`, `consumer_byte_rate`, `request_percentage`
     /// and `controller_mutation_rate`. Quotas apply [at each broker](docs/broker/security.md#quotas).
@@ -56,16 +56,16 @@ pub(super) fn read(mut fields: Fields<'_>, cx: &mut Context<'_>) -> Option<Secur
         read_at(user, span.clone(), cx.problems, cx.source, file_name);
     }
     if let (Some(span), Protocol::Ssl) = (fields.valid("mechanism"), security.protocol) {
-        let warning = cx.problems.warning(code::IN_VAIN, span, "the protocol SSL has no mechanism");
-        warning.label("SASL_SSL has TLS and a login");
+        let warning = cx.problems.warning(code::IN_VAIN, span, "the protocol SSL does not use a SASL mechanism");
+        warning.label("use SASL_SSL for TLS with SASL authentication");
     }
     if security.protocol != Protocol::Plaintext {
         return Some(security);
     }
 
     if security.has_authorizer() || !security.quotas.is_empty() {
-        let title = "ACLs and quotas need users, and PLAINTEXT has none";
-        cx.conflict(fields.valid("protocol")?, title, "SASL_PLAINTEXT has users and no TLS");
+        let title = "ACLs and quotas need authenticated users, which PLAINTEXT does not provide";
+        cx.conflict(fields.valid("protocol")?, title, "use SASL_PLAINTEXT for authentication without TLS");
     }
     None
 }
@@ -85,7 +85,11 @@ fn read_acls(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -
     let (needed, acls): (Vec<_>, Vec<_>) =
         fields.texts(key, cx.problems).into_iter().partition(|it| it.value == NEEDED);
     if let Some(extra) = acls.get(ACLS_MAX) {
-        cx.problems.error(code::OUT_OF_RANGE, extra.span.clone(), format!("a scenario has at most {ACLS_MAX} ACLs"));
+        cx.problems.error(
+            code::OUT_OF_RANGE,
+            extra.span.clone(),
+            format!("a scenario can have at most {ACLS_MAX} ACLs"),
+        );
         return None;
     }
     let acls = acls.into_iter().filter_map(|it| read_at(&it.value, it.span, cx.problems, cx.source, permissions::acl));
@@ -115,8 +119,8 @@ fn show_quotas(users: Quotas) -> String {
 fn quotas_of(user: &Entry, cx: &mut Context<'_>) -> Option<(Spanned<String>, SortedMap<Key, u64>)> {
     if Key::ALL.iter().any(|key| key.name() == user.key) {
         cx.problems
-            .error(code::UNKNOWN_KEY, user.key_span.clone(), "a quota needs its user")
-            .label(format!("for each user it is `quotas.default.{}`", user.key));
+            .error(code::UNKNOWN_KEY, user.key_span.clone(), "this quota does not specify a user")
+            .label(format!("to apply it to every user, write `quotas.default.{}`", user.key));
         return None;
     }
     let entries = table(&user.node, &user.key, cx.problems)?;
@@ -143,7 +147,7 @@ fn quota(key: Key, text: &str) -> Result<u64, ParseError> {
         return Ok((value * 1e3).round() as u64);
     }
     let wanted = if is_bytes {
-        "whole bytes a second, from 1 to 1e12: 1048576 or \"1MiB/s\""
+        "whole bytes per second, from 1 to 1e12: 1048576 or \"1MiB/s\""
     } else {
         "a number from 0.001 to 1e12"
     };
@@ -192,11 +196,11 @@ expect.safety = "all"
     fn mistakes_are_named() {
         for (set, words) in [
             ("security.acls=['allow writer write topic orders']", "did you mean `writers`"),
-            ("security.acls=['allow writers write group g']", "no operation on this resource"),
-            ("security.acls=['allow writers write topic *s']", "can only end a name"),
+            ("security.acls=['allow writers write group g']", "not a valid operation on this resource"),
+            ("security.acls=['allow writers write topic *s']", "only allowed at the end of a name"),
             ("security.acls=[]", "do not allow `writers write topic orders`"),
-            ("producer_byte_rate=0", "whole bytes a second"),
-            ("security={ protocol = 'PLAINTEXT', acls = [] }", "need users"),
+            ("producer_byte_rate=0", "whole bytes per second"),
+            ("security={ protocol = 'PLAINTEXT', acls = [] }", "need authenticated users"),
             ("timeline.faults=[{ at = '1s', change_password = 'writers' }]", "SCRAM"),
         ] {
             let rejection = read(&[set]).unwrap_err();

@@ -40,8 +40,8 @@ fn walk(
                 known.retain(|word| *word != "*");
                 let what = path.join(".");
                 problems
-                    .error(code::UNKNOWN_KEY, entry.key_span.clone(), format!("`{what}` cannot be drawn by a seed"))
-                    .suggest(&entry.key, "what can be drawn here", known);
+                    .error(code::UNKNOWN_KEY, entry.key_span.clone(), format!("[swarm] cannot vary `{what}`"))
+                    .suggest(&entry.key, "keys that can vary here", known);
             }
         }
         path.pop();
@@ -74,8 +74,12 @@ impl Reader<'_> {
             }
             TomlValue::Table(_) if matches!(self.kind, Kind::Property(_)) => {
                 self.problems
-                    .error(code::WRONG_TYPE, node.span.clone(), format!("`{}` is a table here", self.name))
-                    .label("a property's name has dots: write it in quotes");
+                    .error(
+                        code::WRONG_TYPE,
+                        node.span.clone(),
+                        format!("`{}` is parsed as a TOML table, not as a property", self.name),
+                    )
+                    .label("put property names that contain dots in quotes");
                 None
             }
             other => {
@@ -84,7 +88,7 @@ impl Reader<'_> {
                     Kind::Rate => "[\"10/s\", \"50/s\"], \"10/s..50/s\" or \"log(10/s..1k/s)\"",
                     Kind::Size(_) => "[\"1KiB\", \"4KiB\"], \"1KiB..4KiB\" or \"log(64B..64KiB)\"",
                     Kind::Share => "[\"0%\", \"10%\"] or \"1%..20%\"",
-                    Kind::Text | Kind::Word(_) | Kind::Boolean => "a list of words",
+                    Kind::Text | Kind::Word(_) | Kind::Boolean => "a list of choices",
                     Kind::Count(_) | Kind::Property(_) => "[1, 3, 5], \"1..5\" or \"log(1..100)\"",
                 };
                 let kind = if matches!(other, TomlValue::List(_)) { "an empty list" } else { other.kind() };
@@ -92,9 +96,9 @@ impl Reader<'_> {
                     .error(
                         code::WRONG_TYPE,
                         node.span.clone(),
-                        format!("`{}` leaves a seed no choice: this is {kind}", self.name),
+                        format!("`{}` in [swarm] must be a list or a range, but it is {kind}", self.name),
                     )
-                    .label(format!("what to draw from: {example}"));
+                    .label(format!("expected {example}"));
                 None
             }
         }
@@ -108,7 +112,11 @@ impl Reader<'_> {
             TomlValue::Boolean(value) => value.to_string(),
             other => {
                 let kind = other.kind();
-                self.problems.error(code::WRONG_TYPE, node.span.clone(), format!("{kind} is nothing to draw"));
+                self.problems.error(
+                    code::WRONG_TYPE,
+                    node.span.clone(),
+                    format!("{kind} is not a valid choice in [swarm]"),
+                );
                 return None;
             }
         };

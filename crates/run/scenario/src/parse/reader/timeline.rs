@@ -42,19 +42,19 @@ keys! {
     "name": folder_name().spanned() => field!(name), required;
     /// The length of the phase. With `until`, its maximum length.
     "for": parsed("time", parse_length, show_duration) => field!(length), required;
-    /// Whether the metrics of the phase count.
+    /// Whether the phase is included in metrics and SLOs.
     "measure": boolean() => field!(measure), default(true), always;
     /// These loads stop when the phase begins.
     "pause": load_names() => field!(pause), unset("none");
     /// These loads continue when the phase begins.
     "resume": load_names() => field!(resume), unset("none");
     /// Ends the phase early. `"lag == 0"` and `"lag < 1000"` wait for the
-    /// [lag](docs/reference/reports.md#lag-and-expired-records). `"rolled"` waits for each `roll` of the phase, and the run is
-    /// inconclusive if one does not finish. `"working"` waits until each [program](docs/guides/programs.md) has joined,
-    /// written and committed.
+    /// [lag](docs/reference/reports.md#lag-and-expired-records). `"rolled"` waits for each `roll` of the phase, and the
+    /// run is inconclusive if one does not finish. `"working"` waits until each [program](docs/guides/programs.md) has
+    /// joined, written and committed.
     "until": parsed("condition", parse_end, show_end) => UNTIL;
-    /// The [cases](docs/reference/program-checks.md) to try on a program: the listed ones, `"all"` that fit, or all in `"random"` order.
-    /// The phase ends with the last case that begins within `for`.
+    /// The [cases](docs/reference/program-checks.md) to try on a program: the listed ones, `"all"` that fit, or all in
+    /// `"random"` order. The phase ends with the last case that begins within `for`.
     "cases": custom("list or word", read_cases, show_cases).optional() => field!(pacing.cases);
     /// The rate of the loads with `rate = "phase"`. It can also be `"70% of capacity"`, `"max"`, `"sustainable"` or a
     /// [ramp](docs/reference/scenarios.md#rates-that-vary).
@@ -70,7 +70,9 @@ pub(super) fn read(mut fields: Fields<'_>, scenario: &mut Scenario, cx: &mut Con
     number_labels(&mut scenario.faults);
 
     if fields.value("phases").is_some_and(|phases| !matches!(phases, TomlValue::List(list) if !list.is_empty())) {
-        cx.problems.error(code::OUT_OF_RANGE, fields.span, "there is no phase").label("at least one is needed");
+        cx.problems
+            .error(code::OUT_OF_RANGE, fields.span, "the timeline has no phases")
+            .label("at least one is needed");
     }
 }
 
@@ -117,7 +119,7 @@ fn show_phase(mut phase: Phase, store: &Store) -> String {
 
 fn parse_length(text: &str) -> Result<u64, ParseError> {
     match units::duration(text)? {
-        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a phase of no length")),
+        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a phase must be longer than zero")),
         length => Ok(length),
     }
 }
@@ -158,7 +160,7 @@ fn parse_end(text: &str) -> Result<PhaseEnd, ParseError> {
         ("working", _) => Ok(PhaseEnd::Working),
         ("rolled", _) => Ok(PhaseEnd::Rolled),
         (_, Some(max)) => Ok(PhaseEnd::Lag(max)),
-        _ => Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
+        _ => Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("invalid `until` condition `{text}`"))
             .label("`lag == 0`, `lag < 1000`, `rolled`, or for a program `working`")),
     }
 }
@@ -180,7 +182,7 @@ fn read_cases(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) 
         TomlValue::List(names) if !names.is_empty() => names,
         _ => {
             cx.problems
-                .error(code::OUT_OF_RANGE, node.span.clone(), "these are no cases")
+                .error(code::OUT_OF_RANGE, node.span.clone(), "invalid `cases` value")
                 .label(r#"`"all"`, `"random"`, or names like `["lost-leader", "Produce-late"]`"#);
             return None;
         }

@@ -46,8 +46,8 @@ pub(super) fn read(files: &dyn Files, source: &Source, problems: &mut Problems) 
     let mut fields = Fields::new("a driver", first.clone(), &entries);
     if fields.has("producerRate") {
         problems
-            .error(code::UNKNOWN_KEY, first, "this is a workload")
-            .label("give the file of a driver, which has `driverClass` and `producerConfig`");
+            .error(code::UNKNOWN_KEY, first, "this is a workload file, not a driver file")
+            .label("pass a driver file, which has `driverClass` and `producerConfig`");
         return Driver::default();
     }
     fields.get("name");
@@ -101,7 +101,7 @@ fn is_of_other_system(entries: &[Entry], problems: &mut Problems) -> bool {
     }
     let name = class.rsplit('.').next().unwrap_or(class);
     problems
-        .error(code::UNKNOWN_WORD, node.span.clone(), format!("`{name}` is no driver of Kafka"))
+        .error(code::UNKNOWN_WORD, node.span.clone(), format!("`{name}` is not a Kafka driver"))
         .label("give a file with `KafkaBenchmarkDriver` or `RedpandaBenchmarkDriver`");
     true
 }
@@ -194,19 +194,23 @@ impl Unused {
             match (name.value.as_str(), value.value.trim().to_ascii_lowercase().as_str()) {
                 // A run does the same.
                 ("auto.offset.reset", "earliest") | ("security.protocol", "plaintext") => {}
-                ("auto.offset.reset", _) => self.add(name, "consumers read every record, from the first one on"),
-                ("send.buffer.bytes" | "receive.buffer.bytes", _) => self.add(name, "these clients do not act on it"),
+                ("auto.offset.reset", _) => self.add(name, "consumers always start at the earliest offset"),
+                ("send.buffer.bytes" | "receive.buffer.bytes", _) => {
+                    self.add(name, "not supported by Wavetank's clients")
+                }
                 ("bootstrap.servers", _) => self.add(name, "`--on kafka:HOST:PORT` names the cluster"),
                 ("group.id" | "group.instance.id", _) => self.add(name, "each subscription has a group of its own"),
                 ("enable.auto.commit", "false") | ("auto.commit.interval.ms", "0") => {
-                    self.add(name, "consumers commit by the clock, not after each poll");
+                    self.add(name, "consumers commit at a fixed interval, not after each poll");
                 }
                 (other, _) if OF_LOGIN.iter().any(|start| other.starts_with(start)) => self.of_login.push(name),
                 (other, _) if kinds.iter().any(|kind| kind.takes(other)) => settings.push((name, value)),
-                (other, _) if client_properties::is_known(other) => self.add(name, "these clients do not act on it"),
+                (other, _) if client_properties::is_known(other) => {
+                    self.add(name, "not supported by Wavetank's clients")
+                }
                 (other, _) => {
                     let best = closest(other, &Vec::from_iter(PROPERTIES.iter().map(|known| known.name)));
-                    let title = format!("Kafka's clients have no property `{other}`");
+                    let title = format!("unknown Kafka client property `{other}`");
                     problems.warning(code::UNKNOWN_PROPERTY, name.span, title).label =
                         best.map(|best| format!("did you mean `{best}`?"));
                 }
@@ -223,8 +227,12 @@ impl Unused {
         }
         if let Some(first) = self.of_login.first() {
             problems
-                .warning(code::UNKNOWN_PROPERTY, first.span.clone(), "the login of a driver is not used")
-                .label("put it into a file for --command-config")
+                .warning(
+                    code::UNKNOWN_PROPERTY,
+                    first.span.clone(),
+                    "the authentication settings in the driver file are ignored",
+                )
+                .label("pass them in a file with --command-config")
                 .note(Vec::from_iter(self.of_login.iter().map(|name| name.value.as_str())).join(", "));
         }
     }

@@ -87,8 +87,8 @@ pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workloa
     let first = entries.first().map_or(0..0, |entry| entry.key_span.clone());
     if let Some(entry) = entries.iter().find(|entry| entry.key == "driverClass") {
         problems
-            .error(code::UNKNOWN_KEY, entry.key_span.clone(), "this is the file of a driver")
-            .label("give it with --driver, beside a workload, which has `topics` and `producerRate`");
+            .error(code::UNKNOWN_KEY, entry.key_span.clone(), "this is a driver file, not a workload file")
+            .label("pass it with --driver, together with a workload file that has `topics` and `producerRate`");
         return None;
     }
     let mut fields = Fields::new("a workload", first.clone(), entries);
@@ -151,13 +151,13 @@ fn warn_of_idle_keys(fields: &mut Fields<'_>, problems: &mut Problems) {
     {
         problems
             .warning(code::IN_VAIN, millis.span, "`sampleRateMillis` has no effect")
-            .label("openmessaging.json has a sample for each 10s, and timeseries.csv one for each 250ms");
+            .label("openmessaging.json is always sampled every 10s, and timeseries.csv every 250ms");
     }
     for key in TOPIC_LISTS {
         if let Some([first, ..]) = fields.list(key, problems) {
             problems
                 .warning(code::IN_VAIN, first.span.clone(), format!("`{key}` has no effect"))
-                .label("a run makes topics of its own, and needs `topics` and `partitionsPerTopic`");
+                .label("a run creates its own topics, so it needs `topics` and `partitionsPerTopic`");
         }
     }
 }
@@ -182,12 +182,12 @@ impl Workload {
         let groups = self.topics.value * self.groups();
         if self.topics.value > MAX_TOPICS {
             problems
-                .error(code::OUT_OF_RANGE, self.topics.span.clone(), format!("these are {} topics", self.topics.value))
-                .label(format!("one process makes the clients of all topics, and takes {MAX_TOPICS} of them"));
+                .error(code::OUT_OF_RANGE, self.topics.span.clone(), format!("too many topics: {}", self.topics.value))
+                .label(format!("one process runs all clients, and supports at most {MAX_TOPICS} topics"));
         } else if groups > MAX_GROUPS {
             problems
-                .error(code::OUT_OF_RANGE, self.subscriptions.span.clone(), format!("these are {groups} subscriptions"))
-                .label(format!("all topics together may have {MAX_GROUPS}"));
+                .error(code::OUT_OF_RANGE, self.subscriptions.span.clone(), format!("too many subscriptions: {groups}"))
+                .label(format!("at most {MAX_GROUPS} across all topics"));
         }
         if let Some(backlog) = &self.backlog
             && (self.rate.value == 0 || groups == 0)

@@ -66,8 +66,12 @@ pub(crate) fn document(
 pub(crate) fn refuse_driver(changes: &[Change], problems: &mut Problems) {
     if let Some(change) = changes.iter().find(|change| change.path == ["driver"]) {
         problems
-            .error(code::NOT_TOGETHER, change.span.clone(), "a driver is for a workload, whose file ends with `.yaml`")
-            .label("a load of a scenario takes the properties of clients with `properties = \"FILE\"`");
+            .error(
+                code::NOT_TOGETHER,
+                change.span.clone(),
+                "--driver applies only to an OpenMessaging workload (a `.yaml` file)",
+            )
+            .label("in a scenario, set client properties on a load with `properties = \"FILE\"`");
     }
 }
 
@@ -122,10 +126,10 @@ fn add_replicas(root: &mut Vec<Entry>, wanted: Option<&Spanned<i64>>, problems: 
         && (1..wanted.value).contains(&brokers)
     {
         let has = history::counted(brokers.cast_unsigned(), "broker");
-        let title = format!("`replicationFactor` is {}, and the cluster has {has}", wanted.value);
+        let title = format!("`replicationFactor` is {}, but the cluster has {has}", wanted.value);
         problems
             .error(code::TOO_FEW_BROKERS, wanted.span.clone(), title)
-            .label(format!("`--set replicationFactor={brokers}` takes fewer replicas"));
+            .label(format!("lower it with `--set replicationFactor={brokers}`"));
     }
 }
 

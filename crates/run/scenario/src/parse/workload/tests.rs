@@ -63,7 +63,7 @@ fn some_rates_leave_the_pace_to_the_cluster() {
         assert_eq!(crate::good(&resolved).resolved(), resolved);
     }
     let transacting = problems_of(STEADY, &["producerRate=10000000", "load.producers-0.transaction=2"]);
-    assert!(transacting.contains("loads with transactions cannot send as fast as it goes"), "{transacting}");
+    assert!(transacting.contains("transactional loads cannot run at an unlimited rate"), "{transacting}");
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn the_keys_of_the_forks_have_their_meaning_or_a_warning() {
 fn only_the_size_of_one_process_limits_topics() {
     assert_eq!(of(STEADY, &["topics=1001", "subscriptionsPerTopic=1"]).unwrap().loads.len(), 2_002);
     assert_eq!(of(STEADY, &["partitionsPerTopic=10000"]).unwrap().topics[0].partitions, 10_000);
-    assert!(problems_of(STEADY, &["topics=50000"]).contains("one process makes the clients of all topics"));
+    assert!(problems_of(STEADY, &["topics=50000"]).contains("one process runs all clients"));
 }
 
 #[test]
@@ -101,9 +101,9 @@ fn errors_have_their_places_in_the_yaml() {
         ("messageSize", "mesageSize", ["w.yaml:4:1", "did you mean `messageSize`?"]),
         ("producerRate: 10", "", ["w.yaml:1:1", "needs the key `producerRate`"]),
         ("Rate: 10", "Rate: fast", ["w.yaml:9:15", "must be a whole number"]),
-        ("Rate: 10", "Rate: [1]", ["w.yaml:9:15", "no key with a number"]),
-        ("Rate: 10", "Rate: 1: 2", ["w.yaml:9:16", "this is no YAML"]),
-        ("Rate: 10", "Rate: 1\ntopics: 1", ["w.yaml:10:1", "twice"]),
+        ("Rate: 10", "Rate: [1]", ["w.yaml:9:15", "a key with a scalar value"]),
+        ("Rate: 10", "Rate: 1: 2", ["w.yaml:9:16", "invalid YAML"]),
+        ("Rate: 10", "Rate: 1\ntopics: 1", ["w.yaml:10:1", "duplicate key"]),
         ("Rate: 10", "Rate: 1\nkeyDistributor: NOKEY", ["w.yaml:10:17", "did you mean `NO_KEY`?"]),
         ("partitionsPerTopic: 1", "partitionsPerTopic: 2000000000", ["w.yaml:3:21", "out of range"]),
     ] {

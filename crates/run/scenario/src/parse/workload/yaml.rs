@@ -40,7 +40,7 @@ pub(super) fn parse(text: &str, form: Form, problems: &mut Problems) -> Vec<Entr
             Err(error) => {
                 let at = error.marker().index();
                 problems
-                    .error(code::SYNTAX, byte(at)..byte(at + 1), format!("this is no YAML: {}", error.info()))
+                    .error(code::SYNTAX, byte(at)..byte(at + 1), format!("invalid YAML: {}", error.info()))
                     .note(form.example);
                 break;
             }
@@ -63,7 +63,7 @@ pub(super) fn parse(text: &str, form: Form, problems: &mut Problems) -> Vec<Entr
             }
             Event::Scalar(word, style, ..) if has_begun => match key.take() {
                 None if entries.iter().any(|entry| entry.key == word) => {
-                    problems.error(code::NAMED_TWICE, span, format!("`{word}` is there twice")).label("remove one");
+                    problems.error(code::NAMED_TWICE, span, format!("duplicate key `{word}`")).label("remove one");
                     break;
                 }
                 None => key = Some((word.into_owned(), span)),
@@ -75,9 +75,7 @@ pub(super) fn parse(text: &str, form: Form, problems: &mut Problems) -> Vec<Entr
                 }
             },
             Event::Scalar(..) | Event::MappingStart(..) | Event::SequenceStart(..) | Event::Alias(_) => {
-                problems
-                    .error(code::WRONG_TYPE, span, "this is no key with a number, a word or a text")
-                    .label(form.example);
+                problems.error(code::WRONG_TYPE, span, "expected a key with a scalar value").label(form.example);
                 break;
             }
             _ => {}

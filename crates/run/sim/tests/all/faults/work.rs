@@ -37,7 +37,7 @@ fn a_fault_without_a_target_is_no_pass_unless_that_is_intended() {
   { at = "first + 1s", lost_message = "EndTxn requests writers-1 -> b1" },
 ]"#;
     let allow = r#"expect.allow = [{ what = "effect(nobody)", why = "a test" }]"#;
-    assert_eq!(missing(&[WRITER, faults, allow]), "the fault lost_message had no effect: no such message came");
+    assert_eq!(missing(&[WRITER, faults, allow]), "the fault lost_message had no effect: no matching message was sent");
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_stop_of_a_host_that_is_down_has_no_effect() {
   { at = "first", kill = "leader(orders/0)", restart_after = "2s" },
   { at = "first + 100ms", stop = "leader(orders/0)", restart_after = "1s" },
 ]"#;
-    assert_eq!(missing(&[WRITER, faults]), "the fault stop had no effect: it ended no running process");
+    assert_eq!(missing(&[WRITER, faults]), "the fault stop had no effect: no running process was terminated");
 }
 
 #[test]

@@ -90,9 +90,9 @@ fn a_record_that_crashes_its_consumer_is_a_loop() {
 #[test]
 fn poison_that_cannot_act_as_written_is_named() {
     let scaled = read(&["load.readers.poison={ every = 10 }", "scale.records=100"]).expect_err("a refusal");
-    assert!(shown(&scaled).contains("`every` of `poison` cannot be scaled"));
+    assert!(shown(&scaled).contains("`poison.every` cannot be used in a scaled"));
     let late = read(&[r#"load.readers.poison={ at = "26s" }"#]).expect("a warning");
-    assert!(late.problems.list.iter().any(|problem| problem.title == "no record of `readers` fails"));
+    assert!(late.problems.list.iter().any(|problem| problem.title == "`readers` never receives its poison record"));
 }
 
 #[test]

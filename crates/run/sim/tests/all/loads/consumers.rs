@@ -126,12 +126,12 @@ fn members_come_and_go() {
 #[test]
 fn mistakes_are_named() {
     for (set, expected) in [
-        ("load.readers.members=steps(1s: 2)", "the first step is at 0s"),
+        ("load.readers.members=steps(1s: 2)", "the first step must be at 0s"),
         ("load.readers.members=steps(0s: 0)", "1 to 1,000 members"),
         (r#"load.readers.slow_record={ takes = "1s" }"#, "either `at` or `every`"),
         ("load.readers.commit=after", "`after work` or `before work`"),
         ("load.reader.clients=2", "did you mean `readers`?"),
-        ("load.readers.max.poll.records=5", "belongs in `config`"),
+        ("load.readers.max.poll.records=5", "belong in `config`"),
         ("load.readers.process=80", "with its unit"),
         ("load.writers.process=2ms", "unknown key `process`"),
     ] {

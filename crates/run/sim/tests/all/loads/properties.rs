@@ -39,7 +39,7 @@ fn mistakes_are_named() {
     for (set, expected) in [
         ("load.readers.config.max.pol.records=5", "did you mean `max.poll.records`"),
         ("load.readers.config.max.poll.records=0", "1 or more"),
-        ("load.readers.config.heartbeat.interval.ms=3000", "lose their sessions"),
+        ("load.readers.config.heartbeat.interval.ms=3000", "would expire between heartbeats"),
         ("load.readers.config.session.timeout.ms=10", "group.min.session.timeout.ms"),
         ("load.writers.config.compression.type=brotli", "none, gzip, snappy, lz4, zstd"),
         ("max.poll.records=5", "`load.readers.config.max.poll.records`"),

@@ -91,7 +91,7 @@ fn markers_and_aborted_records_are_neither_delivered_nor_left_as_lag() {
 
 #[test]
 fn keys_that_do_not_apply_are_refused() {
-    assert!(problems_of("load.readers.release=5%").contains("`release` is about a share group"));
+    assert!(problems_of("load.readers.release=5%").contains("`release` needs a share group"));
     assert!(problems_of(r#"expect.slo=["archived == 0"]"#).contains(r#"a load with `protocol = "share"`"#));
     for (set, problem) in [
         ("load.readers.static=true", "a share group has no static members"),

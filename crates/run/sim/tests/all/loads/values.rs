@@ -41,8 +41,8 @@ fn mistakes_are_named() {
         ("load.writers.compressible=100%", "from `1x` to `20x`"),
         ("load.writers.template=${uid}", "did you mean `uuid`"),
         ("load.writers.template=${int(9..1)}", "like `${int(1..100)}`"),
-        ("load.writers.template=${seq", "this field has no end"),
-        ("load.writers.template=text", "take out `record`"),
+        ("load.writers.template=${seq", "field is not closed"),
+        ("load.writers.template=text", "remove `record`"),
         ("load.writers.lines=[]", "one line or more"),
     ] {
         let refused = problems_of(set);

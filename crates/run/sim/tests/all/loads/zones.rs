@@ -90,8 +90,8 @@ fn racks_of_the_cluster_may_list_loads_and_their_hosts() {
     let scenario = read(&[racks, "load.readers.clients=2"]).expect("a good scenario").scenario;
     let placed = Vec::from_iter(scenario.racks_of_clients().into_iter().map(|(host, rack)| format!("{host} {rack}")));
     assert_eq!(placed, ["readers-2 far", "writers-1 a"]);
-    assert!(problems_of("load.readers.rack=own").contains("`readers` has no rack of its own"));
-    assert!(problems_of("load.readers.racks=all").contains("there are none"));
+    assert!(problems_of("load.readers.rack=own").contains("its clients are not in a rack"));
+    assert!(problems_of("load.readers.racks=all").contains("the cluster has no racks"));
 }
 
 /// The bytes that a consumer gets in a round trip of 100 ms, while more wait for it.

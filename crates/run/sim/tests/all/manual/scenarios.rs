@@ -204,7 +204,7 @@ fn meaning(part: &Table) -> String {
 /// value.
 fn assert_row(key: &str, values: &str, default: &str, with: &dyn Fn(Option<&str>) -> Table) {
     let nonsense = with(Some(&format!("{IMPOSSIBLE:?}")));
-    if let Some(known) = named(&nonsense, "words here") {
+    if let Some(known) = named(&nonsense, "valid values") {
         assert_same(key, words(values), known.iter().map(String::as_str));
     }
     if let Some(default) = literal(default) {
@@ -272,12 +272,12 @@ fn hosts_and_links_are_read_as_the_page_says() {
         }
     }
     let nonsense = with_fault(&toml(&format!("at = \"steady\"\nisolate = \"{IMPOSSIBLE}\"")));
-    let known = named(&nonsense, "host terms").expect("the reader names the terms");
+    let known = named(&nonsense, "host selectors").expect("the reader names the terms");
     // The word of a term that is no host's name: `leader` of `leader(orders/0)`.
     let word = |term: &&str| !term.ends_with(|last: char| last.is_ascii_digit());
     let listed = first_column(&tables[0]).into_iter().filter(word).map(|term| term.split('(').next().unwrap_or(term));
     let known = known.iter().map(String::as_str).filter(word).map(|term| term.split('(').next().unwrap_or(term));
-    assert_same("host terms", listed, known);
+    assert_same("host selectors", listed, known);
 }
 
 #[test]

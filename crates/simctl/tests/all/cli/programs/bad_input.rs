@@ -21,10 +21,10 @@ fn a_command_that_cannot_start_is_refused_with_a_suggestion() {
         ("-- ./clent.py", "did you mean `./client.py`?"),
         ("-- /", "is a folder"),
         ("-- PASSWORD=s3cret sh", "write `-- env NAME=VALUE COMMAND`"),
-        ("--verify no-such-command -- sh", "the program `verify`: there is no command"),
-        ("--program s3cret -- sh", "the form is NAME=COMMAND"),
+        ("--verify no-such-command -- sh", "the program `verify`: command not found"),
+        ("--program s3cret -- sh", "expected NAME=COMMAND"),
         ("--program app=sh --program app=sh", "has two commands"),
-        ("--program app=sh -- sh", "no program is left"),
+        ("--program app=sh -- sh", "is unused: no program"),
         ("--program other=sh", "the program `app` has no command"),
         ("", "there is no program to test"),
     ] {
@@ -39,7 +39,7 @@ fn other_commands_refuse_a_scenario_with_a_program() {
     for command in ["run s.toml", "sweep s.toml --seeds 2", "size s.toml", "bench s.toml"] {
         workdir.run(command, 2, "simctl test s.toml -- COMMAND");
     }
-    workdir.run("replay s.toml --seed 1", 2, "name it by its folder");
+    workdir.run("replay s.toml --seed 1", 2, "specify that folder");
     workdir.run("check s.toml programs/writer programs/reader programs/pipeline programs/random", 0, "ok  s.toml");
 }
 

@@ -59,7 +59,7 @@ fn a_journal_repeats_the_verdict_without_the_program_and_no_file_has_the_command
     }
     std::fs::write(&path, whole).unwrap();
     let token = workdir.read(&format!("{run}/token.txt"));
-    workdir.run(&format!("replay {token}"), 2, "name it by its folder");
+    workdir.run(&format!("replay {token}"), 2, "specify that folder");
     let build = token.split(':').nth(4).unwrap();
     workdir.write(&format!("{run}/token.txt"), &token.replace(build, "0000000"));
     workdir.run(&format!("replay {run}"), 2, "it was recorded for another run");

@@ -55,7 +55,7 @@ impl Watch {
         let now = env.now();
         let origin_ms = now.wall.0 - (now.mono.0.saturating_sub(watched.generator.origin_ns()) / 1_000_000) as i64;
         let status = Arc::new(Mutex::new(Status::new(origin_ms, watched.cluster_state())));
-        let mut first_line = "the loads run until Ctrl-C, which gives the verdict; times are UTC".to_owned();
+        let mut first_line = "running until Ctrl-C, which prints the verdict; times are UTC".to_owned();
         if let Some(listener) = listener {
             first_line += &format!("; metrics at http://{}/metrics", listener.local());
             let status = Arc::clone(&status);
@@ -74,13 +74,14 @@ impl Watch {
     pub fn note(&self) -> String {
         let began = lock(&self.status).time_of_day(0);
         format!(
-            "the loads began at {began} UTC, which is {} here",
+            "the loads began at {began} UTC, which is {} in this report",
             history::Seconds(self.watched.generator.origin_ns())
         )
     }
 
     pub fn announce_end(&self) {
-        let text = "waiting for brokers, replicas and the last records; that takes minutes if the cluster is not whole";
+        let text =
+            "waiting for brokers, replicas and the last records; this can take minutes if the cluster is degraded";
         self.watched.print(vec![lock(&self.status).line(self.watched.now_ns(), "ending", text)]);
     }
 

@@ -80,7 +80,7 @@ impl Status {
             lines.push(self.line(now_ns, "broker", &format!("{} has joined", host_of(*node))));
         }
         if self.cluster.under_replicated > 0 && cluster.under_replicated == 0 {
-            lines.push(self.line(now_ns, "replicas", "all are in sync"));
+            lines.push(self.line(now_ns, "replicas", "all replicas are in sync"));
         }
         self.cluster = cluster;
         lines
@@ -100,12 +100,13 @@ impl Status {
                 self.time_of_day(time.start),
                 named(&partitions)
             );
-            let cause = if time.start < OUTAGE_NS { "; these were their first records" } else { "" };
+            let cause =
+                if time.start < OUTAGE_NS { "; these were the first records sent to these partitions" } else { "" };
             lines.push(self.line(end_ns, "outage", &(text + cause)));
         }
         self.unavailable = open_outages.len();
         for Together { time, partitions } in together(open_outages) {
-            let text = format!("goes on since {}: {}", self.time_of_day(time.start), named(&partitions));
+            let text = format!("ongoing since {}: {}", self.time_of_day(time.start), named(&partitions));
             lines.push(self.line(end_ns, "outage", &text));
         }
         for load in &loads {

@@ -35,7 +35,10 @@ impl Column {
         let (value, suffix) = notation.read(row, cell)?;
         let own = Unit::of_suffix(suffix).filter(|own| own.bytes.is_none() || self.unit.bytes.is_some());
         let own = own.ok_or_else(|| {
-            row.mistake(format!("`{suffix}` is no unit of `{}`", self.name), "like `1.2 K`, `120 msg/s` or `5 MiB/s`")
+            row.mistake(
+                format!("`{suffix}` is not a valid unit for `{}`", self.name),
+                "for example `1.2 K`, `120 msg/s` or `5 MiB/s`",
+            )
         })?;
         let factor = |of: fn(&Unit) -> Option<f64>| of(&own).or(of(&self.unit)).unwrap_or(1.0);
         Ok(Some(value * factor(|it| it.scale) * factor(|it| it.bytes) / factor(|it| it.seconds)))
@@ -49,8 +52,8 @@ impl Columns {
             None => vec!["time", "records", "bytes"],
         };
         if let Some(row) = grid.rows.iter().find(|row| row.width() > names.len()) {
-            let title = format!("this row has {} cells, the table {}", row.width(), names.len());
-            return Err(row.mistake(title, "a number with a comma needs quotation marks, and each column a name"));
+            let title = format!("this row has {} cells, but the table has {} columns", row.width(), names.len());
+            return Err(row.mistake(title, "quote numbers that contain commas, and give every column a name"));
         }
         let all = names.iter().enumerate().map(|(place, name)| Column::new(place, name));
         let (mut values, texts): (Vec<_>, Vec<_>) = all.partition(|column| first_value(grid, column).is_some());
@@ -61,14 +64,14 @@ impl Columns {
         let (bytes, records): (Vec<_>, Vec<_>) =
             values.iter().filter(|column| column.unit.is_load()).partition(|column| column.unit.bytes.is_some());
         let Some(records) = the_one(grid, &records)? else {
-            let title = format!("no column has the records that were sent; there are: {}", list(&values));
-            return Err(grid.mistake_in_head(title, "name that column `records`, or like `records/min`"));
+            let title = format!("cannot find a column with the record rate among: {}", list(&values));
+            return Err(grid.mistake_in_head(title, "name that column `records`, or add a unit, like `records/min`"));
         };
         let columns = Self { time, clock, records, bytes: the_one(grid, &bytes)? };
         [&columns.records].into_iter().chain(&columns.bytes).try_for_each(|column| check_name(grid, column))?;
         values.retain(|column| !columns.places().contains(&column.place));
         if !values.is_empty() {
-            let title = format!("the rate is `{}`; not used: {}", columns.records.name, list(&values));
+            let title = format!("using column `{}` as the rate, and ignoring: {}", columns.records.name, list(&values));
             grid.mistake_in_head(title, "columns are not added up").warning(problems);
         }
         Ok(columns)
@@ -85,12 +88,15 @@ fn check_name(grid: &Grid, Column { name, unit, .. }: &Column) -> Result<(), Mis
     let is_divided = name.rsplit_once(')').is_some_and(|(_, behind)| behind.contains('/'));
     if unit.has(&["rate", "irate", "increase"]) && (unit.has_factor() || is_divided) {
         let label = "name the column with its unit, like `records/min` or `MiB/s`";
-        return Err(grid.mistake_in_head(format!("`{name}` is scaled by its query"), label));
+        return Err(grid.mistake_in_head(
+            format!("the unit of `{name}` is unclear, because its query multiplies or divides the rate"),
+            label,
+        ));
     }
     let mut words = name.split(|letter: char| !letter.is_alphanumeric());
     match words.find(|word| unit.bytes.is_some() && may_be_bits(word)) {
         Some(word) => {
-            Err(grid.mistake_in_head(format!("`{word}` may be bits or bytes"), "write `kB`, `MiB` or `Mbit`"))
+            Err(grid.mistake_in_head(format!("`{word}` could mean bits or bytes"), "write `kB`, `MiB` or `Mbit`"))
         }
         None => Ok(()),
     }
@@ -110,7 +116,10 @@ fn take_time(grid: &Grid, values: &mut Vec<Column>) -> Result<(Column, Option<us
     let named = || values.iter().position(|column| column.unit.is_time());
     let time = values.iter().position(has_date).or(values.iter().position(has_clock)).or_else(named);
     let time = values.remove(time.ok_or_else(|| {
-        grid.mistake_in_head("no column has the time", "name it `time` or `second`; a title needs no second cell")
+        grid.mistake_in_head(
+            "cannot find a time column",
+            "name the column `time` or `second`; a title row must have only one cell",
+        )
     })?);
     let clock = if has_clock(&time) { None } else { values.iter().position(has_clock) };
     Ok((time, clock.map(|at| values.remove(at).place)))
@@ -143,7 +152,7 @@ fn the_one(grid: &Grid, columns: &[&Column]) -> Result<Option<Column>, Mistake> 
         ([one], _) | (_, [one]) => Ok(Some((*one).clone())),
         _ => Err(grid.mistake_in_head(
             format!("this table has several series: {}", list(columns.iter().copied())),
-            "export their sum, or name the one to play `records` and its bytes `bytes`",
+            "export their sum, or name the column to use `records` and its byte rate `bytes`",
         )),
     }
 }

@@ -62,7 +62,7 @@ pub(super) struct Grid {
 }
 
 pub(super) fn no_rates() -> Mistake {
-    Mistake { span: 0..0, title: "this file has no rates".to_owned(), label: "each row has a time and a rate" }
+    Mistake { span: 0..0, title: "this file has no rates".to_owned(), label: "each row needs a time and a rate" }
 }
 
 impl Grid {
@@ -133,7 +133,7 @@ fn of_json(text: &str) -> Result<Grid, Mistake> {
     let refuse = |span, title: String, label| Err(Mistake { span, title, label });
     let json: Value = match serde_json::from_str(text) {
         Ok(json) => json,
-        Err(error) => return refuse(0..0, format!("this is no JSON: {error}"), "a table is CSV or JSON"),
+        Err(error) => return refuse(0..0, format!("invalid JSON: {error}"), "a rate file must be CSV or JSON"),
     };
     let list = json.pointer("/data/result").or(json.get("series")).unwrap_or(&json);
     let series = match list.as_array().map_or(&[][..], Vec::as_slice) {
@@ -142,8 +142,8 @@ fn of_json(text: &str) -> Result<Grid, Mistake> {
         many => return refuse(0..0, format!("this file has {} series", many.len()), "export their sum: `sum(…)`"),
     };
     let Some(points) = series.get("values").or(series.get("pointlist")).and_then(Value::as_array) else {
-        let label = "it takes the response of Prometheus' `query_range` or of Datadog's `query`";
-        return refuse(0..0, "this JSON has no series over time".to_owned(), label);
+        let label = "expected a Prometheus `query_range` response or a Datadog `query` response";
+        return refuse(0..0, "this JSON contains no time series".to_owned(), label);
     };
     let name = series.pointer("/metric/__name__").or(series.get("expression")).and_then(Value::as_str);
     let mut name = name.unwrap_or("value").to_owned();

@@ -64,7 +64,7 @@ fn steps(text: &str, problems: &mut Problems) -> Result<Vec<RateStep>, Mistake> 
     }
     if let Some(first) = empty.first() {
         let title = format!("rows without a rate: {}", empty.len());
-        first.mistake(title, "the rate of the row before goes on; write 0 if nothing was sent").warning(problems);
+        first.mistake(title, "the previous row's rate is used; write 0 if nothing was sent").warning(problems);
     }
     refuse_counts(&grid, &columns.records, &steps)?;
     let end = match rows[..] {
@@ -78,11 +78,11 @@ fn steps(text: &str, problems: &mut Problems) -> Result<Vec<RateStep>, Mistake> 
 /// The step of a row; `None` if it has no rate.
 fn step(row: &Row, from: u64, columns: &Columns, notation: Notation) -> Result<Option<RateStep>, Mistake> {
     if row.cells.len() <= columns.records.place {
-        return Err(row.mistake("this row lacks its records", "a row has a time and a rate"));
+        return Err(row.mistake("this row has no record rate", "each row needs a time and a rate"));
     }
     let Some(records) = columns.records.per_second(row, notation)? else { return Ok(None) };
     if records > RECORDS_MAX {
-        return Err(row.mistake("this load is too large", "at most 100,000,000 records a second"));
+        return Err(row.mistake("this load is too large", "at most 100,000,000 records per second"));
     }
     let bytes = columns.bytes.as_ref().map(|bytes| bytes.per_second(row, notation)).transpose()?.flatten();
     let record = match bytes {
@@ -90,8 +90,8 @@ fn step(row: &Row, from: u64, columns: &Columns, notation: Notation) -> Result<O
         _ => None,
     };
     if let Some(size @ (..16 | 0x10_0001..)) = record {
-        let title = format!("a record would have {size} bytes, not 16B to 1MiB");
-        return Err(row.mistake(title, "`bytes` are those of all records in a second"));
+        let title = format!("the record size would be {size} bytes, outside the range 16B to 1MiB");
+        return Err(row.mistake(title, "`bytes` is the total number of bytes per second"));
     }
     Ok(Some(RateStep { from, rate: (records * 1e3).round() as u64, record }))
 }
@@ -107,11 +107,11 @@ fn refuse_counts(grid: &Grid, column: &Column, steps: &[RateStep]) -> Result<(),
     let falls = steps.windows(2).filter(|pair| pair[1].rate < pair[0].rate).count();
     let is_metric = name.split('{').next().is_some_and(|metric| metric.ends_with("_total"));
     if is_metric || unit.has(&["cumulative"]) || unit.has(&["total", "count"]) && falls * 10 < steps.len() - 1 {
-        let label = "export its rate, like `sum(rate(NAME[1m]))`; if it is one, name the column `records`";
-        return Err(grid.mistake_in_head(format!("`{name}` seems to be a counter"), label));
+        let label = "export its rate, like `sum(rate(NAME[1m]))`; if it is already a rate, name the column `records`";
+        return Err(grid.mistake_in_head(format!("`{name}` looks like a cumulative counter, not a rate"), label));
     }
     if unit.has(&["count", "increase"]) && steps.windows(2).any(|pair| pair[1].from - pair[0].from != SECOND) {
-        let label = "name the column with the time of a count, like `records/min`, `records/20s` or `records/s`";
+        let label = "put the counting interval in the column name, like `records/min`, `records/20s` or `records/s`";
         return Err(grid.mistake_in_head(format!("`{name}` is a count, not a rate"), label));
     }
     Ok(())
@@ -120,17 +120,19 @@ fn refuse_counts(grid: &Grid, column: &Column, steps: &[RateStep]) -> Result<(),
 /// Warns if more than a quarter of the file is never played, or more than a quarter of the phases has no load.
 fn compare_lengths(steps: &[RateStep], phases: u64, problems: &mut Problems) {
     let length = steps.last().map_or(0, |end| end.from);
-    let title = format!("this file lasts {}, the phases {}", show_duration(length), show_duration(phases));
+    let title =
+        format!("this rate file covers {}, but the phases last {}", show_duration(length), show_duration(phases));
     if phases < length - length / 4 {
         let highest = |until: u64| steps.iter().filter(|step| step.from < until).map(|step| step.rate).max();
         let [played, all] = [phases, length].map(|until| show_rate(highest(until).unwrap_or(0)));
         problems
             .warning(code::IN_VAIN, 0..0, title)
-            .label("the rest is never played; make the phases longer, or cut the file to the time that matters")
-            .note(format!("the highest rate that is played is {played}, that of the file {all}"));
+            .label("the rest of the file is unused; lengthen the phases, or trim the file")
+            .note(format!("the run peaks at {played}, but the file peaks at {all}"));
     } else if length < phases - phases / 4 {
-        problems
-            .warning(code::IN_VAIN, 0..0, title)
-            .label("after that the load sends nothing; if the times are no seconds, name their column like `minute`");
+        problems.warning(code::IN_VAIN, 0..0, title).label(
+            "the load stops when the file ends; if the times are not seconds, name the column by its unit, like \
+                 `minute`",
+        );
     }
 }

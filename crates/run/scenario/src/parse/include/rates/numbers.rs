@@ -63,10 +63,10 @@ impl Notation {
         let (number, suffix) = split(cell.strip_prefix('+').unwrap_or(cell));
         let assumed = (!number.contains(',') && (self.is_english || !number.contains('.'))).then_some('.');
         let Some(decimal) = decimal_mark(number).or(self.decimal).or(assumed) else {
-            let title = format!("the mark in `{cell}` may be a decimal one, or stand between thousands");
+            let title = format!("the separator in `{cell}` could be a decimal point or a thousands separator");
             return Err(row.mistake(
                 title,
-                "save the numbers without marks between thousands, or with other than three decimals",
+                "export numbers without thousands separators, or with more or fewer than three decimals",
             ));
         };
         let plain = number.replace('_', "");
@@ -75,7 +75,7 @@ impl Notation {
         let plain = whole.map(|whole| fraction.map_or(whole.clone(), |fraction| format!("{whole}.{fraction}")));
         match plain.and_then(|plain| plain.parse::<f64>().ok()) {
             Some(value) if value.is_finite() => Ok((value, suffix)),
-            _ => Err(row.mistake(format!("`{cell}` is no number from 0 on"), "like 1500 or 0.5")),
+            _ => Err(row.mistake(format!("`{cell}` is not a non-negative number"), "for example 1500 or 0.5")),
         }
     }
 }

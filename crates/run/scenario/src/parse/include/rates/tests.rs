@@ -73,16 +73,16 @@ fn other_numbers_of_a_file_tell_what_a_mark_means() {
 fn a_wrong_row_is_shown() {
     for (row, words) in [
         ("0,5", "not later"),
-        ("1,\"1,000\"", "between thousands"),
+        ("1,\"1,000\"", "a thousands separator"),
         ("1,1,000,50000", "4 cells"),
         ("1,100,300", "3 bytes"),
-        ("1,-5", "no number"),
-        ("1,1 2", "no number"),
-        ("1,5 ms", "no unit"),
-        ("1,5 MB/s", "no unit"),
-        ("1", "lacks"),
-        ("Total,5", "no time"),
-        ("#REF!,5", "no time"),
+        ("1,-5", "not a non-negative number"),
+        ("1,1 2", "not a non-negative number"),
+        ("1,5 ms", "not a valid unit"),
+        ("1,5 MB/s", "not a valid unit"),
+        ("1", "no record rate"),
+        ("Total,5", "not a valid time"),
+        ("#REF!,5", "not a valid time"),
         ("1800000000000,5", "decades"),
     ] {
         let text = format!("second,records,bytes\r\n0,1,20\r\n{row}\r\n");
@@ -94,22 +94,22 @@ fn a_wrong_row_is_shown() {
 #[test]
 fn a_table_that_has_no_rate_of_a_load_is_refused_with_the_cause() {
     for (text, words) in [
-        ("second,records_failed\n0,1\n5,2", "no column has the records"),
-        ("Time,Bytes in\n0,1\n5,2", "no column has the records"),
-        ("Time,orders\n0,1 MB/s\n5,2 MB/s", "no column has the records"),
-        ("Time,records/partition\n0,1\n5,2", "no column has the records"),
+        ("second,records_failed\n0,1\n5,2", "column with the record rate"),
+        ("Time,Bytes in\n0,1\n5,2", "column with the record rate"),
+        ("Time,orders\n0,1 MB/s\n5,2 MB/s", "column with the record rate"),
+        ("Time,records/partition\n0,1\n5,2", "column with the record rate"),
         ("Time,b1,b2\n0,1,2\n5,2,3", "several series: `b1`, `b2`"),
         ("series,time,value\na,0,1\nb,0,1\n", "not later"),
         (r#"[{"values":[]},{"values":[]}]"#, "2 series"),
         ("Time,kafka_messagesin_total\n0,100\n5,200\n10,300", "counter"),
         ("Time,kafka_messagesin_total\n0,100\n5,200\n10,3", "counter"),
-        ("Time,sum(rate(sent[5m])) * 60\n0,1\n5,2", "scaled by its query"),
+        ("Time,sum(rate(sent[5m])) * 60\n0,1\n5,2", "its query multiplies"),
         ("Time,records,kb/s\n0,1,1\n5,2,2", "bits or bytes"),
         ("query,time,value\nsum:sent{*}.as_count(),0,200\nsum:sent{*}.as_count(),20,100", "a count, not a rate"),
         ("date,records\n01/02/2026,1\n02/02/2026,1", "the day or the month"),
-        ("time,records\n0.4166667,1\n0.4168981,1", "parts of a day"),
-        ("time,records\n20260302100000,1\n20260302100020,1", "no Unix time"),
-        ("O,100\n5,100", "no column has the time"),
+        ("time,records\n0.4166667,1\n0.4168981,1", "fractions of a day"),
+        ("time,records\n20260302100000,1\n20260302100020,1", "not a valid Unix time"),
+        ("O,100\n5,100", "cannot find a time column"),
         ("second,records\n", "no rates"),
     ] {
         let found = outcome(text, None);
@@ -125,13 +125,13 @@ fn what_is_left_out_or_filled_in_is_named() {
     };
     assert_eq!(
         warned("second,records_failed,records\n0,1,7", 1),
-        "steps(0s: 7/s, 1s: 0/s) the rate is `records`; not used: `records_failed`"
+        "steps(0s: 7/s, 1s: 0/s) using column `records` as the rate, and ignoring: `records_failed`"
     );
     assert_eq!(warned("Time,in\n0,7\n1,\n2,8\n3,NaN", 4), "steps(0s: 7/s, 2s: 8/s, 4s: 0/s) rows without a rate: 2");
-    assert!(warned("10:00:00,1\n10:00:01,1\n10:00:02,1\n10:00:09,1", 16).ends_with("no row follows for 7s"));
-    assert!(warned("0,1\n20,9", 29).ends_with("this file lasts 40s, the phases 29s"));
+    assert!(warned("10:00:00,1\n10:00:01,1\n10:00:02,1\n10:00:09,1", 16).ends_with("a gap of 7s after this row"));
+    assert!(warned("0,1\n20,9", 29).ends_with("this rate file covers 40s, but the phases last 29s"));
     assert!(warned("0,1\n20,9", 30).ends_with(") "));
-    assert!(warned("0,1\n20,9", 54).ends_with("this file lasts 40s, the phases 54s"));
+    assert!(warned("0,1\n20,9", 54).ends_with("this rate file covers 40s, but the phases last 54s"));
 }
 
 proptest::proptest! {

@@ -59,12 +59,13 @@ pub(super) fn in_order<'a>(
         let since = second - timed[0].0;
         let from = (since.min(LENGTH_MAX) * 1e3).round() as u64 * 1_000_000;
         if since > LENGTH_MAX {
-            return Err(
-                row.mistake(format!("`{}` is decades after the first row", text(row)), "all rows need one unit")
-            );
+            return Err(row.mistake(
+                format!("`{}` is decades after the first row", text(row)),
+                "all rows must use the same time unit",
+            ));
         }
         if rows.last().is_some_and(|(last, _)| *last >= from) {
-            let label = "sort the rows; of several series export the sum, and times in UTC if the clocks were set back";
+            let label = "sort the rows by time, sum multiple series, and use UTC to avoid daylight saving changes";
             return Err(row.mistake(format!("`{}` is not later than the row before", text(row)), label));
         }
         rows.push((from, row));
@@ -80,15 +81,18 @@ fn warn_of_gap(rows: &[(u64, &Row)], problems: &mut Problems) {
     let mut steps: Vec<(u64, &Row)> = rows.windows(2).map(|pair| (pair[1].0 - pair[0].0, pair[0].1)).collect();
     steps.stable_sort_by_key(|(step, _)| *step);
     if let Some(&(longest, row)) = steps.last().filter(|(longest, _)| *longest / 5 > steps[(steps.len() - 1) / 2].0) {
-        let title = format!("no row follows for {}", show_duration(longest));
-        row.mistake(title, "this rate goes on for so long; add a row with 0 if nothing was sent").warning(problems);
+        let title = format!("there is a gap of {} after this row", show_duration(longest));
+        row.mistake(title, "this rate is used throughout the gap; add a row with 0 if nothing was sent")
+            .warning(problems);
     }
 }
 
 fn numbers(grid: &Grid, columns: &Columns, notation: Notation) -> Result<Vec<f64>, Mistake> {
     let number = |row: &Row| {
         let cell = row.cell(columns.time.place);
-        let no_time = || row.mistake(format!("`{cell}` is no time"), "like 20, a Unix time, or 2026-03-02 10:00:20");
+        let no_time = || {
+            row.mistake(format!("`{cell}` is not a valid time"), "for example 20, a Unix time, or 2026-03-02 10:00:20")
+        };
         match notation.read(row, cell) {
             Ok((value, "")) => Ok(value),
             Err(doubt) if cell.len() > 1 && cell.chars().all(|it| it.is_ascii_digit() || ".,".contains(it)) => {
@@ -105,11 +109,14 @@ fn numbers(grid: &Grid, columns: &Columns, notation: Notation) -> Result<Vec<f64
         _ if SPREADSHEET_DAYS.contains(&first) && has_small_step => DAY,
         Some(unit) if first * unit < 1e10 => unit,
         None if first < 1e10 => 1.0,
-        _ => return Err(grid.rows[0].mistake(format!("{first} is no Unix time"), "a date is like 2026-03-02 10:00:20")),
+        _ => {
+            return Err(grid.rows[0]
+                .mistake(format!("{first} is not a valid Unix time"), "expected a date like 2026-03-02 10:00:20"));
+        }
     };
     if unit == 1.0 && has_small_step && first > 0.0 && numbers.iter().all(|number| *number < 1.0) {
-        let label = "name the column `day` if they are; else let the first row begin at 0";
-        return Err(grid.mistake_in_head("these times seem to be parts of a day, as spreadsheets count them", label));
+        let label = "if so, name the column `day`; otherwise start the first row at 0";
+        return Err(grid.mistake_in_head("these times look like fractions of a day, as used by spreadsheets", label));
     }
     // A spreadsheet's days are rounded, and stand for whole seconds.
     Ok(numbers.into_iter().map(|number| if unit == DAY { (number * DAY).round() } else { number * unit }).collect())
@@ -158,14 +165,18 @@ fn dates(grid: &Grid, text: &dyn Fn(&Row) -> String) -> Result<Vec<f64>, Mistake
     }
     let Some(first) = readings.pop() else {
         let row = &grid.rows[furthest];
-        return Err(row.mistake(format!("`{}` is no time like those above", text(row)), "all rows need one format"));
+        return Err(row.mistake(
+            format!("`{}` does not match the time format of the previous rows", text(row)),
+            "all rows must use the same time format",
+        ));
     };
     let differs =
         |other: &Vec<f64>| other.iter().zip(&first).any(|(a, b)| ((a - other[0]) - (b - first[0])).abs() > 1e-4);
     if readings.iter().any(differs) {
-        return Err(
-            grid.rows[0].mistake("these dates may begin with the day or the month", "write them like 2026-03-02")
-        );
+        return Err(grid.rows[0].mistake(
+            "these dates are ambiguous: either the day or the month could come first",
+            "write them like 2026-03-02",
+        ));
     }
     Ok(first)
 }
