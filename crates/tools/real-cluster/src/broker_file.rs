@@ -162,7 +162,7 @@ mod tests {
     fn the_example_is_good_and_the_manual_has_each_variable() {
         assert!(parse(include_str!("../../../../examples/brokers/apache-kafka.toml")).unwrap().passes_properties());
         for name in VARIABLES.iter().chain(&KEYS) {
-            assert!(include_str!("../../../../docs/guides/real-clusters.md").contains(&format!("`{name}`")), "{name}");
+            assert!(include_str!("../../../../examples/brokers/README.md").contains(&format!("`{name}`")), "{name}");
         }
     }
 

@@ -89,7 +89,7 @@ fn fuzzer_clients_check_real_brokers() {
     let loads = r#"timeline.phases = [{ name = "work", for = "3s" }]
 load.odd = { unusual = "records", clients = 4, rate = "200/s" }"#;
     workdir.write("t.toml", &scenario(1, loads));
-    workdir.run("run t.toml --seed 1 --on local -v", 0, "expectations of unusual clients");
+    workdir.run("run t.toml --seed 1 --on local -v", 0, "protocol fuzzer assertions");
     // This broker refuses ordinary sessions, which the scenario knows nothing of.
     workdir.write("t.toml", &scenario(1, &loads.replace("records", "groups").replace("3s", "8s")));
     write_broker_file(&workdir);
