@@ -39,7 +39,7 @@ impl fmt::Display for UserRow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let waits = format!("throttled by a quota, for {} on average", duration(self.mean_wait_ns));
         let parts = [
-            (self.failed_logins, "authentication", "failed"),
+            (self.failed_logins, "login", "failed"),
             (self.denied, "request", "denied"),
             (self.throttled, "request", &waits),
         ];

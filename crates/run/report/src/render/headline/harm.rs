@@ -125,8 +125,8 @@ pub(super) fn slow_consumers(result: &RunResult) -> Vec<String> {
         // Records also leave the lag when they are deleted or skipped.
         let at_most = if row.missed() + row.compacted > 0 { "at most " } else { "" };
         warnings.push(format!(
-            "{} processes {at_most}{done} of {written} records per second from {}, so its lag keeps growing",
-            row.reader, row.topic
+            "{} processes {at_most}{done} of {written} records per second from {}, so its lag grows in phase {}",
+            row.reader, row.topic, trend.phase
         ));
     }
     warnings
