@@ -3,8 +3,6 @@
 use std::time::Duration;
 
 use chrono::NaiveDate;
-use report::metrics::SLOS;
-use scenario::Metric;
 use scenario::units::ParseError;
 
 /// Why the value of an option cannot be read.
@@ -12,10 +10,6 @@ use scenario::units::ParseError;
 pub enum ValueError {
     #[error("expected a percentage from 0% to 100%, like 5%")]
     Share,
-    #[error("unknown metric `{key}`; {advice}")]
-    UnknownMetric { key: String, advice: String },
-    #[error("expected 5%, METRIC=5% or METRIC=any")]
-    Allowance,
     #[error("expected a positive integer or `all`")]
     AtMost,
     #[error("expected a positive integer")]
@@ -67,30 +61,6 @@ pub fn share(text: &str) -> Result<u32, ValueError> {
     match number.parse::<f64>() {
         Ok(value) if (0.0..=1_000_000.0).contains(&(value * scale)) => Ok((value * scale).round() as u32),
         _ => Err(ValueError::Share),
-    }
-}
-
-/// The name or an alias of a metric.
-pub fn metric(text: &str) -> Result<Metric, ValueError> {
-    let key = text.trim().to_owned();
-    Metric::find(&key).map(Metric::stored_as).ok_or_else(|| {
-        let suggestion = Metric::suggest(key.split('(').next().unwrap_or_default());
-        let advice = suggestion.map_or(format!("figures: {}", Metric::list()), |it| format!("did you mean `{it}`?"));
-        ValueError::UnknownMetric { key, advice }
-    })
-}
-
-/// `5%`, `p99=10%` or `events=any`: a metric or all of them, and the share by which it may get worse.
-pub fn allowance(text: &str) -> Result<(Option<String>, f64), ValueError> {
-    let (key, amount) = match text.split_once('=') {
-        Some((key, amount)) if key.trim() == SLOS => (Some(SLOS.to_owned()), amount),
-        Some((key, amount)) => (Some(metric(key)?.name()), amount),
-        None => (None, text),
-    };
-    match (amount.trim(), scenario::units::percent(amount.trim())) {
-        ("any", _) => Ok((key, f64::INFINITY)),
-        (_, Some(hundredths)) => Ok((key, hundredths as f64 / 1e4)),
-        _ => Err(ValueError::Allowance),
     }
 }
 

@@ -100,7 +100,7 @@ fn a_failover_is_checked_exported_and_replayed() {
     served.workdir.run("check export.toml", 0, "2 faults");
 
     let verdict = served.ctl("verdict", 0, "PASS");
-    assert!(verdict.contains("not judged: app, billing"), "{verdict}");
+    assert!(verdict.contains("not checked: app, billing"), "{verdict}");
     let (code, printed) = served.end();
     assert_eq!(code, Some(0), "{printed}");
     served.ctl("status", 6, "still running?");

@@ -257,5 +257,5 @@ fn an_added_client_owes_only_what_it_has_sent_and_passes_only_if_it_was_checked(
     let unused = with(ProgramRow { name: "billing".to_owned(), ..ProgramRow::default() });
     assert_eq!(unused.verdict, Verdict::Pass);
     let reason = crate::Headline::of(&unused).reason;
-    assert!(reason.starts_with("shop: ") && reason.ends_with("; not judged: billing"), "{reason}");
+    assert!(reason.starts_with("shop: ") && reason.ends_with("; not checked: billing"), "{reason}");
 }

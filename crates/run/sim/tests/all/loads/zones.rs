@@ -81,7 +81,7 @@ fn a_topic_that_a_lost_rack_stops_is_named_although_no_record_has_failed_yet() {
     ]);
     assert_eq!((row(&result, "steady").seconds(), row(&result, "steady").failed), (8.0, 0));
     let warnings = report::Headline::of(&result).warnings;
-    assert!(warnings.iter().any(|it| it.contains("2 partitions of orders took no records")), "{warnings:?}");
+    assert!(warnings.iter().any(|it| it.contains("2 partitions of orders still accepted no writes")), "{warnings:?}");
 }
 
 #[test]
