@@ -35,7 +35,7 @@ pub struct RunArguments {
     /// Scenario files, or scenario names from `simctl list`
     #[arg(required = true, value_name = "FILE", value_parser = typed())]
     pub files: Vec<PathBuf>,
-    /// A seed, a range A..B (excluding B), or a list; a random seed if not given
+    /// A seed, a range A..B (excluding B), or a list; random by default
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read)]
     pub seed: Option<Seeds>,
     #[command(flatten)]

@@ -35,7 +35,7 @@ pub struct ServeArguments {
     pub node: server::Arguments,
     #[command(flatten)]
     pub security: server::SecurityArguments,
-    /// Serve a simulated cluster (three brokers by default) with an HTTP API for faults
+    /// Simulate a cluster (3 brokers by default) with an HTTP fault API
     #[arg(long, help_heading = HEADING, value_name = "SCENARIO", value_parser = typed())]
     #[arg(num_args = 0..=1, default_missing_value = DEFAULT_SCENARIO)]
     #[arg(conflicts_with_all = ["data", "log", "log_format", "metrics", "secure", "add_scram"])]
@@ -43,7 +43,7 @@ pub struct ServeArguments {
     /// Exit when standard input closes, as it does when the parent exits
     #[arg(long, help_heading = HEADING, requires = "control")]
     pub until_stdin_ends: bool,
-    /// Exit with an error when the process needs more memory than this
+    /// Exit with an error above this memory use
     #[arg(long, help_heading = HEADING, requires = "control", value_name = "SIZE")]
     #[arg(value_parser = crate::arguments::values::size, default_value = "2GiB")]
     pub memory: u64,
