@@ -238,7 +238,7 @@ class Shards:
 
     def twice(self) -> str:
         for _ in range(2):
-            self.expect("twice", self.start("twice", self.of_run("short", "marking")), 0, "2 of 2 are added")
+            self.expect("twice", self.start("twice", self.of_run("short", "marking")), 0, "2 of 2 merged")
             require(len(machines := self.machines("twice")) == 2, f"the shards ran on {machines}")
         return "PASS twice, on two nodes"
 

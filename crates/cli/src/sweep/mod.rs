@@ -46,6 +46,9 @@ use screen::SweepResult;
 pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<u8> {
     let SweepArguments { files, seeds, sets, out, .. } = arguments;
     let &SweepArguments { shard, double_run, budget, no_cost, verbose, shrink, jobs, .. } = arguments;
+    if arguments.quiet {
+        terminal.hide_progress();
+    }
     if arguments.message_format == MessageFormat::JsonLines {
         terminal.use_json_lines();
     }

@@ -87,7 +87,7 @@ fn a_wait_for_a_group_ends_in_its_state_or_says_what_it_is_like() {
         control.wait("stable(billing, 1)", Since::Now, TIMEOUT).await.expect("the group forms");
         assert_eq!(control.status().await.expect("a status").groups[0].state, "Stable");
         let error = briefly("stable(billing, 2)").await.expect_err("it has one member");
-        assert!(error.message.contains("it is Stable, with 1 member"), "{error}");
+        assert!(error.message.contains("the group is Stable, with 1 member"), "{error}");
         assert!(briefly("stable(biling)").await.expect_err("a typo").message.contains("[billing]"));
         assert_eq!(briefly("stable").await.expect_err("no group").kind, ErrorKind::Invalid);
 
@@ -113,7 +113,11 @@ fn a_wrong_command_is_explained_and_changes_nothing() {
             (r#"kill = "b1", at = "3s""#, ErrorKind::Invalid, "starts immediately"),
             ("{ kill = \"b1\" }\nmore = 1", ErrorKind::Invalid, "one fault"),
             (r#"kill = "coordinator(billing)""#, ErrorKind::Refused, "found no host"),
-            (r#"alter_config = "orders", config = { "cleanup.policy" = "compact" }"#, ErrorKind::Refused, "the start"),
+            (
+                r#"alter_config = "orders", config = { "cleanup.policy" = "compact" }"#,
+                ErrorKind::Refused,
+                "declared in the scenario",
+            ),
         ] {
             let error = control.fault(keys).await.expect_err(keys);
             assert!(error.kind == kind && error.message.contains(said), "{keys}: {error:?}");

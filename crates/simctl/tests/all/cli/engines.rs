@@ -100,7 +100,7 @@ fn slurm_shares_a_load_among_its_tasks() {
     let (_broker, on) = super::targets::foreign(&workdir);
     workdir.write("tasks", "1");
     workdir.write("steps", "0 2");
-    script(&workdir, &format!("sweep-slurm 4 night run probe.toml {on}"), 4, "2 of 4 are added");
+    script(&workdir, &format!("sweep-slurm 4 night run probe.toml {on}"), 4, "2 of 4 merged");
 
     // The shards of the first run are still in the folder.
     add_program(&workdir, "srun", &SRUN.replace(r#""$@" &"#, r#""$1" "$2" "$3" ./refused "$5" "$6" "$7" &"#));

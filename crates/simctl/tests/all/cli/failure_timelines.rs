@@ -17,14 +17,14 @@ fn tells(workdir: &Workdir, run: &str, phrases: &[&str]) {
 
 #[test]
 fn a_commit_of_a_former_member_leads_to_its_response_and_the_groups_record() {
-    let phrases = ["accepts generation", "OffsetCommit by", "GroupMetadata (generation", "<- first wrong step"];
+    let phrases = ["accepts generation", "OffsetCommit by", "GroupMetadata (generation", "<- first violation"];
     tells(&Workdir::new(), "zombie-consumer --seed 1 --plant zombie_commit", &phrases);
 }
 
 #[test]
 fn a_hanging_transaction_leads_to_its_unconfirmed_batch() {
     let phrases =
-        ["about transaction ", message("committed-first/verification"), "TransactionLog (", "first wrong step"];
+        ["about transaction ", message("committed-first/verification"), "TransactionLog (", "first violation"];
     tells(&Workdir::new(), "hanging-transaction --seed 1 --plant late_produce_hangs_txn", &phrases);
 }
 

@@ -20,6 +20,7 @@ mod ports;
 mod programs;
 mod real_faults;
 mod reports;
+mod screens;
 mod secrets;
 mod size;
 mod study;

@@ -11,7 +11,7 @@ fn a_failed_run_has_a_failure_timeline_a_page_and_a_token() {
     workdir.write("own.toml", &scenario.replace("\"200ms\"", "\"200ms\", label = \"</noscript><b>\""));
     workdir.run(&format!("run own.toml --seed 1 --plant {PLANT} --out ."), 1, "next   simctl shrink");
     let printed = workdir.run("explain latest", 0, message("acked-durable/gone"));
-    for words in ["ack orders/0", "power_off b", "<- first wrong step"] {
+    for words in ["ack orders/0", "power_off b", "<- first violation"] {
         assert!(printed.contains(words), "no `{words}` in\n{printed}");
     }
     assert!((5..=13).contains(&workdir.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));

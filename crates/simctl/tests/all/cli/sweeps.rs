@@ -30,12 +30,12 @@ fn merged_shards_and_a_resumed_sweep_equal_the_whole() {
     let whole = files(&workdir, "whole/canary");
     assert!(whole.iter().any(|(name, _)| name == "report.html"));
     assert!(whole == files(&workdir, "merged/canary"));
-    assert!(workdir.read("merged/canary/junit.xml").contains("first wrong step"));
+    assert!(workdir.read("merged/canary/junit.xml").contains("first violation"));
     let report = workdir.json("merged/canary/report.json");
     workdir.run(
         &format!("explain merged/{}", report["groups"][0]["runs"][1]["folder"].as_str().unwrap()),
         0,
-        "first wrong step",
+        "first violation",
     );
 }
 

@@ -290,7 +290,7 @@ expect.slo = ["errors <= 0"]"#;
     assert!([&mut first, &mut second].map(|it| it.0.wait().unwrap().code()).iter().all(|it| matches!(it, Some(0 | 4))));
     let acked =
         |folder: &str| workdir.json(&format!("{folder}/latest/result.json"))["measured"]["phases"][1]["acked"].as_u64();
-    workdir.run("report merge s1 --out half", 4, "the shard 2/2 is missing");
+    workdir.run("report merge s1 --out half", 4, "shard 2/2 is missing");
     Process::start(&workdir, "report merge s1 s2 --out whole").0.wait().unwrap();
     assert_eq!(acked("whole"), acked("s1").zip(acked("s2")).map(|(one, other)| one + other));
     assert!(acked("whole") >= Some(998), "{:?}", acked("whole"));

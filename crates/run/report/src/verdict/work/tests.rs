@@ -200,7 +200,7 @@ fn a_writer_needs_the_right_for_a_tenth_of_its_records() {
 #[test]
 fn an_slo_that_could_not_be_evaluated_is_named() {
     let result = checked(&scenario(""), ALL_DONE, |it| it.slo[0].verdict = SloVerdict::NoSamples);
-    assert_eq!(result.why.phrases(), [format!("1 SLO could not be judged: `{}`", result.slo[0].expr)]);
+    assert_eq!(result.why.phrases(), [format!("1 SLO could not be checked: `{}`", result.slo[0].expr)]);
 }
 
 #[test]
@@ -217,11 +217,11 @@ fn a_program_owes_records() {
     let mut row = ProgramRow::default();
     assert_eq!(programs::lack(&row), Some("neither wrote nor read a record"));
     row.activity.reads.push(TopicRead::default());
-    assert_eq!(programs::lack(&row), Some("read no record"));
+    assert_eq!(programs::lack(&row), Some("read no records"));
     row.activity.reads[0].records = 1;
     assert_eq!(programs::lack(&row), None);
     row.activity.writes.push(TopicWritten { acks: -1, records: 1, acked: Some(0), ..TopicWritten::default() });
-    assert_eq!(programs::lack(&row), Some("had no record acknowledged"));
+    assert_eq!(programs::lack(&row), Some("had no records acknowledged"));
     row.activity.writes[0].acked = Some(1);
     assert_eq!(programs::lack(&row), None);
 }
@@ -242,7 +242,7 @@ fn writer(name: &str, acked: u64, committed: Option<u64>) -> ProgramRow {
 fn a_program_that_writes_only_in_transactions_owes_a_commit() {
     assert_eq!(programs::lack(&writer("app", 1, Some(1))), None);
     let mut row = writer("app", 1, Some(0));
-    assert_eq!(programs::lack(&row), Some("committed no transaction that has a record"));
+    assert_eq!(programs::lack(&row), Some("committed no transaction that contains records"));
     row.activity.writes.extend(writer("app", 1, None).activity.writes);
     assert_eq!(programs::lack(&row), None);
 }
@@ -252,7 +252,7 @@ fn an_added_client_owes_only_what_it_has_sent_and_passes_only_if_it_was_checked(
     let with = |billing: ProgramRow| {
         checked(&scenario(""), ALL_DONE, |result| result.programs = vec![writer("shop", 1, None), billing])
     };
-    assert_eq!(with(writer("billing", 0, None)).why.to_string(), "billing had no record acknowledged");
+    assert_eq!(with(writer("billing", 0, None)).why.to_string(), "billing had no records acknowledged");
     assert_eq!(with(writer("billing", 1, None)).verdict, Verdict::Pass);
     let unused = with(ProgramRow { name: "billing".to_owned(), ..ProgramRow::default() });
     assert_eq!(unused.verdict, Verdict::Pass);

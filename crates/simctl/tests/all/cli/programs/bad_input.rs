@@ -85,7 +85,7 @@ fn a_port_that_is_in_use_is_named() {
 
 #[test]
 fn what_no_api_allows_is_named() {
-    for (mode, words) in [("http", "HTTP"), ("unknown", "Metadata has the versions 0 to")] {
+    for (mode, words) in [("http", "HTTP"), ("unknown", "Metadata supports versions 0 to")] {
         workdir("once = true", "").run(&format!("test s.toml -- python3 client.py {mode} 1"), 0, words);
     }
 }

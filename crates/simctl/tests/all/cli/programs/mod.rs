@@ -4,6 +4,7 @@
 
 mod bad_input;
 
+use crate::cli::screens::assert_in_order;
 use crate::cli::support::{Workdir, folder, require};
 
 const LOST: &str = r#"{ at = "0s", lost_message = "Produce answers b1 -> app-1" }"#;
@@ -52,7 +53,7 @@ fn a_journal_repeats_the_verdict_without_the_program_and_no_file_has_the_command
     let whole = std::fs::read(&path).unwrap();
     let flipped = [&whole[..99], &[!whole[99]], &whole[100..]].concat();
     for (bytes, words) in
-        [(&whole[..99], "it ends early"), (&flipped, "the journal"), (&[b'x'; 99], "it is no journal")]
+        [(&whole[..99], "the file ends early"), (&flipped, "the journal"), (&[b'x'; 99], "is not a journal")]
     {
         std::fs::write(&path, bytes).unwrap();
         workdir.run(&format!("replay {run}"), 2, words);
@@ -142,4 +143,14 @@ fn a_program_meets_real_tls_and_its_own_password_reaches_no_file() {
         String::from_utf8_lossy(&std::fs::read(workdir.path(&format!("{run}/journal.bin"))).unwrap()).into_owned();
     assert!(journal.contains("\0app\0*******") && !journal.contains("hunter2"));
     workdir.run(&format!("replay {run}"), 0, "which did not run");
+}
+
+#[test]
+fn a_failing_program_fits_on_one_screen() {
+    let workdir = workdir("", LOST);
+    for options in ["s.toml", "--case lost-response"] {
+        let screen = workdir.screen(&format!("test {options} -- python3 client.py write"), 1, 50);
+        assert_in_order(&screen, "FAIL", &["retry-duplicate", "timeline", "\nrepro  simctl test"]);
+    }
+    assert!(workdir.read("results/runs/cases.txt").contains("lost-response"));
 }
