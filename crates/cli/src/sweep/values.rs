@@ -129,7 +129,9 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     let out = batch::folder_of(&arguments.out.join(&name), &marked("values", sets, plant.as_deref()))?;
     let &SweepArguments { jobs, timeout, verbose, .. } = arguments;
     let batch = BatchArguments { out: out.clone(), jobs, timeout, verbose };
-    if !arguments.quiet {
+    if arguments.quiet {
+        terminal.hide_progress();
+    } else {
         batch.announce(children.len(), seconds, terminal);
     }
     let runs = batch.run("sweep", &children, terminal)?;
