@@ -17,41 +17,45 @@ use server::paths::typed;
 use crate::arguments::target::On;
 use crate::arguments::values::{ValueError, time};
 use crate::shared::answers::racks;
+use crate::shared::excerpt::{clip, excerpt};
 use crate::shared::terminal::Terminal;
 
-const HEADING: &str = "A running cluster";
+const HEADING: &str = "Import a running cluster";
 
 /// `simctl init`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl init first.toml         then: simctl check first.toml, simctl run first.toml --seed 42
-  simctl init --from kafka:broker1:9092                     watch it for a minute; write cluster.toml
+  simctl init --from kafka:broker1:9092                     observe for a minute; write cluster.toml
   simctl init shop.toml --from kafka:broker1:9092 --topic 'shop.*' --sample-records
 
-With --from it only reads: it creates no topic, joins no group and commits nothing.
+--from is read-only: it creates no topic, joins no group and commits nothing.
 The exit code is 6 if the cluster cannot be read.")]
 pub struct InitArguments {
-    /// The file to write; an existing file is not changed
+    /// The file to write; an existing file is never overwritten
     #[arg(value_name = "FILE", value_parser = typed(), required_unless_present = "from")]
     pub file: Option<PathBuf>,
-    /// Describe this cluster; FILE is cluster.toml by default
+    /// Import this cluster; FILE defaults to cluster.toml
     #[arg(long, value_name = "kafka:HOST:PORT", value_parser = cluster, help_heading = HEADING)]
     pub from: Option<On>,
-    /// TLS and SASL, in a client.properties of Kafka
+    /// A client.properties with TLS and SASL settings
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "from", help_heading = HEADING)]
     pub command_config: Option<PathBuf>,
-    /// How long to watch its rates and groups [default: 1m]
+    /// How long to observe traffic and groups [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = watch, requires = "from", help_heading = HEADING)]
     pub watch: Option<Duration>,
-    /// Only these topics and their groups; * is any text
+    /// Only these topics and their groups; * is a wildcard
     #[arg(long = "topic", value_name = "PATTERN", requires = "from", help_heading = HEADING)]
     pub topics: Vec<String>,
-    /// Only these groups and their topics; * is any text
+    /// Only these groups and their topics; * is a wildcard
     #[arg(long = "group", value_name = "PATTERN", requires = "from", help_heading = HEADING)]
     pub groups: Vec<String>,
-    /// Fetch records for sizes, keys and codecs; none is written
+    /// Fetch records to measure sizes, keys and codecs; none is saved
     #[arg(long, requires = "from", help_heading = HEADING)]
     pub sample_records: bool,
+    /// With --from: print every assumed value with its reason
+    #[arg(short, long)]
+    pub verbose: bool,
 }
 
 fn cluster(text: &str) -> Result<On, ValueError> {
@@ -95,8 +99,8 @@ fn create(file: &Path, text: &str) -> io::Result<()> {
 /// Says why a file cannot be written, and returns the exit code.
 fn refuse(file: &Path, error: &io::Error, terminal: &mut Terminal) -> u8 {
     let why = match error.kind() {
-        io::ErrorKind::AlreadyExists => "it is there already, and is not written over".to_owned(),
-        io::ErrorKind::NotFound => "there is no such folder".to_owned(),
+        io::ErrorKind::AlreadyExists => "the file already exists and was not overwritten".to_owned(),
+        io::ErrorKind::NotFound => "the parent folder does not exist".to_owned(),
         _ => error.to_string(),
     };
     terminal.refuse_output(&format!("{}: {why}", file.display()), error)
@@ -132,6 +136,7 @@ fn init_from(arguments: &InitArguments, from: &On, file: &Path, terminal: &mut T
     options.groups.clone_from(&arguments.groups);
     options.may_sample = arguments.sample_records;
 
+    let is_brief = terminal.is_brief(arguments.verbose);
     let whole_s = options.watch.as_secs();
     let mut has_begun = false;
     let mut show = |progress: Progress| {
@@ -139,8 +144,13 @@ fn init_from(arguments: &InitArguments, from: &On, file: &Path, terminal: &mut T
             has_begun = true;
             let brokers = counted(progress.brokers, "broker");
             let topics = counted(progress.topics, "topic");
-            let groups = counted(progress.groups, "group");
-            terminal.error(&format!("watching {from} for {whole_s}s: {brokers}, {topics}, {groups}"));
+            let groups = if progress.has_offline_coordinators {
+                "group coordinators offline".to_owned()
+            } else {
+                counted(progress.groups, "group")
+            };
+            let line = format!("watching {from} for {whole_s}s: {brokers}, {topics}, {groups}");
+            terminal.error(&if is_brief { clip(&line) } else { line });
         }
         terminal.progress(&format!("         {}s of {whole_s}s", progress.watched.as_secs()));
     };
@@ -154,12 +164,38 @@ fn init_from(arguments: &InitArguments, from: &On, file: &Path, terminal: &mut T
     if let Err(error) = create(file, &described.text) {
         return Ok(refuse(file, &error, terminal));
     }
-    terminal.print(&summary(&described, &shell_word(&file.display().to_string())))?;
+
+    let file = shell_word(&file.display().to_string());
+    let mut lines = if is_brief { brief_summary(&described, &file) } else { full_summary(&described, &file) };
+    for (index, command) in next_commands(&described, &file).iter().enumerate() {
+        lines.push(format!("{:<9}{command}", if index == 0 { "next" } else { "" }));
+    }
+    terminal.print(&lines.join("\n"))?;
     Ok(0)
 }
 
-/// What was seen, assumed and left out, and what to do next.
-fn summary(described: &Description, file: &str) -> String {
+/// At most 23 lines, which leaves room for the next commands. The comments in the file have the details.
+fn brief_summary(described: &Description, file: &str) -> Vec<String> {
+    let mut keys: Vec<&str> = Vec::new();
+    for assumption in &described.assumptions {
+        if !keys.contains(&assumption.key.as_str()) {
+            keys.push(&assumption.key);
+        }
+    }
+    let values = counted(described.assumptions.len(), "value");
+    let assumed = format!("{values}; review the lines marked `# assumed` in the file: {}", keys.join(", "));
+
+    let mut lines = vec![format!("written  {file}")];
+    lines.extend(excerpt("seen     ", std::slice::from_ref(&described.summary), 2));
+    lines.extend(excerpt("warning  ", &described.warnings, 6));
+    lines.extend(excerpt("scale    ", report::Scale::of(&described.scenario).sentence().as_slice(), 4));
+    lines.extend(excerpt("assumed  ", &[assumed], 4));
+    lines.extend(excerpt("left out ", &described.left_out, 6));
+    lines
+}
+
+/// Everything that was seen, assumed and left out.
+fn full_summary(described: &Description, file: &str) -> Vec<String> {
     let mut lines = vec![format!("written  {file}")];
     let mut add = |title: &str, texts: &[String]| {
         for (index, text) in texts.iter().enumerate() {
@@ -170,13 +206,11 @@ fn summary(described: &Description, file: &str) -> String {
         }
     };
     add("seen", std::slice::from_ref(&described.summary));
+    add("warning", &described.warnings);
     add("scale", report::Scale::of(&described.scenario).sentence().as_slice());
     add("assumed", &assumed(&described.assumptions));
     add("left out", &described.left_out);
-    for (index, command) in next_commands(described, file).iter().enumerate() {
-        lines.push(format!("{:<9}{command}", if index == 0 { "next" } else { "" }));
-    }
-    lines.join("\n")
+    lines
 }
 
 /// One sentence for all values with one key and one reason.

@@ -20,7 +20,8 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    OTHER_ORDER = "producer-order/other-order", "records of one producer lie in another order than they were sent in", tags: [DataLoss];
+    OTHER_ORDER = "producer-order/other-order",
+        "a producer's records are stored in a different order than they were sent", tags: [DataLoss];
 }
 
 /// Whether the producers of a load are guaranteed an order.
@@ -94,7 +95,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
         }
     }
-    tally.verdict("no producer with a promised order got an acknowledgement")
+    tally.verdict("no producer with an ordering guarantee received an acknowledgement")
 }
 
 fn out_of_order(run: &Run<'_>, first: (SendRef<'_>, Offset), then: (SendRef<'_>, Offset)) -> Violation {
@@ -103,6 +104,8 @@ fn out_of_order(run: &Run<'_>, first: (SendRef<'_>, Offset), then: (SendRef<'_>,
         format!("at {}, {seen} at offset {}", Seconds(send.sent_ns), offset.0)
     };
     let mut violation = Violation::of(OTHER_ORDER)
+        .about_offsets([first.1, then.1])
+        .about_times([first.0.sent_ns, then.0.sent_ns])
         .with("producer", format!("{} to {}", run.history.client(first.0.load, first.0.client), first.0.partition))
         .with("first sent", line(first))
         .with("then sent", line(then));

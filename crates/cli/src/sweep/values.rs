@@ -129,7 +129,9 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     let out = batch::folder_of(&arguments.out.join(&name), &marked("values", sets, plant.as_deref()))?;
     let &SweepArguments { jobs, timeout, verbose, .. } = arguments;
     let batch = BatchArguments { out: out.clone(), jobs, timeout, verbose };
-    if !arguments.quiet {
+    if arguments.quiet {
+        terminal.hide_progress();
+    } else {
         batch.announce(children.len(), seconds, terminal);
     }
     let runs = batch.run("sweep", &children, terminal)?;
@@ -145,7 +147,7 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     body.add_rows(visible_rows(table), table.texts);
     body.add_sentences(&metrics::explain_missing(&arguments.metrics, &Vec::from_iter(&amounts)));
     body.add_names("harm", "in the worst run", &worst_harm(values, &runs_by_value));
-    body.add_text("seeds", &table.title.to_lowercase());
+    body.add_text("rows", &table.title.to_lowercase());
     models.dedup();
     body.add_list(models.iter().map(|model| paragraph("model  ", model)).collect());
     batch.publish(sheet, body, &runs, &out, terminal)

@@ -19,15 +19,21 @@ use crate::reason::{Reason, reasons};
 use crate::rule::rules;
 
 rules! {
-    COPIED_TWICE = "exactly-once/copied-twice", "a pipeline copied a record twice", tags: [DataLoss], also_in: ["version-1-hole"];
-    COPY_WITHOUT_OFFSET = "exactly-once/copy-without-offset", "a copy was committed without its offset", tags: [DataLoss, Offsets], also_in: ["version-1-hole"];
-    OFFSET_WITHOUT_COPY = "exactly-once/offset-without-copy", "an offset was committed without a copy of its record", tags: [DataLoss, Offsets];
+    COPIED_TWICE = "exactly-once/copied-twice",
+        "an exactly-once pipeline wrote two outputs for one input record",
+        tags: [DataLoss], also_in: ["version-1-hole"];
+    COPY_WITHOUT_OFFSET = "exactly-once/copy-without-offset",
+        "an exactly-once pipeline committed an output without its input offset",
+        tags: [DataLoss, Offsets], also_in: ["version-1-hole"];
+    OFFSET_WITHOUT_COPY = "exactly-once/offset-without-copy",
+        "an exactly-once pipeline committed an input offset without its output", tags: [DataLoss, Offsets];
 }
 
 reasons! {
-    /// Used by C-EOS. Covers a second copy of a record. The topic must have been deleted before the second copy. Tested
-    /// by `aborted_offsets_kept_after_deletion`.
-    INPUT_TOPIC_RECREATED: ByDesign = "input-topic-recreated", "a topic of this name was deleted with its offsets";
+    /// Used by `exactly-once`. Covers a duplicate of a record. The topic must have been deleted before the second copy.
+    /// Tested by `aborted_offsets_kept_after_deletion`.
+    INPUT_TOPIC_RECREATED: ByDesign = "input-topic-recreated",
+        "the input topic was recreated, which deleted its committed offsets";
 }
 
 /// The offsets of a partition that may have been copied, each with the last transaction that certainly did so.
@@ -116,6 +122,7 @@ impl Pipeline<'_> {
             return tallies.of(Check::Once).exempt(1, why);
         }
         let violation = Violation::of(COPIED_TWICE)
+            .about_times([again.began_ns])
             .with_place("record", place)
             .with("again", format!("by {} at {}", again.id, Seconds(again.began_ns)));
         let by = if self.facts.upsets[second].is_some() { second } else { first };
@@ -139,7 +146,7 @@ impl Pipeline<'_> {
                 tallies.of(Check::Once).exempt(1, why);
             } else {
                 let violation = Violation::of(COPY_WITHOUT_OFFSET).with_place("record", (partition, offset));
-                facts.record_violation(tallies, Check::Once, by, violation.with("group", &place));
+                facts.record_violation(tallies, Check::Once, by, violation.with("group", &place).about_offsets([end]));
             }
         }
         let views =
@@ -152,7 +159,10 @@ impl Pipeline<'_> {
                 .or_else(|| facts.upsets[facts.writer(*value)?.0].map(upset_reason))
                 .or_else(|| deleted_first(*offset));
             tallies.of(Check::Once).count_violation(exemption, || {
-                Violation::of(OFFSET_WITHOUT_COPY).with_place("record", (partition, *offset)).with("group", &place)
+                Violation::of(OFFSET_WITHOUT_COPY)
+                    .with_place("record", (partition, *offset))
+                    .with("group", &place)
+                    .about_offsets([end])
             });
         }
     }

@@ -18,13 +18,17 @@ use crate::reason::Reason;
 use crate::rule::rules;
 
 rules! {
-    PLAIN_RECORD_HIDDEN = "read-committed/plain-record-hidden", "read_committed hides a record that is in no transaction", tags: [DataLoss, Transaction];
+    PLAIN_RECORD_HIDDEN = "read-committed/plain-record-hidden",
+        "read_committed did not return a non-transactional record", tags: [DataLoss, Transaction];
     ABORTED_READ = "read-committed/aborted-read",
-        "read_committed returned a record of an aborted transaction", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+        "read_committed returned a record from an aborted transaction",
+        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
     OPEN_READ = "read-committed/open-read",
-        "read_committed returned a record of an open transaction", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    SKIPPED = "read-committed/skipped", "a consumer skipped a record that it had to get", tags: [DataLoss];
-    CYCLE = "no-cycle/cycle", "transactions depend on each other in a circle";
+        "read_committed returned a record from an open transaction",
+        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    SKIPPED = "read-committed/skipped",
+        "a consumer skipped a record that is visible at its isolation level", tags: [DataLoss];
+    CYCLE = "no-cycle/cycle", "transactions have a dependency cycle";
 }
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
@@ -40,8 +44,10 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
             continue;
         };
         let reader = format!("{} at {}", history.client(read.load, read.client), Seconds(read.at_ns));
-        let mut violation =
-            violation.with_place("read", (history.partition_of(read), read.offset)).with("reader", reader);
+        let mut violation = violation
+            .with_place("read", (history.partition_of(read), read.offset))
+            .with("reader", reader)
+            .about_times([read.at_ns]);
         violation.at_ns = Some(read.at_ns);
         match blame {
             Blame::Transaction(writer) => facts.record_violation(tallies, Check::Isolation, writer, violation),
@@ -143,7 +149,7 @@ fn cycles(facts: &Facts<'_>, tallies: &mut Tallies) {
                 Some(next) if is_on_path[next] => {
                     let cycle = path.iter().skip_while(|it| **it != next).map(|it| &transactions[*it]);
                     let cycle: Vec<String> =
-                        cycle.take(8).map(|it| format!("{} of {}", it.id, Seconds(it.began_ns))).collect();
+                        cycle.take(8).map(|it| format!("{} begun at {}", it.id, Seconds(it.began_ns))).collect();
                     let violation = Violation::of(CYCLE).with("cycle", cycle.join(", "));
                     return facts.record_violation(tallies, Check::Cycle, next, violation);
                 }

@@ -5,9 +5,11 @@ use std::cell::RefCell;
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use collections::SortedMap;
 use protocol::Offset;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::error::{ReadError, quoted, suggestion};
@@ -48,7 +50,7 @@ impl<'a> Visitor<'a> for Object {
     type Value = Vec<(Text<'a>, &'a RawValue)>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("one JSON object in each line")
+        f.write_str("one JSON object per line")
     }
 
     fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
@@ -68,8 +70,8 @@ impl<'a> Fields<'a> {
             let at = (0..error.column().min(line.len() + 1)).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0);
             let text = error.to_string();
             let what = text.rsplit_once(" at line ").map_or(&*text, |(what, _)| what);
-            let what = if error.is_data() { "this is not an object" } else { what };
-            Field { json: &line[at..], ..whole }.error(format!("{what}; a history has one JSON object in each line"))
+            let what = if error.is_data() { "this line is not a JSON object" } else { what };
+            Field { json: &line[at..], ..whole }.error(format!("{what}; a history file has one JSON object per line"))
         })?;
         Ok(Self { line: whole, fields, known: RefCell::new(Vec::with_capacity(24)) })
     }
@@ -80,6 +82,20 @@ impl<'a> Fields<'a> {
 
     pub fn error(&self, problem: impl Into<String>) -> ReadError {
         self.line.error(problem)
+    }
+
+    /// The values by field name, without `null` values and custom fields.
+    pub fn values(&self) -> Read<SortedMap<String, Value>> {
+        let mut values = SortedMap::new();
+        for (key, json) in self.fields.iter().filter(|(key, _)| !key.0.starts_with('_')) {
+            let field = Field { json: json.get(), ..self.line };
+            let value: Value =
+                serde_json::from_str(json.get()).map_err(|_| field.error("this value is out of range"))?;
+            if !value.is_null() && values.insert(key.0.to_string(), value).is_some() {
+                return Err(field.error(format!("duplicate field {}", quoted(&key.0))));
+            }
+        }
+        Ok(values)
     }
 
     /// A field that may be `null`.
@@ -130,10 +146,10 @@ impl<'a> Fields<'a> {
             let Some(place) = known.iter().position(|name| *name == key.0) else {
                 let advice = suggestion(&key.0, known.iter().copied());
                 let name = quoted(&key.0);
-                return Err(field.error(format!("unknown field {name} (your own begin with `_`); {advice}")));
+                return Err(field.error(format!("unknown field {name} (custom fields must start with `_`); {advice}")));
             };
             if seen & 1 << place != 0 {
-                return Err(field.error(format!("{} is there twice", quoted(&key.0))));
+                return Err(field.error(format!("duplicate field {}", quoted(&key.0))));
             }
             seen |= 1 << place;
         }

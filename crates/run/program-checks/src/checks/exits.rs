@@ -9,7 +9,7 @@ use crate::view::ProgramView;
 use crate::words::{Evidence, line, shown};
 
 check::rules! {
-    FAILED = "exit-code/failed", "Its own output says what has failed.";
+    FAILED = "exit-code/failed", "See the program's own output for the cause.";
 }
 
 const SLUG: &str = "exit-code";
@@ -29,9 +29,10 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
             (Exit::Code(0), false) => findings.count_checked(SLUG, 1),
             // An instance without a command, whose clients come and go.
             (Exit::Code(0), true) if last_lines.is_empty() => {}
-            (_, true) => {
-                findings.mark_inconclusive(SLUG, format!("{host} had to be stopped before it ended: see `patience`"))
-            }
+            (_, true) => findings.mark_inconclusive(
+                SLUG,
+                format!("{host} did not exit in time and was stopped; raise `patience` to wait longer"),
+            ),
             (_, false) => {
                 let lines: Vec<&str> = last_lines.lines().filter(|text| !text.trim().is_empty()).collect();
                 let story = lines[lines.len().saturating_sub(LINES)..].iter().map(|text| line(*at, host, shown(text)));

@@ -11,7 +11,7 @@ fn a_failed_run_has_a_failure_timeline_a_page_and_a_token() {
     workdir.write("own.toml", &scenario.replace("\"200ms\"", "\"200ms\", label = \"</noscript><b>\""));
     workdir.run(&format!("run own.toml --seed 1 --plant {PLANT} --out ."), 1, "next   simctl shrink");
     let printed = workdir.run("explain latest", 0, message("acked-durable/gone"));
-    for words in ["ack orders/0", "power_off b", "<- first wrong step"] {
+    for words in ["ack orders/0", "power_off b", "<- first violation"] {
         assert!(printed.contains(words), "no `{words}` in\n{printed}");
     }
     assert!((5..=13).contains(&workdir.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));
@@ -23,6 +23,9 @@ fn a_failed_run_has_a_failure_timeline_a_page_and_a_token() {
     assert_eq!(data["timeline"], workdir.json("latest/timeline.json"));
     assert_eq!(data["result"]["checks"], workdir.json("latest/result.json")["checks"]);
     assert!(data["timeline"]["around"]["messages"][0]["api"].is_string());
+    let frames = data["timeline"]["replica_logs"]["frames"].as_array().unwrap();
+    let first_loss = frames.iter().position(|frame| frame["lost"][0] == 0).unwrap();
+    assert_eq!(data["failure"]["failure"]["story"][first_loss]["first_wrong"], true);
 
     let token = workdir.read("latest/token.txt");
     let window =
@@ -94,7 +97,8 @@ fn shrinking_keeps_the_fault_that_matters() {
     let workdir = Workdir::new();
     let faults = "{at='1s',clock_jump='b1',by='1s'},{at='2s',cut='b1|b2',for='400ms'},{at='4s',pause='c1',for='9ms'}";
     let run = format!("canary --seed 1 --set timeline.faults=[{faults}] --set expect.slo=['produce.max<=100ms']");
-    workdir.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "fails twice with the same trace");
+    let screen = workdir.screen(&format!("shrink {run} -o small.toml --jobs 1"), 0, 30);
+    assert!(screen.contains("fails twice with the same trace"), "{screen}");
     let small = workdir.read("small.toml");
     let faults: Vec<&str> = small.lines().filter(|line| line.starts_with("  { at")).collect();
     assert!(matches!(faults[..], [only] if only.contains("cut = ")), "{small}");

@@ -26,6 +26,8 @@ pub struct Progress {
     pub brokers: usize,
     pub topics: usize,
     pub groups: usize,
+    /// Whether `groups` may be too low, because group coordinators are offline.
+    pub has_offline_coordinators: bool,
 }
 
 pub async fn watch(
@@ -39,7 +41,14 @@ pub async fn watch(
     let mut topics = layout::topics(&brokers.metadata);
     check_patterns("topic", &options.topics, &Vec::from_iter(topics.iter().map(|topic| topic.name.as_str())))?;
     let mut unseen = Vec::new();
-    let mut groups = find_groups(&brokers, options, &mut unseen).await?;
+    let offline_coordinators = layout::offline_coordinators(&brokers.metadata);
+    let mut groups = match find_groups(&brokers, options, &mut unseen).await {
+        Err(DescribeError::NoMatch { what, pattern, .. }) if offline_coordinators > 0 => {
+            let advice = "some group coordinators are offline, so their groups cannot be listed".to_owned();
+            return Err(DescribeError::NoMatch { what, pattern, advice });
+        }
+        found => found?,
+    };
     narrow(options, &mut topics, &mut groups);
     layout::read_topic_settings(&brokers, &mut topics).await;
     let settings = layout::broker_settings(&brokers).await;
@@ -58,6 +67,7 @@ pub async fn watch(
                 brokers: hosts.len(),
                 topics: topics.len(),
                 groups: groups.len(),
+                has_offline_coordinators: offline_coordinators > 0,
             });
             groups::read_offsets(&brokers, &mut groups).await;
             rounds += 1;
@@ -85,7 +95,7 @@ pub async fn watch(
     let mut seen_groups = Vec::new();
     for mut followed in groups {
         match followed.undescribed {
-            Some(why) => unseen.push(format!("the group {}: describing it {why}", followed.group.name)),
+            Some(why) => unseen.push(format!("the group {}: the describe request {why}", followed.group.name)),
             None => {
                 followed.group.resolution = length / rounds.max(1);
                 seen_groups.push(followed.group);
@@ -99,6 +109,7 @@ pub async fn watch(
         voters: survey.voters.iter().map(|voter| voter.0).collect(),
         settings,
         offsets_replicas: layout::offsets_replicas(&brokers.metadata),
+        offline_coordinators,
         topics,
         groups: seen_groups,
         no_sizes,
@@ -114,11 +125,11 @@ async fn find_groups(
 ) -> Result<Vec<WatchedGroup>, DescribeError> {
     let listings = groups::list(brokers).await;
     if let Some(why) = listings.failure {
-        unseen.push(format!("some groups or all: ListGroups {why}"));
+        unseen.push(format!("some or all groups: ListGroups {why}"));
     }
     check_patterns("group", &options.groups, &Vec::from_iter(listings.consumers.keys().map(String::as_str)))?;
     for name in listings.others.iter().filter(|name| is_wanted(&options.groups, name)) {
-        unseen.push(format!("the group {name}, which is no consumer group"));
+        unseen.push(format!("the group {name}, which is neither a consumer group nor a share group"));
     }
     let mut found = Vec::new();
     for (name, listing) in &listings.consumers {

@@ -12,7 +12,7 @@ use crate::model::Model;
 use crate::run_end::RunEnd;
 
 check::rules! {
-    GIVEN_TWICE = "producer-id-unique/given-twice", "two clients were given one producer id";
+    GIVEN_TWICE = "producer-id-unique/given-twice", "two clients were given the same producer id";
 }
 
 #[derive(Default)]
@@ -32,6 +32,7 @@ impl Checker for ProducerIdUnique {
         let Some(first) = self.given.insert(id, event.clone()) else { return };
         self.tally.record_violation(|| {
             let mut violation = Violation::of(GIVEN_TWICE)
+                .about_times([first.at_ns])
                 .with("id", id.to_string())
                 .with("first", format!("by {} at {}", first.host, Seconds(first.at_ns)))
                 .at(event);

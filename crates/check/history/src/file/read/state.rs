@@ -3,6 +3,7 @@
 use collections::SortedMap;
 use protocol::{Str, TopicPartition};
 
+use super::declarations::Declarations;
 use crate::clients::{History, Transaction};
 use crate::file::error::{quoted, suggestion};
 use crate::file::fields::{Field, Fields, Read, ZERO_NS};
@@ -20,6 +21,7 @@ pub struct Reader {
     pub sends: Vec<Send>,
     pub reads: Vec<crate::reads::Read>,
     pub has_begun: bool,
+    pub declarations: Declarations,
     pub end: Option<End>,
     /// The index of each topic's first partition, and the number of its partitions.
     pub topics: SortedMap<Str, (u32, u32)>,
@@ -100,7 +102,7 @@ impl Reader {
         let name = field.text()?;
         self.topics.get(&*name).copied().ok_or_else(|| {
             let advice = suggestion(&name, self.topics.keys().map(|known| &**known));
-            field.error(format!("the topic {} has no line `topic` before this one; {advice}", quoted(&name)))
+            field.error(format!("the topic {} is not declared by an earlier `topic` line; {advice}", quoted(&name)))
         })
     }
 
@@ -121,7 +123,7 @@ impl Reader {
         let name = field.text()?;
         let load = self.loads.get(&*name).ok_or_else(|| {
             let advice = suggestion(&name, self.loads.keys().map(String::as_str));
-            field.error(format!("the load {} has no line `load` before this one; {advice}", quoted(&name)))
+            field.error(format!("the workload {} is not declared by an earlier `load` line; {advice}", quoted(&name)))
         })?;
         let client = fields.maybe("client", |field| field.within(0..=u16::MAX.into()))?;
         Ok(ClientId::new(*load, client.unwrap_or(0)))

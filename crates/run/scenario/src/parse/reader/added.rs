@@ -1,5 +1,8 @@
 //! Reads what is added to a scenario while it runs: a fault, an event to wait for, a program.
 
+use config::directories::Layout;
+
+use crate::derived::node;
 use crate::fault::{self, TriggerEvent};
 use crate::lint;
 use crate::model::Scenario;
@@ -30,8 +33,12 @@ impl Scenario {
             if let TomlValue::Table(entries) = &mut entry.node.value {
                 if let Some(at) = entries.iter().find(|entry| entry.key == "at") {
                     cx.problems
-                        .error(code::UNKNOWN_KEY, at.key_span.clone(), "this fault begins at once")
-                        .label("take `at` out; with `on` it follows an event");
+                        .error(
+                            code::UNKNOWN_KEY,
+                            at.key_span.clone(),
+                            "a fault that is added to a running cluster starts immediately",
+                        )
+                        .label("remove `at`, or use `on` to wait for an event");
                     return None;
                 }
                 entries.push(tree::entry("at", TomlValue::Text(show_duration(at_ns))));
@@ -40,7 +47,13 @@ impl Scenario {
             if line.label == line.action.word() {
                 line.label = self.free_label(line.action.word());
             }
+            let layouts = self.broker_layouts();
             self.faults.push(line);
+            if self.broker_layouts() != layouts {
+                let advice = "list several directories in `log.dirs`, or put this fault in the scenario file";
+                cx.conflict(entry.node.span.clone(), "the running brokers have only one simulated disk", advice);
+                return None;
+            }
             lint::last_fault(self, cx.problems, cx.source);
             Some(())
         });
@@ -48,6 +61,10 @@ impl Scenario {
             self.faults.truncate(before);
         }
         added
+    }
+
+    fn broker_layouts(&self) -> Vec<Layout> {
+        self.cluster.broker_hosts().iter().map(|host| node::layout(self, host)).collect()
     }
 
     /// The second `kill` is called `kill-2`.
@@ -95,7 +112,7 @@ fn read<T>(text: String, read: impl FnOnce(Entry, &mut Context<'_>) -> Option<T>
     let mut entries = document::parse(&source, &mut problems).into_iter();
     let first = entries.next();
     if let Some(second) = entries.next() {
-        problems.error(code::SYNTAX, second.key_span, "a request has one fault");
+        problems.error(code::SYNTAX, second.key_span, "each request can add only one fault");
     }
     if let Some(entry) = first
         && !problems.has_errors()
