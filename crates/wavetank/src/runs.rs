@@ -184,7 +184,8 @@ impl Report {
         &rows[rows.iter().take_while(|row| row.start_ns == 0).count()..]
     }
 
-    /// The names and the contents of the report's files, such as `result.json` and the tables (docs/reference/reports.md).
+    /// The names and the contents of the report's files, such as `result.json` and the tables
+    /// (docs/reference/reports.md).
     pub fn files(&self) -> Vec<(&'static str, Vec<u8>)> {
         report::files(&self.result, &self.resolved)
     }

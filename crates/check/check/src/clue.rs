@@ -6,15 +6,7 @@ use std::ops::Range;
 
 use protocol::{Offset, TopicPartition};
 
-use crate::judgement::{RULE_LABEL, Violation};
-
-/// The label of an evidence line that holds a [`Clue`].
-pub const CLUE_LABEL: &str = "clue";
-
-/// Whether an evidence line with this label is text for the reader.
-pub fn is_shown(label: &str) -> bool {
-    label != RULE_LABEL && label != CLUE_LABEL
-}
+use crate::judgement::{CLUE_LABEL, Violation};
 
 /// A time or a log position that a violation is about.
 #[derive(Clone, PartialEq, Eq, Debug)]

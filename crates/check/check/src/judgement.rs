@@ -7,12 +7,19 @@ use std::sync::Arc;
 use collections::StableSort;
 use protocol::{Offset, TopicPartition};
 
-use crate::clue::is_shown;
 use crate::rule::Rule;
 
 /// The label of the evidence line that holds the name of the violated [`Rule`]. Users construct [`Violation`] and the
 /// report's row with all their fields, so neither type can gain a field for it.
 pub const RULE_LABEL: &str = "rule name";
+
+/// The label of an evidence line that holds a `Clue`.
+pub const CLUE_LABEL: &str = "clue";
+
+/// Whether an evidence line with this label is text for the reader.
+pub fn is_shown(label: &str) -> bool {
+    label != RULE_LABEL && label != CLUE_LABEL
+}
 
 /// The result of one check.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -4,8 +4,8 @@
 //! Start reading at [`Run`], the complete input of the black-box checks. It combines the clients' [`History`], the
 //! final [`ReadBack`] of all partitions, and the cluster's [`Setup`].
 //!
-//! The module [`file`](mod@file) writes and reads a run as JSON lines (docs/reference/history.md), so a program in any language
-//! can produce a history to be checked.
+//! The module [`file`](mod@file) writes and reads a run as JSON lines (docs/reference/history.md), so a program in any
+//! language can produce a history to be checked.
 //!
 //! This crate knows nothing about brokers, their events or their disks.
 

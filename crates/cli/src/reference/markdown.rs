@@ -33,10 +33,15 @@ fn word(word: &str) -> String {
     escaped
 }
 
+/// Links in the code start at the root of the repository. Makes them relative to the generated pages.
+pub fn relocate_links(markdown: &str) -> String {
+    markdown.replace("](docs/", "](../../")
+}
+
 /// A paragraph of Markdown, wrapped, and a blank line.
 pub fn paragraph(markdown: &str) -> String {
     let mut lines: Vec<String> = Vec::new();
-    for word in markdown.split_whitespace() {
+    for word in relocate_links(markdown).split_whitespace() {
         match lines.last_mut() {
             Some(line) if line.chars().count() + 1 + word.chars().count() <= WIDTH => *line += &format!(" {word}"),
             _ => lines.push(word.to_owned()),

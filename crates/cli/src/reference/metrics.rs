@@ -8,11 +8,12 @@ use super::markdown::{paragraph, table};
 
 const INTRODUCTION: &str = "# Run metrics
 
-Every metric on this page works in all of these places. The broker's own metrics have [another page](docs/broker/operation.md).
+Every metric on this page works in all of these places. The broker's own metrics have
+[another page](docs/broker/metrics.md).
 
 | place | example |
 |---|---|
-| an [SLO](docs/reference/scenarios.md#objectives) | `isr-shrinks == 0` |
+| an [SLO](docs/reference/scenarios.md#slos) | `isr-shrinks == 0` |
 | a comparison | `simctl compare before after --gate --allow rebalances=5%` |
 | a sweep, with a plot | `simctl sweep mine.toml --seeds 20 --metric no-progress` |
 | a what-if question, with a plot | `simctl whatif --set num.replica.fetchers=4 --metric dip` |
@@ -25,7 +26,7 @@ SLO's limit has its own unit, as in `p99 <= 25ms`, `cross-rack-gb <= 100GB` or `
 
 An SLO may name a *scope*, as in `lag(billing)`, and a *time*, as in `lag in rush`. For metrics that are *stored per
 scope*, `--metric` and `--allow` accept a group or load too, as in `--metric 'lag(billing)'`. A few metrics
-[differ slightly in SLOs](docs/reference/reports.md#names-in-slos).
+[differ slightly in SLOs](docs/internals/metrics.md#metrics-in-slos).
 
 ";
 

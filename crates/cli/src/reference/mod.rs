@@ -20,8 +20,7 @@ fn command() -> String {
 
 #[expect(clippy::disallowed_methods, reason = "the test reads and writes the project's own files")]
 fn assert_current(name: &str, body: &str) {
-    // Links in the code are relative to the root of the repository.
-    let body = body.replace("](docs/", "](../../");
+    let body = markdown::relocate_links(body);
     let page = format!("<!-- Generated from the code. To update it: {} -->\n\n{}\n", command(), body.trim_end());
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/generated").join(name);
     if std::env::var_os(WRITE).is_some() {

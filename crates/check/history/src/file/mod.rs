@@ -1,4 +1,5 @@
-//! A history as a file of JSON lines, which a program in any language can write. docs/reference/history.md has the format.
+//! A history as a file of JSON lines, which a program in any language can write. docs/reference/history.md has the
+//! format.
 
 mod error;
 mod fields;

@@ -2,7 +2,7 @@
 //! Clues are not stored, since failure timelines are only built from a run in memory.
 
 use check::RULE_LABEL;
-use check::clue::is_shown;
+use check::is_shown;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 #[derive(Serialize, Deserialize)]

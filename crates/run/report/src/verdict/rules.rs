@@ -28,6 +28,6 @@ impl ViolationRow {
 
     /// The evidence without the rule's name and the clues.
     pub fn details(&self) -> impl Iterator<Item = &(String, String)> {
-        self.evidence.iter().filter(|(label, _)| check::clue::is_shown(label))
+        self.evidence.iter().filter(|(label, _)| check::is_shown(label))
     }
 }

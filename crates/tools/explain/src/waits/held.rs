@@ -20,8 +20,8 @@ use crate::waits::account::{Account, Wait};
 use crate::waits::past::Past;
 use crate::waits::reason::Reason;
 
-const LAG_PROPERTY: &str = "replica.lag.time.max.ms";
-const LAG: Timer = Timer::of(TimerKind::Silence, LAG_PROPERTY, "a replica that left the ISR but was recently in sync");
+const LAG: Timer =
+    Timer::of(TimerKind::Silence, "replica.lag.time.max.ms", "a replica that left the ISR but was recently in sync");
 
 /// Attributes request timeouts to the leader's wait, for as long as that wait lasted.
 pub fn reattribute(past: &Past<'_>, partition: &TopicPartition, account: &mut Account) {
@@ -71,7 +71,7 @@ fn find_hold(past: &Past<'_>, partition: &TopicPartition, time: &Range<Time>) ->
                 && was_undisturbed(past, partition, maximal_isr, &copied)
                 && has_outsider(past, partition, &time)
             {
-                let setting = Some(Setting::Node { property: LAG_PROPERTY });
+                let setting = LAG.property.map(|property| Setting::Node { property });
                 let reason = Reason::Timer { host: advance.host.clone(), timer: LAG, setting, owner: "" };
                 return Some(Wait { time, reason });
             }

@@ -1,4 +1,4 @@
-//! Runs C-OWED: nodes finish their background work, such as retention (docs/internals/checks.md#c-owed-work-done).
+//! Runs C-OWED: nodes finish their background work, such as retention (docs/internals/checks.md#background-work).
 //!
 //! At each [`StateSnapshot`] the rules list the work that is pending. The backlog remembers since when, and reports a
 //! violation once the host's fault-adjusted clock has passed the deadline. A rule therefore only compares states. For

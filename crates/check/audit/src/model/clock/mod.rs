@@ -1,4 +1,4 @@
-//! The fault-adjusted clock of a host, by which all checks measure its waits (docs/internals/checks.md#the-stopwatch).
+//! The fault-adjusted clock of a host, by which all checks measure its waits (docs/internals/checks.md).
 //!
 //! The clock stops while a fault delays the host. For example, a Fetch that may wait for 500 ms is still in time after
 //! 2.5 s if the process was paused for 2 s. `wall` has the errors of wall clocks, which affect timestamps only.

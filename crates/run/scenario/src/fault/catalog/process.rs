@@ -79,8 +79,8 @@ const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::CrashAt,
         help: "The process crashes immediately before or after one of its side \
-               [effects](docs/reference/faults.md#effects-for-crash_at); `for` limits how long the fault waits for \
-               that effect",
+               [effects](docs/reference/generated/faults.md#effects-for-crash_at); `for` limits how long the fault \
+               waits for that effect",
         example: r#"crash_at = "c1", effect = "quorum.persist", nth = 2, for = "5s", restart_after = "1s""#,
         traits: Traits { has_duration: true, on_real_cluster: Support::SimulationOnly, ..STOPPING },
         parse: |keys| {

@@ -149,7 +149,7 @@ const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::Upgrade,
         help: "Upgrades the feature to this level. \
-               [`wavetank.metadata.version`](docs/broker/compatibility.md#properties-of-the-project) lets a cluster \
+               [`wavetank.metadata.version`](docs/broker/compatibility.md#wavetank-properties) lets a cluster \
                start at a lower level",
         example: r#"upgrade = "metadata.version", level = 30"#,
         traits: Traits {

@@ -39,8 +39,8 @@ keys! {
     /// [Kafka properties](docs/reference/scenarios.md#properties) for all nodes. They override `timers`. `config_b3`
     /// overrides them for the host `b3`.
     "config": property_table(PropertyOf::Node) => NODE_CONFIG, swarm, lint_extremes;
-    /// The path of a [`server.properties`](docs/reference/scenarios.md#the-cluster-of-a-file) file. It overrides
-    /// `timers`, and the other keys override it.
+    /// The path of a [`server.properties`](docs/reference/scenarios.md#using-a-serverproperties-file) file. It
+    /// overrides `timers`, and the other keys override it.
     "properties": string();
     /// Fills `[security]` from that file: the protocol and mechanism of its first secure listener, and the ACL `needed`
     /// if it has an authorizer. `simctl whatif --config` sets this key.

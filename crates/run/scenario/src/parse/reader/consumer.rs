@@ -24,7 +24,7 @@ keys! {
         derived("none; a pipeline's own name"), kafka("group.id", Of::Readers, Form::Text);
     /// Consumers: how often a member commits the offsets of processed records. It also commits before it gives up a
     /// partition. `"after work"` and `"before work"` commit
-    /// [once per poll](docs/reference/scenarios.md#consumers-that-work). `[swarm]` takes plain times, such as
+    /// [once per poll](docs/reference/scenarios.md#consumer-processing). `[swarm]` takes plain times, such as
     /// `"log(100ms..2s)"`.
     "commit": commit(|text| parse_commit(text, false)) => COMMIT, only(Load::is_consumer), default("5s"), always, swarm,
         kafka("enable.auto.commit", Of::Committers, Form::Words(&[("true", ""), ("false", "after work")])),

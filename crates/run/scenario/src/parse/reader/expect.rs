@@ -24,7 +24,7 @@ keys! {
 
     /// The [checks](docs/internals/checks.md) that run. A violation fails the run.
     "safety": custom("`\"all\"` or a list", read_safety, show_safety) => field!(safety), derived("`\"all\"`");
-    /// [SLOs](docs/reference/scenarios.md#objectives) for latency, throughput and availability. A missed SLO fails the
+    /// [SLOs](docs/reference/scenarios.md#slos) for latency, throughput and availability. A missed SLO fails the
     /// run.
     "slo": list_of(read_slo, |slo| quoted(&slo.text.value)) => field!(slo);
     /// The fault budget: what the faults must leave intact. `"committed"` preserves acknowledged records. With

@@ -42,9 +42,10 @@ keys! {
     "produce": string().spanned() => field!(produce_mut()?.topic), only(Load::is_producer);
     /// Makes the clients consumers of these topics.
     "consume": custom("a name or a list", read_topics, show_topics) => TOPICS, only(Load::is_consumer);
-    /// Makes the load a [pipeline](docs/reference/scenarios.md#a-pipeline), which copies records in transactions.
+    /// Makes the load a [pipeline](docs/reference/scenarios.md#transactions-and-pipelines), which copies records in
+    /// transactions.
     "transact": nested(&TRANSACT, read_transact) => PIPELINE_TOPICS, only(Load::is_pipeline);
-    /// The first host sends [echo requests](docs/reference/random-faults.md#a-load-of-echoes), and the second one
+    /// The first host sends [echo requests](docs/reference/random-faults.md#echo-workloads), and the second one
     /// responds.
     "echo": parsed("`\"HOST -> HOST\"`", parse_echo, |hosts| hosts.join(" -> ")).spanned() => ECHO, only(Load::is_echo);
     /// Makes the clients [protocol fuzzers](docs/reference/random-faults.md) for this subject. Each client has its own

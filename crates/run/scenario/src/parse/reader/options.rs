@@ -89,10 +89,10 @@ keys! {
 keys! {
     static PROTOCOL: Load = "Client properties and requests", only(|load| load.reads() || load.writes());
 
-    /// The path of a file with [client properties](docs/reference/scenarios.md#properties-of-clients). Other keys
+    /// The path of a file with [client properties](docs/reference/scenarios.md#client-properties). Other keys
     /// override it.
     "properties": string();
-    /// [Client properties](docs/reference/scenarios.md#properties-of-clients), by their names in Kafka.
+    /// [Client properties](docs/reference/scenarios.md#client-properties), by their names in Kafka.
     "config": custom("table", read_config, |it| toml_text::properties(&it)) => field!(options.shape.config), unset("");
     /// The pause before a retry: `retry.backoff.ms` and its maximum. With a few ms, a client asks a new leader at once.
     "backoff": duration().optional() => field!(options.shape.backoff), unset("100 ms to 1 s; half with fast timers");

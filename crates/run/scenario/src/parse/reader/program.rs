@@ -39,7 +39,7 @@ keys! {
     /// The program's [working folder](docs/guides/programs.md#files-and-databases).
     "folder" as HAS_OWN_FOLDER<bool>: words(&[("shared", false), ("own", true)]), default("shared");
     /// Whether committed offsets show what the program has processed, or it
-    /// [stores its own](docs/reference/program-checks.md#offsets-that-are-kept-elsewhere).
+    /// [stores its own](docs/reference/program-checks.md#offsets-stored-outside-kafka).
     "offsets": words(&[("kafka", false), ("elsewhere", true)]) => field!(keeps_offsets_elsewhere), default("kafka");
     /// The program writes one record for each record that it reads.
     "copies": nested(&COPIES, read_copies).optional() => field!(copies);

@@ -8,9 +8,10 @@ use crate::parse::reader::{
 
 const INTRODUCTION: &str = "# Scenario keys
 
-[Scenarios](docs/reference/scenarios.md) explains the file and its [units](docs/reference/scenarios.md#units). [Faults](docs/reference/faults.md) has the keys of
-faults. The column \"swarm\" marks the keys that [`[swarm]`](docs/reference/random-faults.md#swarm-random-values) can vary. Hardware
-defaults are those of the profile `ideal`.
+[Scenarios](docs/reference/scenarios.md) explains the file and its [units](docs/reference/scenarios.md#units).
+[Faults](docs/reference/faults.md) has the keys of faults. The column \"swarm\" marks the keys that
+[`[swarm]`](docs/reference/random-faults.md#swarm-random-values) can vary. Hardware defaults are those of the
+profile `ideal`.
 ";
 
 /// The manual's reference of all scenario keys, as Markdown.
