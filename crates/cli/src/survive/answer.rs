@@ -298,12 +298,13 @@ fn table_of_fault(scenario: &Scenario, cases: &[Case<'_>], index: usize) -> io::
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shared::load::load;
+    use crate::shared::load::of_text;
 
     #[test]
     fn many_stopped_topics_are_counted() {
         let sets = Vec::from_iter((0..8).map(|topic| format!("topics.t{topic}={{ partitions = 1, replicas = 3 }}")));
-        let scenario = load("leader-failover".as_ref(), &sets).expect("a valid scenario").scenario;
+        let text = include_str!("../../../../scenarios/leader-failover.toml");
+        let scenario = of_text("leader-failover", text, &sets).expect("a valid scenario").scenario;
         let unserved = Vec::from_iter((0..8).map(|topic| format!("t{topic}/0")));
 
         assert_eq!(stopped(&scenario, &unserved, MAX_TOPICS_WIDTH), ["8 in 8 topics"]);

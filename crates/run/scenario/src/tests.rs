@@ -450,7 +450,7 @@ fn mistakes_in_messages_and_events_are_explained() {
             "error codes for Produce: NOT_LEADER_OR",
         ),
         (r#"force_error = "Produce writers-1 -> b1", code = "not_enough_replica""#, code::UNKNOWN_WORD, "did you mean"),
-        (r#"force_error = "{Produce, Fetch} writers-1 -> b1", code = 19"#, code::UNKNOWN_WORD, "on Produce and Fetch"),
+        (r#"force_error = "{Produce, Fetch} writers-1 -> b1", code = 19"#, code::UNKNOWN_WORD, "for Produce and Fetch"),
         (r#"force_error = "writers-1 -> b1", code = 6"#, code::BAD_TERM, "does not name an API"),
         (r#"force_error = "Produce answers b1 -> writers-1", code = 6"#, code::BAD_TERM, "applies only to requests"),
         (r#"force_error = "Vote writers-1 -> b1", code = 6"#, code::BAD_TERM, "supported APIs: Produce, Fetch"),

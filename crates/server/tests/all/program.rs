@@ -203,7 +203,7 @@ fn a_failed_start_is_explained_with_a_suggestion() {
     assert!(errors.contains(&format!("cannot listen at {listen}")), "{errors}");
     let (code, errors) = refused(&["--data", "data/meta.properties/below"]);
     assert_eq!(
-        (code, errors.contains("failed to make the directory data/meta.properties/below")),
+        (code, errors.contains("failed to create the directory data/meta.properties/below")),
         (1, true),
         "{errors}"
     );

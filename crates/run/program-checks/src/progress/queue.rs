@@ -70,7 +70,8 @@ pub(super) fn state(watched: Watched<'_>, name: &str, queue: &Queue) -> Option<S
         counted(unsettled, "record"),
         log.name()
     );
-    let story = membership.acknowledged_at.map(|at| line(at, view.name(), "acknowledges records for the last time"));
+    let story =
+        membership.acknowledged_at.map(|at| line(at, view.name(), "sends its last acknowledgement before the stall"));
     let story = Vec::from_iter(story);
     Some(State::Stalled(Box::new(match crash {
         Some(crash) => watched.crashing(claim, story, crash),

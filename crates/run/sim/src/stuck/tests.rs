@@ -202,7 +202,7 @@ fn a_replica_stopped_by_rot_is_rotten_data() {
 #[test]
 fn a_running_broker_that_stays_fenced_is_a_bug() {
     let facts = || Facts::new(scenario(1, "committed", ""), 1, &[1, 2, 3]);
-    is(&facts().counted_in(&[1, 2]).cluster(), StuckClass::Bug, false, "does not count b3 in");
+    is(&facts().counted_in(&[1, 2]).cluster(), StuckClass::Bug, false, "does not consider b3 active");
     let down = || facts().counted_in(&[1, 2]).down(&["b3"]);
     is(&down().cluster(), StuckClass::Bug, false, "b3 does not stay up");
     is(&down().harmed(&[3], Harm::Rot).cluster(), StuckClass::RottenData, false, "b3 does not stay up");

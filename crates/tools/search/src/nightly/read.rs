@@ -223,7 +223,7 @@ impl Reader {
                 value.span(),
                 format!("the ceiling (maximum failure rate) of this entry may be at most {highest}"),
             )
-            .label("a more frequent failure must be fixed");
+            .label("a failure that is this frequent must be fixed instead of listed");
             return None;
         }
         Some(ceiling)

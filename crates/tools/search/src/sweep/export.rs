@@ -212,8 +212,7 @@ mod tests {
             <testsuite name="echo" tests="3" skipped="0" errors="1" failures="1" time="10.750">
                 <testcase name="seed 1" classname="echo" time="1.500"/>
                 <testcase name="seed 2" classname="echo" time="0.250">
-                    <failure message="&lt;gone&gt; &amp; \
-                     &quot;lost&quot;?" type="fail">&lt;gone&gt; &amp; &quot;lost&quot;?
+                    <failure message="&lt;gone&gt; &amp; &quot;lost&quot;?" type="fail">&lt;gone&gt; &amp; &quot;lost&quot;?
         simctl run x --set &apos;a=&quot;b&quot;&apos;</failure>
                 </testcase>
                 <testcase name="seed 3" classname="echo" time="9.000">

@@ -50,7 +50,7 @@ fn a_forced_response_waits_for_those_before_it() {
         let (_, rest) = line.split_once(r#""t_ns":"#).unwrap();
         rest.split(',').next().unwrap().parse::<u64>().unwrap() / 1_000_000
     };
-    assert!(ms("with NOT_ENOUGH_REPLICAS") - ms("late_message strikes") >= 500, "{trace}");
+    assert!(ms("with NOT_ENOUGH_REPLICAS") - ms("late_message hits") >= 500, "{trace}");
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn records_that_expire_unread_are_reported_and_are_no_lag() {
         (Verdict::Slo, &[SloVerdict::Missed, SloVerdict::Met, SloVerdict::Met][..])
     );
     assert_eq!(result.measured.groups[0].lag.last().map(|(_, lag)| *lag), Some(0));
-    assert!(said(&result).contains(&format!("of orders, {} expired unread", row.expired)), "{}", said(&result));
+    assert!(said(&result).contains(&format!("in orders, {} expired unread", row.expired)), "{}", said(&result));
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn a_power_cut_reports_the_acknowledged_records_before_the_copies() {
     ]);
     let lost = result.measured.lost;
     assert!(
-        lost > 0 && said(&result).contains(&format!("lost {lost} of the acknowledged records (legal")),
+        lost > 0 && said(&result).contains(&format!("lost {lost} of the acknowledged records (allowed")),
         "{}",
         said(&result)
     );

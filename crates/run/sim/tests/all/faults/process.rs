@@ -48,7 +48,7 @@ fn a_missing_effect_makes_the_run_inconclusive() {
     let line = r#"at = "storm", crash_at = "b1", effect = "partition.restart", for = "1s", label = "crash""#;
     let run = inconclusive(&[line], 3, 1);
     assert_eq!(run.hits("crash"), 0);
-    assert!(run.0.why.to_string().contains("the fault crash waited for an effect on b1"), "{:?}", run.0.why);
+    assert!(run.0.why.to_string().contains("b1 did not reach the crash point"), "{:?}", run.0.why);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::manual::page::{codes, sections};
+use crate::manual::page::codes;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).expect("this crate lies three folders below").to_owned()
@@ -40,6 +40,12 @@ fn anchor(title: &str) -> String {
     kept.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
+#[expect(clippy::disallowed_methods, reason = "the test reads the project's own files; nothing is simulated")]
+fn has_anchor(page: &Path, wanted: &str) -> bool {
+    let text = std::fs::read_to_string(root().join(page)).unwrap_or_default();
+    text.lines().filter(|line| line.starts_with('#')).any(|line| anchor(line.trim_start_matches(['#', ' '])) == wanted)
+}
+
 /// The path below the root that a relative link on this page refers to.
 fn resolve(page: &Path, link: &str) -> PathBuf {
     let mut path = page.with_file_name("");
@@ -56,8 +62,6 @@ fn resolve(page: &Path, link: &str) -> PathBuf {
 #[test]
 fn every_link_leads_somewhere() {
     let pages = pages();
-    let anchors: BTreeMap<&PathBuf, Vec<String>> =
-        pages.iter().map(|(name, text)| (name, sections(text).iter().map(|it| anchor(&it.title)).collect())).collect();
     assert!(pages.len() >= 10, "{} pages", pages.len());
     let mut wrong = Vec::new();
     for (name, text) in &pages {
@@ -65,8 +69,7 @@ fn every_link_leads_somewhere() {
         for target in targets.filter(|target| !target.starts_with("https://")) {
             let (file, place) = target.split_once('#').unwrap_or((target, ""));
             let file = if file.is_empty() { name.clone() } else { resolve(name, file) };
-            let has_place = || anchors.get(&file).is_some_and(|known| known.iter().any(|known| known == place));
-            if !root().join(&file).exists() || !place.is_empty() && !has_place() {
+            if !root().join(&file).exists() || !place.is_empty() && !has_anchor(&file, place) {
                 wrong.push(format!("{}: {target}", name.display()));
             }
         }
