@@ -238,7 +238,12 @@ class Shards:
 
     def twice(self) -> str:
         for _ in range(2):
-            self.expect("twice", self.start("twice", self.of_run("short", "marking")), 0, "2 of 2 merged")
+            began = time.time()
+            self.expect("twice", self.start("twice", self.of_run("short", "marking")), 0)
+            # The one-screen summary may leave out this note.
+            results = (self.bench.folder / "shared/twice/report").rglob("result.json")
+            texts = [path.read_text() for path in results if path.stat().st_mtime >= began]
+            require(any("2 of 2 merged" in text for text in texts), "no new result.json says `2 of 2 merged`")
             require(len(machines := self.machines("twice")) == 2, f"the shards ran on {machines}")
         return "PASS twice, on two nodes"
 
