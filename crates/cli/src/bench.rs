@@ -22,7 +22,6 @@ use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::target::{On, TargetArguments};
 use crate::arguments::values::{set, size};
 use crate::shared::answers::batch::{self, BatchArguments, CommandError};
-use crate::shared::answers::pairs::is_harm;
 use crate::shared::answers::screen::{Screen, visible_rows};
 use crate::shared::estimate;
 use crate::shared::load::load;
@@ -252,7 +251,7 @@ fn screen(sides: &[(&str, Vec<Amounts>)], table: &Table, expected: Option<&Table
     // Harm comes first and single workloads last, because the end of the table may be cut off.
     let mut rows = visible_rows(table);
     rows[0][0] = "metric".to_owned();
-    rows[1..].stable_sort_by_key(|row| Kind::parse(&row[0]).map(|kind| (!is_harm(&kind), kind.is_of_load())));
+    rows[1..].stable_sort_by_key(|row| Kind::parse(&row[0]).map(|kind| (!kind.is_harm(), kind.is_of_load())));
     screen.add_rows(rows, table.texts);
 
     let ranges = expected.into_iter().flat_map(|table| &table.rows);

@@ -15,6 +15,7 @@ use server::paths::typed;
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::nightly::read_known;
 use crate::arguments::values::{day, set};
+use crate::shared::answers::screen;
 use crate::shared::estimate::Estimate;
 use crate::shared::excerpt::clip;
 use crate::shared::load::{load, load_any};
@@ -50,17 +51,6 @@ pub struct CheckArguments {
     pub verbose: bool,
 }
 
-/// Activates the injected bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
-pub fn plant(name: Option<&str>, terminal: &mut Terminal) -> bool {
-    match name.map_or(Ok(()), probe::choose_plant) {
-        Ok(()) => true,
-        Err(why) => {
-            terminal.error(&format!("error: {why}"));
-            false
-        }
-    }
-}
-
 /// Reads every file and reports the problems of all of them. `None` if any file has an error.
 pub fn read_all(files: &[PathBuf], sets: &[String], terminal: &mut Terminal) -> Option<Vec<Reading>> {
     read_all_with(load, files, sets, terminal)
@@ -74,11 +64,19 @@ pub fn read_all_with(
     terminal: &mut Terminal,
 ) -> Option<Vec<Reading>> {
     let findings = Findings::read(load, files, sets);
-    for (problems, source) in &findings.problems {
-        terminal.error(&problems.render(source, terminal.colour_err()));
-    }
     if findings.count(Severity::Error) == 0 {
+        for (problems, source) in &findings.problems {
+            terminal.warn(problems, source);
+        }
         return Some(findings.readings);
+    }
+
+    if terminal.defers_warnings() {
+        findings.print_first(screen::MAX_LINES, terminal);
+    } else {
+        for (problems, source) in &findings.problems {
+            terminal.error(&problems.render(source, terminal.colour_err()));
+        }
     }
     terminal.error(&findings.refusal());
     None

@@ -90,8 +90,14 @@ pub fn main(
     if cli.command.expand_patterns() {
         terminal.error("note: no `scenarios` folder found here; using the built-in scenarios");
     }
+    if answers_before_warnings(&cli.command, &terminal) {
+        terminal.defer_warnings();
+    }
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| dispatch(cli.command, &mut terminal)));
     computer::lock::release_claims();
+    for line in terminal.deferred_lines() {
+        terminal.error(&line);
+    }
     let code = match outcome {
         Ok(Ok(code)) => code,
         Ok(Err(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
@@ -105,6 +111,19 @@ pub fn main(
         }
     };
     ExitCode::from(code)
+}
+
+/// Commands that use real brokers or programs print their warnings first, while the user can still interrupt them.
+fn answers_before_warnings(command: &Command, terminal: &Terminal) -> bool {
+    let verbose = match command {
+        Command::Run(arguments) if !arguments.one_of_many && !run::real::is_real(arguments) => arguments.verbose,
+        Command::Sweep(arguments) => arguments.verbose,
+        Command::Whatif(arguments) => arguments.batch.verbose,
+        Command::Survive(arguments) => arguments.batch.verbose,
+        Command::Size(arguments) => arguments.batch.verbose,
+        _ => return false,
+    };
+    terminal.is_brief(verbose)
 }
 
 /// Runs a command, and returns its exit code.

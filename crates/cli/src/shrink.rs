@@ -65,7 +65,7 @@ pub struct ShrinkArguments {
 
 /// Runs the command.
 pub fn shrink(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Result<u8> {
-    if !crate::check::plant(arguments.subject.plant.as_deref(), terminal) {
+    if !crate::shared::injected_bug::plant(arguments.subject.plant.as_deref(), terminal) {
         return Ok(computer::exit::USAGE);
     }
     interrupt::listen_for_sweep();

@@ -5,7 +5,7 @@ use history::counted;
 use pages::sheet::{Cell, Sheet};
 use report::metrics::{Amount, Kind};
 
-use crate::shared::answers::pairs::{Call, is_harm};
+use crate::shared::answers::pairs::Call;
 use crate::shared::answers::screen::{MAX_LINES, Screen, paragraph, shorten};
 
 /// One metric of one scenario, on both sides.
@@ -27,7 +27,7 @@ pub struct Digest {
 
 impl Change {
     fn has_harm(&self) -> bool {
-        is_harm(&self.kind) && self.means[1].value > 0.0
+        self.kind.is_harm() && self.means[1].value > 0.0
     }
 
     /// From 0 to 1. Halving and doubling are equally large.

@@ -3,7 +3,7 @@
 
 use pages::sheet::{Cell, Sheet, Table};
 use report::Verdict;
-use report::metrics::{self, Amount, Amounts, Kind, NotRecovered, Unit};
+use report::metrics::{self, Amount, Amounts, Kind, LOSSES, NotRecovered, Unit};
 
 use super::arguments::CompareArguments;
 use super::comparing::{ALLOWED, SIDES, allowed, changed_lines, is_main, requested, undecided};
@@ -11,7 +11,7 @@ use super::screen::{Change, Digest};
 use super::side::{Run, Side};
 use super::welch;
 use crate::shared::answers::overview;
-use crate::shared::answers::pairs::{Call, LOSSES};
+use crate::shared::answers::pairs::Call;
 
 const INTERVAL: &str = "The 95 % confidence interval of the change in the mean (Welch's t-test)";
 const COLUMNS: [(&str, &str); 11] = [

@@ -14,12 +14,13 @@ use std::sync::OnceLock;
 use computer::exit::{INTERRUPTED, USAGE};
 use computer::{folder, interrupt, lock, pool};
 use probe::{PLANTS, Plant};
-use scenario::{Scenario, closest};
+use scenario::Scenario;
 use search::child::{ChildOutcome, ChildRun};
 
 use crate::check::read_all;
 use crate::shared::answers::screen::MAX_LINES;
 use crate::shared::estimate;
+use crate::shared::injected_bug::UnknownPlant;
 use crate::shared::terminal::Terminal;
 use arguments::HuntArguments;
 use tally::{Tally, Trial};
@@ -98,19 +99,6 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
 /// Whether only a second run of a seed shows the bug.
 fn is_nondeterministic(plant: &Plant) -> bool {
     plant.source == "nondeterminism"
-}
-
-/// No injected bug has this name.
-#[derive(Debug, thiserror::Error)]
-#[error("unknown bug `{name}`; {}`simctl list --plants` lists all injectable bugs", suggestion(name))]
-struct UnknownPlant {
-    name: String,
-}
-
-/// A question for the bug with the closest name; empty if no name is close.
-fn suggestion(name: &str) -> String {
-    let known: Vec<&str> = PLANTS.iter().map(|plant| plant.name).collect();
-    closest(name, &known).map_or(String::new(), |best| format!("did you mean `{best}`? "))
 }
 
 /// The bugs with these names; without names, all that violate a guarantee.

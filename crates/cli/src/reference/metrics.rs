@@ -16,7 +16,7 @@ Every metric on this page works in all of these places. The broker's own metrics
 | an [SLO](docs/reference/scenarios.md#slos) | `isr-shrinks == 0` |
 | a comparison | `simctl compare before after --gate --allow rebalances=5%` |
 | a sweep, with a plot | `simctl sweep mine.toml --seeds 20 --metric no-progress` |
-| a what-if question, with a plot | `simctl whatif --set num.replica.fetchers=4 --metric dip` |
+| a what-if question, with a plot | `simctl whatif --set broker.session.timeout.ms=3000 --metric dip` |
 | a plot of stored runs | `simctl plot RUN1 RUN2 --metric cross-rack-cost` |
 | files | `metrics` in `result.json`, `metrics.csv` and `sweep.csv` |
 

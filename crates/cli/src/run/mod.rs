@@ -25,8 +25,9 @@ use search::run_summary::RunSummary;
 use search::seeds::Seeds;
 use sim::{Extras, Options, TraceOf, check_trace};
 
-use crate::check::{plant, read_all_with};
+use crate::check::read_all_with;
 use crate::shared::estimate::{Estimate, seconds_per_run};
+use crate::shared::injected_bug::plant;
 use crate::shared::load::{load, load_again};
 use crate::shared::run_report::{self, Printer};
 use crate::shared::terminal::Terminal;

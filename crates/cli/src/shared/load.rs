@@ -59,6 +59,10 @@ fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Re
             Some(advice),
         ));
     }
+    if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("properties")) {
+        let advice = format!("use it with a scenario: simctl run leader-failover --config {}", shell_word(&name));
+        return Err(Rejection::unreadable(&name, "this is a properties file, not a scenario", Some(advice)));
+    }
     if path.is_dir() {
         let inside = format!("pass the files in it: {}", path.join("*.toml").display());
         return Err(Rejection::unreadable(&name, "this is a folder, not a scenario", Some(inside)));

@@ -8,7 +8,10 @@ use std::time::Duration;
 use computer::exit::{self, USAGE};
 use computer::machine::Uptime;
 use report::{Style, columns};
+use scenario::{Problems, Source};
 use unicode_width::UnicodeWidthStr;
+
+use crate::shared::warnings::DeferredWarnings;
 
 /// Without a terminal, a command prints its first progress line after this time.
 const FIRST_PROGRESS: Duration = Duration::from_secs(15);
@@ -34,6 +37,8 @@ pub struct Terminal {
     wants_full_output: bool,
     /// The lines on both outputs so far, without progress lines.
     printed_lines: usize,
+    /// `None` if warnings about scenarios are printed at once.
+    warnings: Option<DeferredWarnings>,
     clock: Uptime,
     /// When the next plain progress line is due. `None` if progress is hidden.
     next_progress: Option<Duration>,
@@ -57,6 +62,7 @@ impl Terminal {
             json_lines: false,
             wants_full_output: std::env::var_os("WAVETANK_VERBOSE").is_some_and(|it| !it.is_empty() && it != "0"),
             printed_lines: 0,
+            warnings: None,
             clock: Uptime::start(),
             next_progress: Some(FIRST_PROGRESS),
         }
@@ -92,7 +98,29 @@ impl Terminal {
     /// The lines that a screen leaves free for earlier output. Progress always counts as one line, so that the screen
     /// does not depend on the speed of the machine.
     pub fn reserved_lines(&self) -> usize {
-        (self.printed_lines + 1).min(MAX_RESERVED_LINES)
+        (self.printed_lines + 1).min(MAX_RESERVED_LINES) + self.deferred_lines().len()
+    }
+
+    /// From now on [`Self::warn`] collects its warnings, so that the answer comes first.
+    pub fn defer_warnings(&mut self) {
+        self.warnings = Some(DeferredWarnings::default());
+    }
+
+    pub fn defers_warnings(&self) -> bool {
+        self.warnings.is_some()
+    }
+
+    pub fn deferred_lines(&self) -> Vec<String> {
+        self.warnings.as_ref().map(DeferredWarnings::lines).unwrap_or_default()
+    }
+
+    /// Reports the warnings about a valid scenario.
+    pub fn warn(&mut self, problems: &Problems, source: &Source) {
+        match &mut self.warnings {
+            Some(warnings) => warnings.add(problems, source),
+            None if problems.list.is_empty() => {}
+            None => self.error(&problems.render(source, self.colour_err)),
+        }
     }
 
     /// Whether problems are shown in colours.

@@ -143,6 +143,11 @@ pub fn screen(sheet: &Sheet, scenario: &Scenario, cases: &[Case<'_>]) -> io::Res
 
     let mut screen = Screen::default();
     screen.add_sentences(&sheet.answer);
+    // The table has no room for long topic names.
+    if let Some(case) = sorted.iter().find(|case| case.harm() == Harm::Writes) {
+        let topics = stopped(scenario, &worst(case.runs()).line.unserved, usize::MAX);
+        screen.add_names("stops", &format!("partitions without writes if {} fails", case.name), &topics);
+    }
     screen.add_rows(visible_rows(&table), table.texts);
     Ok(screen)
 }

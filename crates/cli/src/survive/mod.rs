@@ -260,7 +260,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
             "a lost rack also takes its clients; `simctl run FILE {options}` shows their lag and errors"
         ));
     }
-    let mut sheet = Sheet { title: format!("what {} survives", scenario.name), notes, ..Sheet::default() };
+    let mut sheet = Sheet { title: format!("host and rack failures in {}", scenario.name), notes, ..Sheet::default() };
     answer::add(&mut sheet, &scenario, &cases)?;
 
     let mut body = answer::screen(&sheet, &scenario, &cases)?;

@@ -31,10 +31,11 @@ use search::sweep::part::{Order, Part};
 use search::sweep::totals::{SweepCost, Totals, verdict_line};
 use serde_json::json;
 
-use crate::check::{plant, read_all};
+use crate::check::read_all;
 use crate::run::arguments::RunArguments;
 use crate::shared::answers::screen::Screen;
 use crate::shared::estimate;
+use crate::shared::injected_bug::plant;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 use arguments::{MessageFormat, SweepArguments};

@@ -14,7 +14,6 @@ use search::sweep::summary::{Summary, SummaryRow};
 use search::sweep::totals::{Totals, verdict_line};
 
 use crate::shared::answers::batch::describe_mode;
-use crate::shared::answers::pairs::is_harm;
 use crate::shared::answers::screen::{MAX_FAILURE_LINES, MAX_LINES, Screen, paragraph};
 
 /// A sweep that has ended.
@@ -144,7 +143,7 @@ impl SweepResult<'_> {
 }
 
 fn shows_harm(row: &SummaryRow) -> bool {
-    is_harm(&row.kind) && row.spread.worst.value > 0.0
+    row.kind.is_harm() && row.spread.worst.value > 0.0
 }
 
 /// Random clusters show only requested metrics: their runs are not comparable, and some are allowed to lose records.

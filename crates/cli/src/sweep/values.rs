@@ -12,9 +12,9 @@ use super::arguments::{MessageFormat, SweepArguments};
 use super::knee::{self, Knee, knee};
 use crate::arguments::nightly::NightlyOptions;
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
-use crate::shared::answers::pairs::is_harm;
 use crate::shared::answers::screen::{Screen, paragraph, visible_rows};
 use crate::shared::estimate;
+use crate::shared::injected_bug;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 
@@ -96,8 +96,8 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     if arguments.message_format == MessageFormat::JsonLines {
         terminal.use_json_lines();
     }
-    if let Some(name) = plant {
-        probe::choose_plant(name).map_err(CommandError::usage)?;
+    if !injected_bug::plant(plant.as_deref(), terminal) {
+        return Ok(computer::exit::USAGE);
     }
     let seeds: Vec<u64> = arguments.seeds.as_ref().map_or(vec![1], |seeds| seeds.iter().collect());
     batch::limit(seeds.len() * values.len())?;
@@ -156,7 +156,7 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
 /// The largest amount of each kind of harm, with the value at which it occurred. Medians would hide it.
 fn worst_harm(values: &[&str], runs: &[&[FinishedRun]]) -> Vec<String> {
     let mut harms = Vec::new();
-    for kind in Metric::all().into_iter().map(Kind::of).filter(is_harm) {
+    for kind in Metric::all().into_iter().map(Kind::of).filter(Kind::is_harm) {
         let mut amounts = Vec::new();
         for (value, own) in values.iter().zip(runs) {
             amounts.extend(own.iter().filter_map(|run| Some((value, run.line.amount(&kind.key)?))));

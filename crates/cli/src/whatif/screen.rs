@@ -3,12 +3,12 @@
 use collections::StableSort;
 use pages::sheet::Cell;
 use report::columns;
-use report::metrics::Kind;
+use report::metrics::{Kind, LOSSES};
 use scenario::metric::{Metric, View};
 use search::sweep::groups::distinct;
 
 use crate::shared::answers::overview::ComparedCase;
-use crate::shared::answers::pairs::{Call, Difference, LOSSES};
+use crate::shared::answers::pairs::{Call, Difference};
 use crate::shared::answers::screen::{Screen, shorten};
 
 const MAX_ROWS: usize = 9;
@@ -129,6 +129,15 @@ pub fn add_caveats(screen: &mut Screen, cases: &[ComparedCase]) {
         }
     }
     screen.add_names("harm", "acknowledged records lost", &losses);
+    let remains = |it: &Difference| {
+        it.kind.metric.is_in(View::Harm) && it.means[1].value > 0.0 && !matches!(it.call, Call::Better | Call::Worse)
+    };
+    let mut remaining = Vec::new();
+    for Change { case, difference, .. } in rank(cases, |it| remains(it) && it.kind.is_of_run()) {
+        let Difference { kind, means, .. } = difference;
+        remaining.push(format!("{} {} ({case})", kind.key, kind.unit.show_amount(means[1])));
+    }
+    screen.add_names("harm", "not clearly changed", &remaining);
     screen.add_names("harm", "runs that did not recover", &not_recovered);
 
     let may_be_worse =

@@ -9,8 +9,9 @@
 //! - Or both sides have only a lower bound, which no further seed can change.
 //!
 //! A data loss that only a rare seed shows has fewer chances to appear. The output says so.
+use report::metrics::LOSSES;
 
-use crate::shared::answers::pairs::{Call, Difference, LOSSES};
+use crate::shared::answers::pairs::{Call, Difference};
 
 pub const MAX_SEEDS: usize = 20;
 /// The number of seeds that a case has at the end of each round.

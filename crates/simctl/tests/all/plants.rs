@@ -55,8 +55,9 @@ fn finds_with(plant: &str, scenario: &str, sets: &[&str], violation: &str) {
 /// Like [`finds_with`], without the run that has no bug.
 fn breaks_with(plant: &str, scenario: &str, sets: &[&str], violation: &str) {
     let wrong = run_with(scenario, "1", Some(plant), &[sets, &["expect.slo=[]"]].concat());
+    let unwrapped = Vec::from_iter(String::from_utf8_lossy(&wrong.stdout).split_whitespace()).join(" ");
     assert!(
-        broken(&wrong).iter().any(|line| *line == headline(violation)),
+        unwrapped.contains(&format!("violated {}", headline(violation))),
         "{scenario} with {plant} breaks {:?}",
         broken(&wrong)
     );

@@ -138,9 +138,7 @@ pub fn folder_of(out: &Path, name: &str) -> Result<PathBuf, CommandError> {
 
 /// The scenario of a reading, whose warnings are printed.
 pub fn warned(reading: Reading, terminal: &mut Terminal) -> Scenario {
-    if !reading.problems.list.is_empty() {
-        terminal.error(&reading.problems.render(&reading.source, terminal.colour_err()));
-    }
+    terminal.warn(&reading.problems, &reading.source);
     reading.scenario
 }
 
@@ -211,7 +209,8 @@ impl BatchArguments {
 
         screen.append(body);
         let text = if terminal.is_brief(self.verbose) {
-            screen.render(if code == 0 { MAX_LINES } else { MAX_FAILURE_LINES })
+            let max_lines = if code == 0 { MAX_LINES } else { MAX_FAILURE_LINES };
+            screen.render(max_lines - terminal.deferred_lines().len())
         } else {
             sheet.text()
         };

@@ -6,7 +6,7 @@
 
 use pages::odds;
 use pages::sheet::{Cell, Table};
-use report::metrics::{Amount, Amounts, Kind};
+use report::metrics::{Amount, Amounts, Kind, LOSSES};
 use scenario::Statistic::Quantile;
 use scenario::metric::{Metric, View};
 use statrs::distribution::StudentsT;
@@ -66,14 +66,6 @@ pub struct Difference {
     /// The index of the pair that got worst, if one got worse.
     pub worst: Option<usize>,
     pub call: Call,
-}
-
-/// The metrics that count records which did not reach their readers.
-pub const LOSSES: [Metric; 3] = [Metric::Lost, Metric::Expired, Metric::Errors];
-
-/// Whether any value above zero means that clients were harmed.
-pub fn is_harm(kind: &Kind) -> bool {
-    kind.is_of_run() && (LOSSES.contains(&kind.metric) || kind.metric.is_in(View::Harm))
 }
 
 /// The two-sided 99.9 % quantile of Student's t. It is so high because a comparison looks at dozens of metrics. The

@@ -22,7 +22,15 @@ pub struct Kind {
     pub family: String,
 }
 
+/// The metrics that count records which did not reach their readers.
+pub const LOSSES: [Metric; 3] = [Metric::Lost, Metric::Expired, Metric::Errors];
+
 impl Kind {
+    /// Whether any value above zero means that clients were harmed.
+    pub fn is_harm(&self) -> bool {
+        self.is_of_run() && (LOSSES.contains(&self.metric) || self.metric.is_in(View::Harm))
+    }
+
     /// The metric of the whole run.
     pub fn of(metric: Metric) -> Self {
         let metric = metric.stored_as();
@@ -107,7 +115,7 @@ impl FromStr for Kind {
         let Some(metric) = Metric::find(&name).map(Metric::stored_as) else {
             let advice = match Metric::suggest(&name) {
                 Some(suggestion) => format!("did you mean `{suggestion}`?"),
-                None => format!("the metrics are: {}", Metric::list()),
+                None => Metric::WHERE_LISTED.to_owned(),
             };
             return Err(KindError::Unknown { name, advice });
         };

@@ -17,7 +17,7 @@ use collections::{SortedMap, SortedSet, StableSort};
 use scenario::Metric;
 
 pub use amount::{Amount, Amounts, Ranking};
-pub use kind::{Kind, KindError, SLOS, slo_key};
+pub use kind::{Kind, KindError, LOSSES, SLOS, slo_key};
 pub use record::of_measured;
 pub use stored::of_result;
 pub use unit::Unit;

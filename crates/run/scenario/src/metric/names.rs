@@ -36,15 +36,13 @@ impl Metric {
 
     /// The name or alias that an unknown name probably means.
     pub fn suggest(name: &str) -> Option<&'static str> {
+        // Monitoring tools put the client before the metric, as in `consumer-lag`.
+        let name = name.strip_prefix("consumer-").or(name.strip_prefix("consumer_")).unwrap_or(name);
         closest(name, &Vec::from_iter(NAMES.iter().map(|(known, _)| known.as_str())))
     }
 
-    /// One name for each row of the table, for an error message.
-    pub fn list() -> String {
-        let mut rows = Self::all();
-        rows.dedup_by_key(|metric| metric.spec().name);
-        Vec::from_iter(rows.into_iter().map(Self::name)).join(", ")
-    }
+    /// For error messages.
+    pub const WHERE_LISTED: &str = "docs/reference/generated/metrics.md lists all metrics";
 
     /// The name in reports and stored files.
     pub fn name(self) -> String {

@@ -175,7 +175,7 @@ metrics! {
     Crashes = metric("crashes", Count, Sum, ConsumerGroup).scopes(&[Reader]).shown(&[Compare, Whatif]);
     /// Poison records that consumers sent to a dead-letter topic, in all phases
     DeadLetters = metric("dead-letters", Count, Sum, ConsumerGroup).scopes(&[Reader]).shown(&[Harm]);
-    /// Poison records that consumers skipped without sending them to a dead-letter topic, in all phases
+    /// Poison records that consumers dropped, in all phases. Records skipped by an offset reset count as `unread`
     Skipped = metric("skipped", Count, Sum, ConsumerGroup).scopes(&[Reader]).shown(&[Harm]);
 
     // The state of the cluster

@@ -182,7 +182,7 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
 
 fn suggest_metric(mut error: ParseError, name: &str) -> ParseError {
     error.label = Metric::suggest(name).map(|best| format!("did you mean `{best}`?"));
-    error.notes.push(format!("metrics: {}", Metric::list()));
+    error.notes.push(Metric::WHERE_LISTED.to_owned());
     error
 }
 

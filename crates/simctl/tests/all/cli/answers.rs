@@ -300,7 +300,7 @@ fn a_fault_takes_the_hosts_of_a_rack() {
     let kill = |rack: &str| format!(r#"run small.toml --seed 1 --set timeline.faults=[{{at="steady",kill="{rack}"}}]"#);
     workdir.run(&kill("rack(west)"), 0, "kill b3");
     workdir.run(&kill("except(rack(=<b>))"), 0, "kill b3");
-    workdir.run(&kill("rack(=<b>)"), 2, "2 of 3 voters");
+    workdir.run(&kill("rack(=<b>)"), 2, "2 of 3 controller quorum voters");
     workdir.run(&kill("rack(wesst)"), 2, "did you mean `west`");
 }
 

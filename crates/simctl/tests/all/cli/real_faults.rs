@@ -32,7 +32,7 @@ timeline.faults = [{ at = "there + 1s", roll = "b1", to = "other" }, { at = "bac
     workdir.run("run t.toml --on local", 2, "--broker for the other broker");
 
     workdir.write("t.toml", &text.replace(r#""back", for = "2min""#, r#""back", for = "1ms""#));
-    workdir.run("run t.toml --seed 1", 4, "the phase back ran out");
+    workdir.run("run t.toml --seed 1", 4, "phase back ended before");
     workdir.write("t.toml", &text.replace(r#"at = "back""#, r#"at = "there""#));
     workdir.run("check t.toml", 2, "no `roll` to wait for");
 }

@@ -60,3 +60,29 @@ fn a_violation_has_its_timeline_and_the_commands_that_reproduce_it() {
     let phrases = [PLANT, "acked-durable", "timeline", "<- first violation", "settings", "simctl shrink", "\nrepro "];
     assert_in_order(&screen, "FAIL", &phrases);
 }
+
+#[test]
+fn a_pass_names_its_harm_and_precedes_the_warnings() {
+    let workdir = workdir(r#"slo = ["lost == 0"]"#);
+    let consumer = r#"load.r = { consume = "orders", group = "g", process = "500ms" }"#;
+    let fragile = r#"topics.fragile = { partitions = 1, replicas = 1, config = { "min.insync.replicas" = 2 } }"#;
+    workdir.write("s.toml", &format!("{}{consumer}\n{fragile}\n", workdir.read("s.toml").replace("6s", "30s")));
+
+    let mut simctl = crate::program::with_default_output();
+    let (reader, writer) = std::io::pipe().unwrap();
+    simctl.current_dir(workdir.path("")).args(["run", "s.toml", "--seed", "1"]);
+    assert!(simctl.stdout(writer.try_clone().unwrap()).stderr(writer).status().unwrap().success());
+    drop(simctl);
+
+    let output = std::io::read_to_string(reader).unwrap();
+    assert_in_order(&output, "", &["PASS", "but note: lag-growth", "\n  faults ", "\nagain ", "\nwarning[S"]);
+}
+
+#[test]
+fn common_mistakes_get_a_short_suggestion() {
+    let workdir = workdir(r#"slo = ["consumer-lag < 5"]"#);
+    workdir.write("server.properties", "node.id=1\n");
+    workdir.run("run s.toml", 2, "did you mean `lag`?");
+    workdir.run("run server.properties", 2, "--config server.properties");
+    workdir.run("run idle --plant trunc_to_h", 2, "did you mean `trunc_to_hw`?");
+}

@@ -265,7 +265,7 @@ timeline.faults = [{{ at = "work + 2s", pause = "b1" }}]"#
     workdir.run("clean", 0, "the run is still active");
     drop(killed);
     workdir.run(&format!("{run} --dry-run"), 2, "wavetank-mine-orders already exists");
-    workdir.run("clean --dry-run", 0, "would end pause of b1, delete the topic wavetank-mine-orders");
+    workdir.run("clean --dry-run", 0, "would heal the pause fault on b1, delete the topic wavetank-mine-orders");
     workdir.run("clean", 0, "1 fault ended, 1 topic and 1 group deleted");
     assert_eq!(calls().lines().last(), Some("end"));
     workdir.run(&format!("{run} --dry-run"), 0, "nothing was changed");

@@ -110,8 +110,8 @@ function keyFigures(scenarios) {
   if (scenarios.length !== 1 || scenarios[0].has_swarm) return searchFigures();
   /** @type {Row[]} */
   const figures = scenarios[0].figures;
-  return figures.filter((it) => ["throughput", "p99", "e2e-p99", "outage", "recovered"].includes(it.key)).map((it) =>
-    ({ name: `median ${it.name}`, value: it.shown.median, note: `worst ${it.shown.worst}, seed ${it.seed}` }));
+  return figures.filter((it) => ["throughput", "p99", "e2e-p99", "outage", "recovered"].includes(it.key) || (it.is_harm && it.worst > 0)).map((it) =>
+    ({ name: `median ${it.name}`, is_bad: it.is_harm, value: it.shown.median, note: `worst ${it.shown.worst}, seed ${it.seed}` }));
 }
 
 function sweepPage() {

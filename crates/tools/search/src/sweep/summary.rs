@@ -91,6 +91,7 @@ impl Summary {
             json["key"] = kind.key.as_str().into();
             json["name"] = row.name().into();
             json["meaning"] = kind.meaning.as_str().into();
+            json["is_harm"] = kind.is_harm().into();
             json["unit"] = kind.unit.word().into();
             json["shown"] =
                 json!({ "median": show(spread.median), "p99": show(spread.p99), "worst": show(spread.worst) });

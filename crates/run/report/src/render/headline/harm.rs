@@ -12,7 +12,7 @@ use crate::measure::lag_trend::LagTrend;
 use crate::result::RunResult;
 use crate::text::format::{count, rate};
 
-pub(super) fn key_metrics(result: &RunResult) -> Vec<KeyMetric> {
+pub(crate) fn key_metrics(result: &RunResult) -> Vec<KeyMetric> {
     let readers = &result.delivery.readers;
     let applications = &result.delivery.applications;
     let mut metrics = Vec::from_iter(lag_growth(result));

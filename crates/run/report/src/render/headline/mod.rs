@@ -1,7 +1,7 @@
 //! The top of a run's report, in the terminal and on its page: the reason of the verdict, the key metrics, and
 //! warnings.
 
-mod harm;
+pub(crate) mod harm;
 mod key_metric;
 mod loops;
 pub(crate) mod warnings;

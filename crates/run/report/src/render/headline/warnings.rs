@@ -34,6 +34,7 @@ pub(crate) fn of_outcome(result: &RunResult) -> Vec<String> {
     warnings.extend(result.delivery.applications.iter().flat_map(loops::of));
     warnings.extend(harm::vanished_offsets(result));
     warnings.extend(harm::slow_consumers(result));
+    warnings.extend(result.measured.groups.iter().filter_map(|group| open_stall(result, group)));
     warnings.extend(unserved(result));
     warnings.extend(refused_commits(result));
     warnings.extend(late_readers(result));
@@ -66,7 +67,6 @@ pub(crate) fn of_measurements(result: &RunResult) -> Vec<String> {
             warnings.extend([backlog, spill].into_iter().flatten().map(|text| format!("{head}: {text}")));
         }
     }
-    warnings.extend(result.measured.groups.iter().filter_map(|group| open_stall(result, group)));
     warnings
 }
 

@@ -7,7 +7,7 @@ use unicode_width::UnicodeWidthStr;
 use crate::measure::lower_bounds::{LowerBounds, marked};
 use crate::measure::responses::Responses;
 use crate::measure::{FaultRow, Totals};
-use crate::render::headline::{Headline, warnings};
+use crate::render::headline::{Headline, harm, warnings};
 use crate::render::terminal::page::{Style, WIDTH, seconds};
 use crate::render::terminal::screen::layout::{Priority, Screen, labelled, paragraph, rendered};
 use crate::render::terminal::screen::violation::{Failure, add_evidence, add_failure, add_other_violations};
@@ -30,7 +30,7 @@ pub fn of_run(result: &RunResult, plan: &Scenario, failure: Option<Failure<'_>>,
     let headline = Headline::of(result);
     let bounds = LowerBounds::of(result);
     let failure = failure.or(result.violation().map(|(check, violation)| (check.slug.as_str(), violation)));
-    let mut screen = Screen::new(result.verdict, &headline.reason, &subject(result), style);
+    let mut screen = Screen::new(result.verdict, &reason(result, &headline), &subject(result), style);
 
     match failure {
         // The verdict line already names the violation of a program.
@@ -67,6 +67,16 @@ pub fn of_run(result: &RunResult, plan: &Scenario, failure: Option<Failure<'_>>,
         add_tables(&mut screen, result, &bounds);
     }
     screen
+}
+
+/// A pass covers only invariants and SLOs, so its line also names the work that was left undone or done twice.
+fn reason(result: &RunResult, headline: &Headline) -> String {
+    let harms = harm::key_metrics(result).into_iter().filter(|metric| metric.is_bad);
+    let harms = Vec::from_iter(harms.map(|metric| format!("{} {}", metric.name, metric.value)));
+    if result.verdict != Verdict::Pass || harms.is_empty() {
+        return headline.reason.clone();
+    }
+    format!("{}; but note: {}", headline.reason, harms.join(", "))
 }
 
 /// For example `kip-101, seed 28, 39.6s simulated, injected bug trunc_to_hw`.
@@ -132,18 +142,22 @@ fn add_hints(screen: &mut Screen, result: &RunResult) {
 fn add_faults(screen: &mut Screen, result: &RunResult) {
     let end_ns = result.windows.last().map_or(0, |window| window.end_ns);
     let mut phrases = Vec::new();
-    for FaultRow { span, recover_ns, .. } in &result.measured.faults {
+    for FaultRow { span, recover_ns, recover_after_ns, .. } in &result.measured.faults {
         let outcome = match recover_ns {
             _ if span.hits == 0 => ", no effect".to_owned(),
             _ if span.kind == "roll" => {
                 format!(", took {}", marked(span.end_ns.saturating_sub(span.start_ns), span.end_ns >= end_ns))
             }
             Some(nanos @ 1..) => format!(", recovered after {}", duration(*nanos)),
-            _ => String::new(),
+            Some(0) => String::new(),
+            None => match recover_after_ns {
+                Some(nanos @ 1..) => format!(", not recovered after {}", duration(*nanos)),
+                _ => String::new(),
+            },
         };
         phrases.push(format!("{} {}{outcome}", seconds(span.start_ns), span.what));
     }
-    screen.add_labelled(Priority::Answer, "faults", &first_of(phrases));
+    screen.add_labelled(Priority::Cause, "faults", &first_of(phrases));
 }
 
 /// The longest outage, with its causes.
@@ -156,7 +170,7 @@ fn add_outage(screen: &mut Screen, result: &RunResult, bounds: &LowerBounds) {
         text += &format!(" (the longest of {})", result.outages.len());
     }
     screen.add_labelled(Priority::Cause, "outage", &text);
-    for (cause, (label, priority)) in outage.causes.iter().zip([("cause", Priority::Cause), ("", Priority::Extra)]) {
+    for (cause, (label, priority)) in outage.causes.iter().zip([("cause", Priority::Cause), ("", Priority::Detail)]) {
         screen.add_block(priority, &labelled(label, cause), None, true);
     }
 }

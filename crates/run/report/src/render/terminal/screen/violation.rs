@@ -28,7 +28,9 @@ pub(super) fn add_evidence(screen: &mut Screen, violation: &ViolationRow) {
     screen.make_room_for_failure();
     for (index, (label, text)) in violation.details().enumerate() {
         let priority = if index < MAIN_EVIDENCE { Priority::Cause } else { Priority::Answer };
-        screen.add_block(priority, &labelled(printed(label), text), Some("detail"), label.is_empty());
+        // In the timeline, `cut` is a network fault.
+        let word = if label == "cut" { "truncate" } else { printed(label) };
+        screen.add_block(priority, &labelled(word, text), Some("detail"), label.is_empty());
     }
     if violation.count > 1 {
         let count = grouped(violation.count.cast_signed());
