@@ -9,6 +9,7 @@
 //! - Or both sides have only a lower bound, which no further seed can change.
 //!
 //! A data loss that only a rare seed shows has fewer chances to appear. The output says so.
+
 use report::metrics::LOSSES;
 
 use crate::shared::answers::pairs::{Call, Difference};

@@ -49,5 +49,5 @@ async fn delegate(mut process: Process) -> Exit {
 fn only_a_body_may_have_nodes_of_its_own() {
     test("once = true", "", delegate).assert_passes([1]);
     let report = test("", "", delegate).run(1).unwrap();
-    assert!(!report.passed() && report.to_string().contains("10.0.0.1 is not a program instance"), "{report}");
+    assert!(!report.passed() && report.to_string().contains("10.0.0.1 is no instance"), "{report}");
 }

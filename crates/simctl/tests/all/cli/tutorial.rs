@@ -14,7 +14,7 @@
 use std::collections::BTreeSet;
 
 use crate::cli::support::Workdir;
-use crate::cli::{elsewhere, repository, text};
+use crate::cli::{repository, text};
 
 const GAP: &str = "…";
 
@@ -98,7 +98,8 @@ fn the_tutorial_prints_what_its_page_shows_and_ends_with_a_pass() {
         assert_eq!(language, "console", "a block that the test would not try:\n{block}");
         let (prompt, shown) = block.split_once('\n').expect("a command");
         let command = prompt.strip_prefix("$ simctl ").expect("a command of simctl");
-        let output = elsewhere(&workdir.path(""), &command.split(' ').collect::<Vec<_>>());
+        let mut simctl = crate::program::with_default_output();
+        let output = simctl.current_dir(workdir.path("")).args(command.split(' ')).output().unwrap();
         let stdout = text(&output.stdout);
         let stderr = text(&output.stderr);
         assert!(matches!(output.status.code(), Some(0 | 3)) && !stderr.contains("warning["), "{prompt}\n{stderr}");

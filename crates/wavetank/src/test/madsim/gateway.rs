@@ -196,7 +196,7 @@ async fn accept(server: String, connections: Arc<Mutex<Connections>>, mailbox: M
     while let Ok((stream, peer)) = listener.accept().await {
         let mut known = lock(&connections);
         let Some(host) = known.hosts.get(&peer.ip()).or(known.suite.as_ref()).cloned() else {
-            let why = "is not a program instance; only a program with `once = true` can have nodes of its own";
+            let why = "is no instance; only a program with `once = true` can have nodes of its own";
             mailbox.push(Input::Interrupted { why: format!("the node of madsim at {} {why}", peer.ip()) });
             continue;
         };
