@@ -1,11 +1,12 @@
 //! Shortens the warnings about a scenario to a few lines, which follow the answer.
 
 use history::counted;
-use scenario::{Problems, Source};
+use scenario::{Problems, Source, code};
 
-use crate::shared::answers::screen::paragraph;
+use crate::shared::answers::screen::{paragraph, shorten};
 
 const MAX_TITLE_LINES: usize = 3;
+const MAX_TITLE_WIDTH: usize = 220;
 
 #[derive(Default)]
 pub struct DeferredWarnings {
@@ -17,7 +18,15 @@ impl DeferredWarnings {
     pub fn add(&mut self, problems: &Problems, source: &Source) {
         for problem in &problems.list {
             let rendered = Problems { list: vec![problem.clone()] }.render(source, false);
-            let title = paragraph("", rendered.lines().next().unwrap_or_default());
+            let mut text = rendered.lines().next().unwrap_or_default().to_owned();
+            // Ignored properties limit the answer, and their names are in the note.
+            if problem.code == code::UNKNOWN_PROPERTY
+                && let Some(names) = problem.notes.first()
+            {
+                text.push_str(&format!(": {names}"));
+            }
+
+            let title = paragraph("", &shorten(&text, MAX_TITLE_WIDTH));
             if self.title_lines.len() + title.len() <= MAX_TITLE_LINES {
                 self.title_lines.extend(title);
             } else {
@@ -34,5 +43,25 @@ impl DeferredWarnings {
             lines.push("`simctl check` and -v show the position and a suggestion".to_owned());
         }
         lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ignored_properties_are_named_and_further_warnings_are_counted() {
+        let source = Source { path: "s.toml".into(), text: "a = 1".into(), sets_from: 5 };
+        let mut problems = Problems::default();
+        for _ in 0..5 {
+            problems.warning(code::UNKNOWN_PROPERTY, 0..1, "no effect").note("num.io.threads");
+        }
+
+        let mut warnings = DeferredWarnings::default();
+        warnings.add(&problems, &source);
+        let lines = warnings.lines();
+        assert_eq!(lines[0], "warning[S030]: no effect: num.io.threads");
+        assert!(lines.len() == 4 && lines[3].starts_with("2 warnings not shown"), "{lines:?}");
     }
 }

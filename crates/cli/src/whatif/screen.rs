@@ -28,6 +28,7 @@ impl Change<'_> {
     /// Lost records matter most, then outages, whatever their relative change.
     fn priority(&self) -> u8 {
         match self.difference.kind.metric {
+            Metric::LagGrowth => 2,
             metric if LOSSES.contains(&metric) || metric.is_in(View::Harm) => 0,
             Metric::Unavailable => 1,
             _ => 2,
@@ -156,7 +157,7 @@ mod tests {
     fn a_small_regression_is_shown_among_many_large_improvements() {
         let change = |key: &str, after| difference(key, &[100.0], &[after], 0.05);
         let mut differences = Vec::from_iter((0..40).map(|load| change(&format!("p99(load{load})"), 10.0)));
-        differences.extend([change("fencings", 110.0), change("outage", 50.0)]);
+        differences.extend([change("fencings", 110.0), change("outage", 50.0), change("lag-growth", 1.0)]);
         let worst = vec![None; differences.len()];
         let not_recovered = Default::default();
         let case = ComparedCase { name: "pause".to_owned(), differences, main: Vec::new(), worst, not_recovered };
