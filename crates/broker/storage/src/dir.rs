@@ -18,7 +18,7 @@ use runtime::{DirEntry, Disk};
 use crate::checksums::{INDEX_CHECKSUMS, IndexChecksums};
 use crate::config::{Cleaner, OpenHow};
 use crate::error::{DiskError, OpenError, describe_damage};
-use crate::names::{DirKind, FileName, Kind, join, partition_dir, renamed_dir};
+use crate::names::{DirKind, FileName, Kind, join, original_partition, partition_dir, renamed_dir};
 use crate::properties::MetaProperties;
 
 /// The checkpoint files of a log directory.
@@ -252,8 +252,7 @@ impl LogDir {
     }
 
     async fn note_future(&mut self, dir: String) -> Result<(), OpenError> {
-        let original = dir.rsplit_once('.').and_then(|(original, _)| DirKind::parse(original));
-        let Some(DirKind::Partition(partition)) = original else { return Ok(()) };
+        let Some(partition) = original_partition(&dir) else { return Ok(()) };
         let topic_id = match self.topic_id(&dir).await {
             Err(OpenError::Malformed { .. }) => None,
             read => read?,

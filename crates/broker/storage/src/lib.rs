@@ -46,7 +46,7 @@ pub use error::{AppendError, DiskError, LogError, NoRoomToSpare, OpenError};
 pub use event::{Assigned, LogEvent, Newest, ReadData, Reading, Ticket, Token};
 pub use load::{CutAt, Recovery};
 pub use moving::{CopyError, LogCopy, MovableDisk};
-pub use names::{DirKind, partition_dir, renamed_dir};
+pub use names::{DirKind, original_partition, partition_dir, renamed_dir};
 pub use properties::{MetaProperties, PropertiesError, unescaped};
 pub use quorum_state::{QuorumState, QuorumStateError, QuorumStateFile};
 pub use removal::remove_files;

@@ -157,6 +157,15 @@ impl DirKind {
     }
 }
 
+/// The partition whose directory [`renamed_dir`] has given this name.
+pub fn original_partition(renamed: &str) -> Option<TopicPartition> {
+    let (original, _) = renamed.rsplit_once('.')?;
+    match DirKind::parse(original)? {
+        DirKind::Partition(partition) => Some(partition),
+        _ => None,
+    }
+}
+
 /// The name of a partition's directory.
 pub fn partition_dir(partition: &TopicPartition) -> String {
     format!("{}-{}", partition.topic, partition.partition)

@@ -114,7 +114,6 @@ pub const REASONS: &[&[DocumentedReason]] = &[
     crate::checks::security::permissions::REASONS,
     crate::checks::storage::cleaner_work::REASONS,
     crate::checks::storage::compaction::REASONS,
-    crate::checks::storage::directories::REASONS,
     crate::checks::storage::recovery::REASONS,
     crate::checks::transactions::logs::REASONS,
     crate::checks::transactions::stuck::REASONS,

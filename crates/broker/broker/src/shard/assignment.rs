@@ -390,7 +390,11 @@ impl Shard {
         }
         if self.index == 0 {
             for dir in storage.startup.to_delete.clone() {
-                self.delete_later(directory, dir);
+                if self.may_prove_unseen_copy(image, &dir) {
+                    instrument::sometimes!("retired_original_kept_at_start");
+                } else {
+                    self.delete_later(directory, dir);
+                }
             }
         }
     }

@@ -112,11 +112,17 @@ impl Shard {
             MoveEnd::Abandoned if matches!(stage, MoveStage::Switching { .. }) => self.forget_offsets(to, &name),
             MoveEnd::Abandoned | MoveEnd::InDoubt { .. } => {}
         }
+        let is_removed = matches!(stage, MoveStage::Switching { is_removed: true });
         if matches!(end, MoveEnd::Moved | MoveEnd::InDoubt { is_retired: true }) {
             self.forget_offsets(from, &name);
-            self.delete_later(from, renamed_dir(&partition_dir(&name), suffix, "delete"));
+            if end == MoveEnd::Moved || is_removed {
+                self.delete_later(from, renamed_dir(&partition_dir(&name), suffix, "delete"));
+            } else {
+                // The copy may still be a future log. Only the retired original proves that it is complete.
+                instrument::sometimes!("retired_original_kept");
+            }
         }
-        if matches!(stage, MoveStage::Switching { is_removed: true }) {
+        if is_removed {
             disk.end_move();
             self.take_out(name.clone(), false);
             return self.removed(&name, None);

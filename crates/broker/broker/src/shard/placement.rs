@@ -9,7 +9,7 @@ use metadata::directory::{LOST, MIGRATING, UNASSIGNED, mark_missing};
 use protocol::{TopicIdPartition, TopicPartition, Uuid};
 use replication::Event;
 use runtime::Fact;
-use storage::partition_dir;
+use storage::{original_partition, partition_dir};
 use tokio::sync::oneshot;
 
 use super::checkpoint::Report;
@@ -98,6 +98,27 @@ impl Shard {
             name.topic != METADATA_TOPIC && owner(&name.topic, name.partition, self.count) == self.index
         });
         all
+    }
+
+    /// Whether a `-delete` directory may be the retired original of a copy on a disk that could not be opened. A later
+    /// start needs it as the proof that the copy is complete.
+    pub fn may_prove_unseen_copy(&self, image: &Image, deleted: &str) -> bool {
+        let directories = &self.ctx.directories;
+        if directories.unopened == 0 {
+            return false;
+        }
+        let Some(name) = original_partition(deleted) else { return false };
+
+        for directory in &directories.all {
+            let storage = &directory.storage;
+            if storage.startup.partitions.iter().any(|log| log.partition == name)
+                || storage.dir.futures().iter().any(|future| future.retired_original() == deleted)
+            {
+                return false;
+            }
+        }
+        let registration = image.topic_named(&name.topic).and_then(|topic| topic.partitions.get(&name.partition));
+        registration.is_some_and(|registration| registration.replicas.contains(&self.ctx.node))
     }
 
     fn choose_copy(

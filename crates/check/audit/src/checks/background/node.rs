@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use collections::SortedMap;
+use history::hosts::partition_of;
 use history::topics::name_of;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition, Uuid};
@@ -26,6 +27,9 @@ check::reasons! {
     pub DAMAGED: Unchecked = "work-needs-corrupt-file", "a fault corrupted data that the background work may need";
     /// Used by `work-done`. Covers overdue work that needs a file descriptor, if `hardware.open_files` is set.
     pub FEW_FILES: Unchecked = "file-descriptors-limited", "the process may have run out of file descriptors";
+    /// Used by `work-done`. Covers a previous replica's log in an offline directory, a replica whose previous directory
+    /// failed before the end of a move, and the future log and the retired original of an offline replica.
+    pub OUT_OF_REACH: ByDesign = "log-directory-failed", "the background work needs a failed log directory";
 }
 
 /// The longest pause between two attempts to connect: `reconnect.backoff.max.ms` with its jitter.
@@ -110,6 +114,15 @@ impl<'a> Node<'a> {
         self.model.replaced_disks.contains(&process.node)
             && process.disks.offline_replicas.contains(&key)
             && if is_marked { state.leader < 0 } else { process.running.is_none() }
+    }
+
+    /// Whether a `-future` or `-delete` directory belongs to a replica that the broker has taken offline.
+    pub fn is_of_offline_replica(&self, renamed: &str) -> bool {
+        let Some(original) = renamed.rsplit_once('.').and_then(|(name, _)| partition_of(name)) else { return false };
+        self.process.disks.offline_replicas.iter().any(|(topic_id, partition)| {
+            *partition == original.partition
+                && self.model.topics.get(topic_id).is_some_and(|topic| original.topic == name_of(topic))
+        })
     }
 
     pub fn new(

@@ -8,7 +8,7 @@ use protocol::TopicPartition;
 use protocol::topics::METADATA_TOPIC;
 use runtime::observation::ReplicaRole;
 
-use crate::checks::background::node::{DAMAGED, FEW_FILES, Node};
+use crate::checks::background::node::{DAMAGED, FEW_FILES, Node, OUT_OF_REACH};
 use crate::model::metadata::Registered;
 use crate::model::node::host::directory_of;
 
@@ -69,7 +69,8 @@ pub fn remove_logs(node: &Node<'_>) {
     for (name, directory) in node.directories {
         let worker = node.worker.named(name);
         if name.ends_with("-delete") {
-            worker.tried_once_in(name).must_finish(
+            // The retired original of a move proves to the next start that the copy is complete.
+            worker.unless(node.is_of_offline_replica(name), OUT_OF_REACH).tried_once_in(name).must_finish(
                 node.settings.delete_delay(),
                 REPLICA_DIRECTORY,
                 format_args!("{name} still exists"),

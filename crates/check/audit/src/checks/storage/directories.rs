@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use history::hosts::partition_of;
 use protocol::{TopicPartition, Uuid};
 
 use crate::checks::background::backlog::Worker;
-use crate::checks::background::node::{DAMAGED, FEW_FILES, Node, Nodes, RECONNECT};
+use crate::checks::background::node::{DAMAGED, FEW_FILES, Node, Nodes, OUT_OF_REACH, RECONNECT};
 use crate::model::metadata::Registered;
 use crate::model::metadata::replay::MetadataBroker;
 use crate::model::node::host::directory_of;
@@ -34,12 +33,6 @@ check::rules! {
     /// new replica gets.
     DIRECTORY_ASSIGNMENT = "work-done/directory-assignment",
         "a broker did not report a replica's log directory to the controller";
-}
-
-check::reasons! {
-    /// Used by `work-done`. Covers a previous replica's log in an offline directory, a replica whose previous directory
-    /// failed before the end of a move, and the move of an offline replica.
-    OUT_OF_REACH: ByDesign = "log-directory-failed", "the background work needs a failed log directory";
 }
 
 /// A broker with several log directories.
@@ -108,17 +101,6 @@ impl Broker<'_> {
         }
     }
 
-    /// The future log of an offline replica may be its only copy, so it stays.
-    fn is_of_offline_replica(&self, future_log: &str) -> bool {
-        if let Some((name, _)) = future_log.rsplit_once('.')
-            && let Some(partition) = partition_of(name)
-            && let Some(topic_id) = self.node.model.metadata.ids.get(&partition.topic)
-        {
-            return self.node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition));
-        }
-        false
-    }
-
     /// Whether a log in this directory belongs to a former replica: a reassignment has taken that away, and the broker
     /// cannot remove the log.
     fn is_left_over(&self, directory: &DirectorySnapshot, key: (Uuid, i32), log: &str) -> bool {
@@ -133,7 +115,8 @@ impl Broker<'_> {
         let mut last = None;
         for file in self.node.host.files.iter().filter(|file| file.directory().ends_with("-future")) {
             let name = file.directory();
-            if self.is_of_offline_replica(name) {
+            // The future log of an offline replica may be its only copy, so it stays.
+            if self.node.is_of_offline_replica(name) {
                 asking.named(name).unless(true, OUT_OF_REACH).must_finish(
                     self.patience,
                     DIRECTORY_MOVE,

@@ -99,6 +99,22 @@ fn an_offline_replica_holds_up_only_its_own_move() {
 }
 
 #[test]
+fn only_an_offline_replica_keeps_its_retired_original() {
+    let retired = |topic| {
+        let mut lab = lab();
+        lab.properties.insert("log.segment.delete.delay.ms".into(), "1000".into());
+        lab.change(with!(PartitionChangeRecord { isr: Some(vec![1]) }));
+        fail(&mut lab, "data");
+        lab.fact(2, Fact::ReplicaOffline { partition: orders(), topic_id: ORDERS });
+        lab.file(2, &format!("{topic}-0.0123-delete/partition.metadata"), 1);
+        lab.wait(3_000);
+        lab.checker.tally().first().map(|it| it.rule_name().to_owned())
+    };
+    assert_eq!(retired("orders"), None);
+    assert_eq!(retired("audit").as_deref(), Some("work-done/replica-directory"));
+}
+
+#[test]
 fn a_replica_is_offline_only_with_its_directory_and_then_leaves_the_isr() {
     let offline = |directory| {
         let mut lab = lab();
