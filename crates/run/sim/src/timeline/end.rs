@@ -16,17 +16,7 @@ impl Driver<'_> {
         // started again.
         for _ in 0..2 {
             faults::end_all(self);
-            if !self.stopping.is_empty() {
-                // No fault starts a node that has given up.
-                for host in names.iter() {
-                    if self.cluster.start(host) {
-                        instrument::sometimes!("node_started_for_pending_stop");
-                    }
-                }
-            }
-            // The checkers evaluate a stop that takes longer than a minute.
-            self.await_stops(1_200).await;
-            self.stopping.clear();
+            self.finish_stops(&names).await;
         }
         self.release_all();
         self.timeline.cancel();
@@ -41,6 +31,23 @@ impl Driver<'_> {
         self.topics.are_faults_over = true;
         self.await_topics(1_200).await;
         self.note("everything is healed".to_owned());
+    }
+
+    /// Waits up to a minute for the hosts that are stopping. The checkers evaluate a stop that takes longer.
+    async fn finish_stops(&mut self, hosts: &[String]) {
+        for _ in 0..6 {
+            if self.stopping.is_empty() {
+                return;
+            }
+            // A stop may need a controller that has given up, or that has just finished its own stop.
+            for host in hosts {
+                if self.cluster.start(host) {
+                    instrument::sometimes!("node_started_for_pending_stop");
+                }
+            }
+            self.await_stops(200).await;
+        }
+        self.stopping.clear();
     }
 
     /// The timeline is over. Records which faults have waited in vain.
