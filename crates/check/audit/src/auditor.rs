@@ -180,6 +180,12 @@ impl Auditor {
         self.model.before_disk_change(node, change, keeps_metadata_log);
     }
 
+    /// Whether the metadata name the log directories of a broker.
+    pub fn has_directory_ids(&mut self, node: NodeId) -> bool {
+        self.flush();
+        self.model.has_directory_ids(node)
+    }
+
     /// Whether a data-loss event has affected this transactional id, and all such events are over.
     pub fn is_past_data_loss(&mut self, transactional_id: &Str) -> bool {
         self.flush();

@@ -206,6 +206,11 @@ impl Model {
         self.next_disk_change = Some((change, keeps_metadata_log));
     }
 
+    /// Whether the metadata name the log directories of a broker, which they do from `metadata.version` 3.7-IV2.
+    pub fn has_directory_ids(&self, node: NodeId) -> bool {
+        self.metadata.state.brokers.get(&node.0).is_none_or(|broker| !broker.directories().is_empty())
+    }
+
     fn replace_disk(&mut self, event: &Stamped) {
         let (change, keeps_metadata_log) = self.next_disk_change.take().unzip();
         self.replaced_disks.insert(event.node);
@@ -218,7 +223,15 @@ impl Model {
             self.change = Change::MetadataLogLost;
         }
 
-        let harm = if change == Some(DiskChange::OtherId) { Harm::OtherDirectory } else { Harm::Crash };
+        let harm = match change {
+            Some(DiskChange::Emptied) => Harm::OtherDirectory,
+            Some(DiskChange::OtherId) if self.has_directory_ids(event.node) => Harm::OtherDirectory,
+            Some(DiskChange::OtherId) => {
+                instrument::sometimes!("disk_change_undetectable");
+                Harm::Crash
+            }
+            Some(DiskChange::SameId) | None => Harm::Crash,
+        };
         for replica in self.partitions.replicas_on(event.node) {
             replica.stored.add_harm(harm);
             // A duplicate broker has a copy of the files. The next start tells which are there.

@@ -129,7 +129,9 @@ impl Model {
             Fact::RequestAbandoned(request) => self.note_disturbed_link(request, fact.at()),
             Fact::Hindered { by: Hindrance::FullDisk, .. } => {
                 let until = self.clocks.of(&fact.host).failing_until();
-                known::of(&mut self.hosts, &fact.host).failing_until.insert(String::new(), until);
+                let host = known::of(&mut self.hosts, &fact.host);
+                host.failing_until.insert(String::new(), until);
+                host.has_had_full_disk = true;
             }
             Fact::FileDamaged { path, next } => {
                 if let Some(node) = self.nodes.get_mut(&fact.node) {

@@ -65,7 +65,7 @@ impl Driver<'_> {
                 self.with_watch(|watch| watch.processes.misconfigured.insert(node_id(host)));
             }
             let bad = BadStart { index, host: host.clone(), mistake, saved };
-            self.announce_disk_change(&bad);
+            self.announce_disk_change(&bad, mistake == Mistake::Unmounted);
             self.processes.bad_starts.push(bad);
         }
         faults
@@ -109,13 +109,14 @@ impl Driver<'_> {
             }
             self.cluster.drop_directory(self.scenario, host, None);
             self.with_watch(|watch| watch.processes.misconfigured.remove(&node_id(host)));
-            self.announce_disk_change(&bad);
+            self.announce_disk_change(&bad, false);
             self.timeline.faults[index].down.push(bad.host);
         }
     }
 
     /// Deletes from a returning disk the logs that the broker is copying to another one, as Kafka's operator must.
     /// Until such a replica is in sync, the metadata may name either log, and the checks could not tell which serves.
+    /// Before `metadata.version` 3.7-IV2 the metadata name neither, and the broker keeps the replica offline.
     fn remove_ambiguous_duplicates(&self, host: &str, device: &str) {
         let id = self.cluster.id(host).expect("a host of the cluster");
         let mut duplicates = SortedSet::new();
@@ -123,8 +124,11 @@ impl Driver<'_> {
             duplicates.extend(self.world.list_files(id, other).iter().filter_map(|file| partition_of_file(&file.path)));
         }
         self.with_watch(|watch| {
-            let partitions = &watch.cluster.partitions;
-            duplicates.retain(|partition| partitions.get(partition).is_some_and(|it| !it.isr.contains(&node_id(host))));
+            let node = node_id(host);
+            if watch.has_directory_ids(node) {
+                let partitions = &watch.cluster.partitions;
+                duplicates.retain(|partition| partitions.get(partition).is_some_and(|it| !it.isr.contains(&node)));
+            }
         });
 
         let mut image = self.world.copy_disk(id, device);
@@ -132,11 +136,15 @@ impl Driver<'_> {
         self.world.restore_disk(id, device, image);
     }
 
-    fn announce_disk_change(&self, BadStart { host, mistake, saved, .. }: &BadStart) {
+    fn announce_disk_change(&self, BadStart { host, mistake, saved, .. }: &BadStart, is_emptied: bool) {
         if mistake.changes_data() {
             let for_metadata = layout(self.scenario, host).for_metadata;
             let keeps_metadata_log = saved.iter().all(|(device, _)| *device != for_metadata);
-            let change = if *mistake == Mistake::OldCopy { DiskChange::SameId } else { DiskChange::OtherId };
+            let change = match mistake {
+                Mistake::OldCopy => DiskChange::SameId,
+                _ if is_emptied => DiskChange::Emptied,
+                _ => DiskChange::OtherId,
+            };
             self.with_watch(|watch| watch.before_disk_change(node_id(host), change, keeps_metadata_log));
             self.world.observe(self.cluster.id(host), Observation::DiskReplaced);
         }

@@ -160,6 +160,10 @@ impl Watch {
         self.audit(|auditor| auditor.before_disk_change(node, change, keeps_metadata_log));
     }
 
+    pub(crate) fn has_directory_ids(&mut self, node: NodeId) -> bool {
+        self.auditor.as_mut().is_none_or(|auditor| auditor.has_directory_ids(node))
+    }
+
     fn node_starts(&mut self, disk: &HostDisk) {
         let named = self.topics.rename_disk(disk);
         let disk = named.as_ref().unwrap_or(disk);

@@ -1,5 +1,7 @@
 //! The checkpoints of a broker follow its logs, and name no others.
 
+use std::time::Duration;
+
 use history::topics::name_of;
 use protocol::{Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
@@ -51,8 +53,12 @@ fn missing(file: &str, log: &Log<'_>, restored: Offset) -> Option<Offset> {
     }
 }
 
+pub fn high_watermark_interval(node: &Node<'_>) -> Duration {
+    node.settings.period("replica.high.watermark.checkpoint.interval.ms", 5_000)
+}
+
 pub fn write(node: &Node<'_>) {
-    let of_high_watermarks = node.settings.period("replica.high.watermark.checkpoint.interval.ms", 5_000);
+    let of_high_watermarks = high_watermark_interval(node);
     let of_logs = node.settings.time("log.flush.offset.checkpoint.interval.ms", 60_000);
     let begin_at = node.tasks_begin_at();
     let names: Vec<_> = node.logs.values().map(name).collect();

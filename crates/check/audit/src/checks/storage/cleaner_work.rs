@@ -11,8 +11,9 @@ use crate::disk::reader::checkpointed;
 check::rules! {
     /// The cleaner must compact as `min.cleanable.dirty.ratio` and `max.compaction.lag.ms` require, and advance its
     /// checkpoint. Deadline: `log.cleaner.backoff.ms` plus one cleaner pass. The deadline restarts when the cleaner
-    /// marks another log as uncleanable, or could have cleaned a log that was removed or truncated. Not checked: that
-    /// tombstones and markers are eventually removed.
+    /// marks another log as uncleanable, or could have cleaned a log that was removed or truncated. A checkpoint that
+    /// found the disk full has until the next high watermark checkpoint. Not checked: that tombstones and markers are
+    /// eventually removed.
     COMPACTION = "work-done/compaction", "a log was not compacted when compaction was due";
 }
 
@@ -57,7 +58,10 @@ pub fn compact(node: &Node<'_>, cleaning: Duration) {
     for due in &all {
         let Due { log, from, clean_bytes, dirty_bytes } = due;
         let detail = format_args!("{dirty_bytes} bytes from offset {from} on are dirty, {clean_bytes} are clean");
-        let period = node.settings.time("log.cleaner.backoff.ms", 15_000) + cleaning;
+        let mut period = node.settings.time("log.cleaner.backoff.ms", 15_000) + cleaning;
+        if log.maintenance.cleaned_to > *from && node.model.hosts[node.name()].has_had_full_disk {
+            period += checkpoint_work::high_watermark_interval(node);
+        }
         // The period has one turn for each log, but the cleaner may find the others dirty again.
         let is_busy = !log.worker.is_over(node.process.cleaned_besides(log.partition), cleaning);
         log.by_settings()

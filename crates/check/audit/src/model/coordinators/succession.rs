@@ -150,8 +150,14 @@ impl Succession {
         let is_down = |node: &NodeId| end.spoilt.contains(node);
         let is_damaged =
             |node: &NodeId| end.disks.iter().any(|disk| disk.node == *node && has_damaged_log(disk, &partition.name));
-        let takes_records =
-            !leader.is_none() && !isr.iter().any(is_down) && isr.len() >= self.min_isr.min(replicas.len());
+        let min_isr = self.min_isr.min(replicas.len());
+
+        // Followers that refuse a corrupt batch leave and rejoin the ISR again and again, and nothing is committed.
+        let is_stalled = partition.replica(*leader).is_some_and(|leader| {
+            let mut later = partition.committed.states.iter().filter(|it| it.at > leader.maintenance.high_watermark_at);
+            leader.stored.end > partition.committed.committed_end.0 && later.any(|state| state.isr.len() < min_isr)
+        });
+        let takes_records = !leader.is_none() && !isr.iter().any(is_down) && isr.len() >= min_isr && !is_stalled;
         !takes_records && replicas.iter().any(|node| is_down(node) || is_damaged(node))
     }
 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use collections::{SortedMap, SortedSet};
 use protocol::Uuid;
 use protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
-use runtime::WireMessage;
+use runtime::{Fact, WireMessage};
 
+#[derive(Default)]
 pub struct Disks {
     /// The disks on which the world has refused an operation.
     pub refusing: SortedSet<Arc<str>>,
@@ -28,6 +29,17 @@ impl Disks {
         offline_replicas: SortedSet::new(),
         served_from: SortedMap::new(),
     };
+
+    pub fn observe_failure(&mut self, fact: &Fact) {
+        match fact {
+            Fact::DiskRefused { device } => _ = self.refusing.insert(device.clone()),
+            Fact::DirectoryOffline { directory, .. } => _ = self.offline.insert(directory.clone()),
+            Fact::ReplicaOffline { partition, topic_id } => {
+                self.offline_replicas.insert((*topic_id, partition.partition));
+            }
+            _ => {}
+        }
+    }
 
     /// The process has read a heartbeat, or the response to one.
     pub fn heartbeat_read(&mut self, message: &WireMessage) {

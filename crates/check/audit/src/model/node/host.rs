@@ -11,6 +11,7 @@ use runtime::{Fact, Observation, WireMessage};
 use crate::disk::damage::DamagedFile;
 use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::model::clock::{AdjustedClocks, RETRY};
+use crate::model::node::disks::Disks;
 use crate::model::node::process::Process;
 use crate::model::partition::Partitions;
 use crate::model::replica::Replica;
@@ -24,6 +25,8 @@ pub struct Host {
     pub was_node: bool,
     /// The files that were damaged while its process was not the node.
     pub unclaimed_damage: SortedSet<String>,
+    /// What a duplicate broker has taken offline before it became the node.
+    unclaimed_disks: Disks,
     /// The log directories and checkpoints with damaged bytes that a process may have read. The process may keep what
     /// it has read, so an entry lasts until the log is removed or the disk is replaced.
     pub damaged: SortedSet<String>,
@@ -32,6 +35,7 @@ pub struct Host {
     /// By directory: until when a failed operation may delay the process. The empty name stands for a full disk, and
     /// for operations outside the logs.
     pub failing_until: SortedMap<String, Time>,
+    pub has_had_full_disk: bool,
     /// The topic id of the log that is being opened. A duplicate broker reports it before it becomes the node.
     opening: Option<Uuid>,
     /// By the path of a log, with its log directory: the metadata offset at which a process last took that log.
@@ -111,9 +115,11 @@ impl Host {
             Observation::ProcessStarted if event.node.is_none() => {
                 self.process = None;
                 self.unclaimed_damage.clear();
+                self.unclaimed_disks = Disks::SOUND;
             }
             Observation::ProcessStarted => {
-                self.process = Some(Process::new(event.node, event.at()));
+                let process = self.process.insert(Process::new(event.node, event.at()));
+                process.disks = std::mem::take(&mut self.unclaimed_disks);
                 self.was_node = true;
             }
             Observation::ProcessEnded { .. } => {
@@ -142,7 +148,7 @@ impl Host {
     }
 
     pub fn observe_fact(&mut self, fact: &StampedFact, clocks: &AdjustedClocks) {
-        let Some(process) = &mut self.process else { return };
+        let Some(process) = &mut self.process else { return self.unclaimed_disks.observe_failure(&fact.what) };
         match &fact.what {
             Fact::MetadataApplied { last, records } => {
                 process.metadata_applied(*last, records, fact.at(), clocks.of(&fact.host).failing_until());

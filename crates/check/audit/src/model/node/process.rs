@@ -209,11 +209,9 @@ impl Process {
     }
 
     pub fn observe_fact(&mut self, fact: &Fact, at: Time) {
+        self.disks.observe_failure(fact);
         match fact {
-            Fact::DiskRefused { device } => _ = self.disks.refusing.insert(device.clone()),
-            Fact::DirectoryOffline { directory, .. } => _ = self.disks.offline.insert(directory.clone()),
             Fact::ReplicaOffline { partition, topic_id } => {
-                self.disks.offline_replicas.insert((*topic_id, partition.partition));
                 self.open_logs.retain(|own, it| (*it, own.partition) != (*topic_id, partition.partition));
             }
             Fact::ReplicaPlaced { partition, topic_id, directory } if self.open_logs.contains_key(partition) => {

@@ -19,7 +19,9 @@ check::reasons! {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum DiskChange {
-    /// The directory has another id, or none.
+    /// The directory is empty.
+    Emptied,
+    /// The directory is gone or has another id, which only metadata with directory ids can show.
     OtherId,
     /// It is a copy of the same directory.
     SameId,

@@ -66,6 +66,8 @@ pub struct Maintenance {
     /// The offset of the metadata that its process had at the last append.
     pub metadata_at_append: Offset,
     pub has_cleaner_given_up: bool,
+    /// Where its last compaction ended, since it was opened.
+    pub cleaned_to: Offset,
     /// The longest time that its compaction takes, as of the last state snapshot.
     pub cleaning: Cell<Option<Duration>>,
     /// The producers that it certainly knows, each with the last offset of its last batch.
@@ -90,6 +92,7 @@ impl Maintenance {
             cut_to: None,
             metadata_at_append: Offset::NONE,
             has_cleaner_given_up: false,
+            cleaned_to: Offset::ZERO,
             cleaning: Cell::new(None),
             producers: SortedMap::new(),
             expired: SortedMap::new(),
@@ -109,7 +112,10 @@ impl Maintenance {
                 self.producers = producers.iter().map(|producer| (producer.id, Offset::NONE)).collect();
             }
             Observation::ReplicaRole { .. } => self.has_role = true,
-            Observation::LogCleaned { .. } => self.acts.get_mut().has_compacted = true,
+            Observation::LogCleaned { end, .. } => {
+                self.cleaned_to = *end;
+                self.acts.get_mut().has_compacted = true;
+            }
             Observation::Isr { committed, maximal, .. } => {
                 self.in_sync = committed.len();
                 self.maximal_isr.clone_from(maximal);

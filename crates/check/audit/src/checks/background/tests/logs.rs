@@ -284,6 +284,17 @@ fn a_log_is_compacted_above_its_dirty_ratio() {
     lab.breaks_after(300, DIRTY);
 }
 
+#[test]
+fn a_cleaner_checkpoint_that_found_the_disk_full_is_written_with_the_high_watermarks() {
+    for (was_full, due_ms) in [(false, 300), (true, 1_300)] {
+        let mut lab =
+            with_two_segments(&[COMPACTED, &[("replica.high.watermark.checkpoint.interval.ms", "1000")]].concat());
+        lab.event(1, Observation::LogCleaned { partition: orders(), end: Offset(10) });
+        lab.checker.model.hosts.get_mut("b1").unwrap().has_had_full_disk = was_full;
+        lab.breaks_after(due_ms, DIRTY);
+    }
+}
+
 fn clean_another(lab: &mut Lab) {
     lab.event(1, Observation::LogCleaned { partition: TopicPartition::new("audit", 0), end: Offset(1) });
 }
