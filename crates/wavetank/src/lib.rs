@@ -151,4 +151,5 @@ pub mod world {
 /// The examples of the manual run as tests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/guides/rust.md")]
+#[doc = include_str!("../EXAMPLES.md")]
 struct Manual;
