@@ -158,6 +158,10 @@ impl Coordinator {
 
     fn committed(&mut self, high_watermark: Offset) {
         for id in self.core.committed(high_watermark) {
+            // The next transaction may have the same epoch and, if the wall clock stands still, the same start.
+            if self.core.table.committed(&id).is_none_or(|it| it.phase != Phase::Ongoing) {
+                self.open.remove(&id);
+            }
             self.markers.committed(&mut self.core, id.clone());
             self.release(id);
         }

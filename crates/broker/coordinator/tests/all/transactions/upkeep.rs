@@ -156,6 +156,21 @@ fn a_clock_that_was_set_back_does_not_keep_a_transaction_open() {
 }
 
 #[test]
+fn a_transaction_does_not_inherit_the_age_of_one_with_the_same_timestamp() {
+    let mut host = Host::new(0);
+    let producer = host.init("t", NEW).expect("a new id");
+    let frozen = host.now.wall;
+    for _ in 0..2 {
+        host.now.wall = frozen;
+        let transaction = transaction("t", producer, &[("a", 0)]);
+        host.done(Request::Add { transaction, epoch_each: false }).expect("an open transaction");
+        host.pass(Duration::from_secs(50));
+        assert_eq!(host.state("t").0, "Ongoing");
+        host.end("t", producer, true).expect("a commit");
+    }
+}
+
+#[test]
 fn the_next_transaction_waits_for_the_markers_of_the_last_one() {
     const HOLD: Duration = Duration::from_millis(100);
     let errors_after = |then: fn(&mut Host)| {
