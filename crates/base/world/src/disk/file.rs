@@ -79,6 +79,15 @@ pub(crate) struct Lost {
     pub covered: Extents,
     /// The durable length.
     pub len: u64,
+    /// Whether a lying fsync had called some of the pages durable.
+    pub claimed: bool,
+}
+
+impl Lost {
+    /// The fault that is to blame. A process can handle a failed fsync, but not a lying one.
+    pub const fn fault(&self) -> &'static str {
+        if self.claimed { "fsync_lie" } else { "fsync_error" }
+    }
 }
 
 impl File {
@@ -216,6 +225,7 @@ impl File {
         while self.layers.front().and_then(|layer| layer.ticket).is_some_and(|sealed| sealed <= ticket) {
             let layer = self.layers.pop_front().expect("looked at above");
             any = true;
+            lost.claimed |= layer.claimed;
             for (from, to) in layer.dirty.iter() {
                 let covered = &mut lost.covered;
                 lost.pages.add(from, to, |from, to| covered.overlay(layer.covered.copy(from, to)));
@@ -236,7 +246,7 @@ impl File {
                 self.content.cut(from, to);
                 self.content.overlay(lost.covered.copy(from, to));
                 // A later fsync that had nothing to write may have called pages of an earlier one durable.
-                self.mark_damaged(from, to, "fsync_error");
+                self.mark_damaged(from, to, lost.fault());
             }
             self.content.cut(self.len, u64::MAX);
         }

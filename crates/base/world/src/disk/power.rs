@@ -181,7 +181,7 @@ impl File {
             for (from, to) in lost.pages.iter() {
                 self.content.cut(from, to);
                 pages.lost(from);
-                self.mark_damaged(from, to, "fsync_error");
+                self.mark_damaged(from, to, lost.fault());
             }
             self.content.overlay(lost.covered);
         }
