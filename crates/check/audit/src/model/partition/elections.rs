@@ -107,7 +107,10 @@ impl Model {
         let inherits = name != TRANSACTIONS_TOPIC && !self.setup.topics.iter().any(|topic| topic.name == name);
         let is_allowed =
             self.unclean_topics.contains(if inherits { OFFSETS_TOPIC } else { name }) || known.unclean_asked > 0;
-        let is_unclean = is_allowed && known.is_unclean(event, epoch);
+        // Without eligible leader replicas, the last member of the ISR stays in it although its log is missing.
+        let is_loss_accepted =
+            known.unclean_asked > 0 && replica.stored.lost.is_some_and(|lost| lost.harm == Harm::OtherDirectory);
+        let is_unclean = is_allowed && known.is_unclean(event, epoch) || is_loss_accepted;
         if is_unclean && inherits && !name.starts_with("__") && known.unclean_asked == 0 && end < required_end {
             instrument::sometimes!("unclean_election_in_created_topic");
         }
