@@ -107,7 +107,7 @@ fn only_an_offline_replica_keeps_its_retired_original() {
         fail(&mut lab, "data");
         lab.fact(2, Fact::ReplicaOffline { partition: orders(), topic_id: ORDERS });
         lab.file(2, &format!("{topic}-0.0123-delete/partition.metadata"), 1);
-        lab.wait(3_000);
+        lab.pass(3_000, &|_| {});
         lab.checker.tally().first().map(|it| it.rule_name().to_owned())
     };
     assert_eq!(retired("orders"), None);

@@ -287,8 +287,12 @@ fn a_log_is_compacted_above_its_dirty_ratio() {
 #[test]
 fn a_cleaner_checkpoint_that_found_the_disk_full_is_written_with_the_high_watermarks() {
     for (was_full, due_ms) in [(false, 300), (true, 1_300)] {
-        let mut lab =
-            with_two_segments(&[COMPACTED, &[("replica.high.watermark.checkpoint.interval.ms", "1000")]].concat());
+        let mut lab = with_two_segments(COMPACTED);
+        lab.properties.insert("replica.high.watermark.checkpoint.interval.ms".to_owned(), "1000".to_owned());
+        for disk in &mut lab.disks {
+            disk.checkpoints.insert("replication-offset-checkpoint".to_owned(), "orders 0 20".to_owned());
+        }
+
         lab.event(1, Observation::LogCleaned { partition: orders(), end: Offset(10) });
         lab.checker.model.hosts.get_mut("b1").unwrap().has_had_full_disk = was_full;
         lab.breaks_after(due_ms, DIRTY);
