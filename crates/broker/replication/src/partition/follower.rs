@@ -152,9 +152,12 @@ impl Follower {
             }
             next = batch.last.plus(1);
         }
-        // Batches of old formats have no epoch.
-        for batch in batches.iter().filter(|batch| !batch.leader_epoch.is_none()) {
-            replica.epochs.assign(batch.leader_epoch, batch.base);
+        // Batches of old formats have no epoch. No CRC covers an epoch, so the leader's disk may have lowered it; the
+        // log refuses such a batch.
+        for batch in batches {
+            if batch.leader_epoch > replica.epochs.latest_epoch() {
+                replica.epochs.assign(batch.leader_epoch, batch.base);
+            }
         }
         replica.next_offset = next;
         replica.appends.push_back(PendingAppend { token: Token::NONE, acks: 0, next });

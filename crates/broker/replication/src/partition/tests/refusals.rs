@@ -42,6 +42,20 @@ fn a_follower_copies_nothing_from_a_leader_whose_offsets_do_not_rise() {
 }
 
 #[test]
+fn a_batch_whose_epoch_is_too_low_leaves_the_followers_epochs_unchanged() {
+    for damaged in [0, i32::MIN] {
+        let mut story = Story::new(2, 2, 5, 5);
+        story.fetched(5, 5, None, &[(5, 5, 1)]);
+        let before = story.step(Event::Appended { end: Offset(6) }).view().fetch;
+
+        story.fetched(6, 5, None, &[(6, 6, damaged)]);
+        story.step(Event::AppendFailed { from: Offset(6) });
+        assert_eq!(before.map(|position| position.offset), Some(Offset(6)));
+        assert_eq!(story.view().fetch, before, "epoch {damaged}");
+    }
+}
+
+#[test]
 fn a_follower_cuts_to_the_end_of_its_present_leader_and_tells_its_readers() {
     let mut story = Story::new(2, 2, 5, 5);
     story.step(Event::Watch { token: Token(1), kind: WatchKind::HighWatermark, offset: Offset(6) });
