@@ -26,6 +26,8 @@ pub(super) struct Session<K> {
     pub present: Arc<SortedSet<u64>>,
     /// Invariant: the ranks of the entries that are not quiet.
     due: SortedSet<u64>,
+    /// The ranks of the partitions that had data in the last response.
+    served: Vec<u64>,
     next_rank: u64,
 }
 
@@ -74,14 +76,25 @@ impl<K: Clone + Ord> Session<K> {
             ranks: SortedMap::new(),
             present: Arc::default(),
             due: SortedSet::new(),
+            served: Vec::new(),
             next_rank: 0,
         };
         session.update(request.listed, Vec::new());
         session
     }
 
-    /// Applies the lists of a Fetch.
+    /// Applies the lists of a Fetch. Partitions that are listed, or had data in the last response, move to the end.
     pub(super) fn update(&mut self, listed: Vec<(K, PartitionFetch)>, forgotten: Vec<K>) {
+        self.apply(listed, forgotten);
+
+        // A client that cannot use a batch does not list its partition again. That partition must not stay in front,
+        // where it would fill every response.
+        let served = self.served.drain(..).filter_map(|rank| self.entries.get(&rank));
+        let unlisted: Vec<_> = served.map(|entry| (entry.key.clone(), entry.asked)).collect();
+        self.apply(unlisted, Vec::new());
+    }
+
+    fn apply(&mut self, listed: Vec<(K, PartitionFetch)>, forgotten: Vec<K>) {
         // This copies only if the Fetch before still waits.
         let present = Arc::make_mut(&mut self.present);
         for (key, asked) in listed {
@@ -153,6 +166,10 @@ impl<K: Clone + Ord> Session<K> {
 
     /// Whether the response must contain the partition. The client then knows these values.
     pub(super) fn tell(&mut self, rank: u64, reported: PartitionResponse) -> bool {
+        if reported.has_data {
+            self.served.push(rank);
+        }
+
         let mut must = reported.is_error || reported.has_data;
         self.change(rank, |entry| {
             let ends = (reported.high_watermark, reported.log_start_offset);

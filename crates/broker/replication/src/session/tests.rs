@@ -195,6 +195,18 @@ fn quiet_partitions_become_due_when_marked_or_listed() {
 }
 
 #[test]
+fn a_partition_that_had_data_comes_last_although_it_is_not_listed_again() {
+    let mut leader = Leader::new(1000);
+    let session = leader.open(at(0), &[1, 2, 3]);
+    leader.cache.tell(SessionEntry { session, rank: 0 }, PartitionResponse { has_data: true, ..partition_response(5) });
+    leader.cache.tell(SessionEntry { session, rank: 1 }, partition_response(5));
+
+    leader.begin(at(1), request(session, 1, &[]));
+    assert_eq!(leader.cache.due(session).iter().map(|due| due.key).collect::<Vec<_>>(), [2, 3, 1]);
+    leader.cache.check_invariants();
+}
+
+#[test]
 fn full_caches_evict_in_kafkas_order() {
     // Every shard has one slot, and eight sessions fill them.
     let mut leader = Leader::new(8);
