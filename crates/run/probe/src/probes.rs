@@ -383,6 +383,7 @@ pub const PROBES: &[Probe] = &[
         "follower_restarted_inside_batch",
         "a follower discarded its records and restarted at the batch that contains its leader's log start offset",
     ),
+    probe("follower_backs_off_from_later_epoch", "a follower backed off because a batch had an unknown leader epoch"),
     probe("flush_ended_during_truncation", "a flush reported offsets that a pending truncation removes"),
     probe("log_lost_before_open", "a log that the previous process never opened was missing at the next start"),
     probe("compacted_gap_between_segments", "a compacted log on disk had a durable offset gap between two segments"),

@@ -24,6 +24,20 @@ impl HostedPartition {
     pub fn append_fetched(&mut self, ctx: &mut Context, fetched: Fetched, records: Chunks) -> Option<ErrorCode> {
         self.traffic.replication_bytes_in += records.len() as u64;
         self.append_error = None;
+
+        // A batch of a later epoch is left for the next fetch. No CRC covers the epoch, so it may be corrupt, and
+        // fetching again at once would then never end.
+        if let Some(first) = fetched.batches.first()
+            && first.leader_epoch > fetched.leader_epoch
+        {
+            instrument::sometimes!("follower_backs_off_from_later_epoch");
+            tracing::warn!(
+                partition = %self.name, offset = %first.base, epoch = %first.leader_epoch,
+                "append refused: the batch has an unknown leader epoch; if this repeats, the leader's log is corrupt"
+            );
+            return Some(ErrorCode::UnknownLeaderEpoch);
+        }
+
         let end = fetched.batches.last().map_or(fetched.offset, |batch| batch.last.plus(1));
         self.lags = fetched.diverging.is_none() && end < fetched.high_watermark;
         // Only committed records are compacted.
