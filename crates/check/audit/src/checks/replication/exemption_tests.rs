@@ -65,6 +65,26 @@ fn an_unclean_election_takes_only_what_its_leader_lacks() {
 }
 
 #[test]
+fn lost_records_that_a_follower_still_serves_are_not_the_end_in_the_new_epoch() {
+    let judge = |is_copied_again| {
+        let mut fixture = two_records(Setup::default(), true);
+        fixture.commit(3, 2, &[3]);
+        fixture.role(2, ReplicaRole::Follower, 3, 2);
+        fixture.served(2, 1, 2, 3);
+        fixture.role(3, ReplicaRole::Leader, 3, 1);
+        if is_copied_again {
+            reopen(&mut fixture, 2, ProcessEnd::Killed, 1);
+            fixture.role(2, ReplicaRole::Follower, 3, 1);
+            fixture.append(2, 1, 3, 0xcc);
+            fixture.served(2, 1, 2, 3);
+        }
+        fixture.latest(1, 3, SECOND, SECOND);
+        exemptions(fixture, "C-HWMONO").is_some()
+    };
+    assert_eq!([false, true].map(judge), [true, false]);
+}
+
+#[test]
 fn an_election_that_takes_effect_after_the_next_one_lowers_the_end_and_takes_no_record() {
     let late = |id: &str, end, left: &[u64]| {
         let mut fixture = two_records(Setup::default(), true);
