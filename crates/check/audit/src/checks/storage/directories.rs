@@ -26,8 +26,8 @@ check::rules! {
     REPLICA_OFFLINE = "work-done/replica-offline", "a replica is offline although its log directory is online";
     /// Deadline: the reconnect time, plus `controller.socket.timeout.ms`, plus 1.2 s.
     OFFLINE_IN_SYNC = "work-done/offline-in-sync", "a replica in a failed log directory was not removed from the ISR";
-    /// `recovery-sound` compares the log that the broker opens with the one that must serve. Not checked: the log of a
-    /// previous replica, which a reassignment took away, in an offline directory.
+    /// `recovery-sound` compares the log that the broker opens with the one that must serve. Not checked in an offline
+    /// directory: the log of a replica that a reassignment took away, or that was copied while its disk was unmounted.
     SECOND_LOG = "work-done/second-log", "a broker has logs for the same replica in two log directories";
     /// Deadline: the reconnect time, plus `controller.socket.timeout.ms`, plus 1.2 s. Not checked: which directory a
     /// new replica gets.
@@ -101,12 +101,14 @@ impl Broker<'_> {
         }
     }
 
-    /// Whether a log in this directory belongs to a former replica: a reassignment has taken that away, and the broker
-    /// cannot remove the log.
+    /// Whether the broker cannot remove a log that it no longer needs, because this directory is offline. Either a
+    /// reassignment has taken the replica away since, or the replica has got another log.
     fn is_left_over(&self, directory: &DirectorySnapshot, key: (Uuid, i32), log: &str) -> bool {
         let node = self.node;
+        let placement = node.model.hosts[node.name()].placement(&directory.name, log);
         let taken_at = node.model.metadata.taken_away.get(&key).and_then(|from| from.get(&node.process.node.0));
-        self.is_offline(directory) && taken_at.copied() > node.model.hosts[node.name()].placed_at(&directory.name, log)
+        let was_taken_away = taken_at.copied() > placement.map(|it| it.applied);
+        self.is_offline(directory) && (was_taken_away || placement.is_some_and(|it| it.is_outdated))
     }
 
     fn finish_moves(&self) {

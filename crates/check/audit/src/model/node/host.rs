@@ -38,8 +38,18 @@ pub struct Host {
     pub has_had_full_disk: bool,
     /// The topic id of the log that is being opened. A duplicate broker reports it before it becomes the node.
     opening: Option<Uuid>,
-    /// By the path of a log, with its log directory: the metadata offset at which a process last took that log.
-    placed: SortedMap<String, Offset>,
+    /// By the name of a log, and then by log directory.
+    placed: SortedMap<String, SortedMap<String, Placement>>,
+}
+
+/// A log in one log directory.
+#[derive(Clone, Copy)]
+pub struct Placement {
+    /// The metadata offset that a process had applied when it last took the log.
+    pub applied: Offset,
+    /// Whether the replica has since got a log elsewhere while this directory was not offline. Its disk may have been
+    /// unmounted then.
+    pub is_outdated: bool,
 }
 
 /// The name of the directory of a partition, which may have a name that checkers use.
@@ -88,9 +98,8 @@ impl Host {
         self.damaged.contains(directory)
     }
 
-    /// The metadata offset that a broker had applied when it last took the log of this name in this log directory.
-    pub fn placed_at(&self, directory: &str, log: &str) -> Option<Offset> {
-        self.placed.get(&format!("{directory}/{log}")).copied()
+    pub fn placement(&self, directory: &str, log: &str) -> Option<Placement> {
+        self.placed.get(log)?.get(directory).copied()
     }
 
     /// Whether an operation that may concern a directory has failed since shortly before a time.
@@ -154,7 +163,11 @@ impl Host {
                 process.metadata_applied(*last, records, fact.at(), clocks.of(&fact.host).failing_until());
             }
             Fact::ReplicaPlaced { partition, directory, .. } => {
-                self.placed.insert(format!("{directory}/{}", directory_of(partition)), process.applied);
+                let placements = self.placed.entry(directory_of(partition)).or_default();
+                for (other, placement) in placements.iter_mut() {
+                    placement.is_outdated |= !process.disks.offline.contains(other);
+                }
+                placements.insert(directory.clone(), Placement { applied: process.applied, is_outdated: false });
             }
             _ => {}
         }

@@ -82,6 +82,20 @@ fn only_the_log_of_a_former_replica_may_stay_beside_the_present_one() {
 }
 
 #[test]
+fn an_outdated_log_may_stay_only_in_an_offline_directory() {
+    let copied = || {
+        let mut lab = lab();
+        place(&mut lab, 1);
+        lab
+    };
+    let mut lab = copied();
+    fail(&mut lab, "data");
+    place(&mut lab, 1);
+    assert_eq!(out_of_reach(&mut lab), 1);
+    copied().breaks_after(0, "work-done/second-log");
+}
+
+#[test]
 fn an_offline_replica_holds_up_only_its_own_move() {
     let mut lab = lab();
     let partition = TopicPartition::new("audit", 0);
