@@ -6,7 +6,7 @@
 //!
 //! A coordinator that was replaced and does not know it yet still answers heartbeats. The new one may have removed the
 //! member meanwhile, as in Kafka. So a response proves something only if the coordinator wrote into the group's log for
-//! it, or if there was no other coordinator.
+//! it and no election lost that record, or if there was no other coordinator.
 
 use std::time::Duration;
 
@@ -73,8 +73,8 @@ impl<'a> Membership<'a> {
         let replaced = changes().find(|at| at > proven).unwrap_or(Time::NEVER);
         let heard = self.heard.entry(client).or_default();
         // A member may also return to a former coordinator after it has reached the present one.
-        let is_doubtful =
-            proof != heard_at && self.facts.two_coordinators.iter().any(|time| time.contains(&step.heard_ns));
+        let is_proven = proof == heard_at && !self.facts.rollbacks.iter().any(|it| it.took(proof.0, step.at_ns));
+        let is_doubtful = !is_proven && self.facts.two_coordinators.iter().any(|time| time.contains(&step.heard_ns));
         if is_doubtful && heard_at > *heard && (*proven..=replaced).contains(&heard_at) {
             instrument::sometimes!("heartbeat_with_two_coordinators");
         }

@@ -260,6 +260,19 @@ fn a_heartbeat_after_a_failover_proves_something_only_at_the_sole_coordinator() 
 }
 
 #[test]
+fn a_lost_commit_proves_nothing_about_a_time_with_two_coordinators() {
+    let judge = |written_ns| {
+        let steps = vec![(1, 0, assigned(None, 1)), (90, 0, committed(1, 90)), (150, 1, assigned(None, 149))];
+        exempted("C-GRP-EXCL", group(steps), |facts| {
+            facts.new_coordinators.push(50);
+            facts.two_coordinators.push(50..120);
+            facts.rollbacks.push(rollback(written_ns, 120));
+        })
+    };
+    assert_eq!((judge(90), judge(91)), (Some(1), None));
+}
+
+#[test]
 fn a_read_without_an_owner_is_found() {
     let judge = |at_ns| {
         let mut fixture = group(vec![(10, 0, assigned(None, 9)), (20, 0, GroupAct::Revoked(vec![0]))]);
