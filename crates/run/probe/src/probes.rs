@@ -384,6 +384,10 @@ pub const PROBES: &[Probe] = &[
         "a follower discarded its records and restarted at the batch that contains its leader's log start offset",
     ),
     probe("follower_backs_off_from_later_epoch", "a follower backed off because a batch had an unknown leader epoch"),
+    probe(
+        "disk_read_found_no_records",
+        "a fetch session read from disk and found only offsets that compaction removed",
+    ),
     probe("flush_ended_during_truncation", "a flush reported offsets that a pending truncation removes"),
     probe("log_lost_before_open", "a log that the previous process never opened was missing at the next start"),
     probe("compacted_gap_between_segments", "a compacted log on disk had a durable offset gap between two segments"),

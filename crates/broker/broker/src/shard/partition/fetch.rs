@@ -42,7 +42,9 @@ impl HostedPartition {
                 (0, false)
             }
             // The size of a pending read is not known, so the whole budget is reserved for it.
-            Ok(Reading::Pending(ticket)) => (max_bytes.max(1), self.await_read(fetch, part, data, limit, ticket)),
+            Ok(Reading::Pending(ticket)) => {
+                (max_bytes.max(1), self.await_read(fetch, part, data, (limit, kind), ticket))
+            }
             Ok(Reading::Ready(read)) => {
                 let bytes = read.records.len();
                 self.served(ctx, &read, part.from.replica, data.high_watermark);
@@ -182,14 +184,17 @@ impl HostedPartition {
         fetch: &Fetch<ReplyTo>,
         part: &FetchPart,
         mut data: PartData,
-        limit: Offset,
+        (limit, kind): (Offset, WatchKind),
         ticket: Ticket,
     ) -> bool {
-        let watched = fetch.may_wait && fetch.arrives && fetch.min_bytes > 1 && part.place.is_none();
+        // The read may find no records at all, if compaction has removed all of them up to the limit.
+        let watched = fetch.may_wait && fetch.arrives && part.place.is_none();
         data.watched = watched;
         let read = ReadWait {
             data,
-            replica: part.from.replica,
+            from: part.from,
+            place: part.place,
+            kind,
             committed_from: (part.from.read_committed
                 && (fetch.arrives || !instrument::planted!(delayed_fetch_omits_aborted)))
             .then_some(part.from.offset),
@@ -199,6 +204,33 @@ impl HostedPartition {
         };
         self.tickets.insert(ticket, Purpose::Read(Box::new(read)));
         watched
+    }
+
+    /// Sends the records that the disk has read to the request.
+    pub(super) fn complete_read(&mut self, ctx: &mut Context, wait: ReadWait, read: ReadData) {
+        let ReadWait { mut data, from, place, kind, committed_from, limit, max_bytes, reply } = wait;
+        self.served(ctx, &read, from.replica, data.high_watermark);
+        if self.release_lagging(ctx, &read, from.replica, data.high_watermark) {
+            self.later(Event::Tick);
+        }
+        data.aborted = committed_from.map(|offset| self.aborted(offset, &read));
+        data.filled(read, limit, max_bytes);
+
+        // A session that got no records must learn of changes, including those during the read.
+        if let Some(place) = place
+            && data.read.end == FetchEnd::Waits
+            && data.records.is_empty()
+        {
+            instrument::sometimes!("disk_read_found_no_records");
+            let plan = self.machine.plan_fetch(&from, false);
+            let is_unchanged = matches!(plan, Ok(FetchPlan::Read { limit: now, .. }) if now == limit);
+            if is_unchanged && ctx.sessions.last_asked(place).is_some() {
+                self.park(ctx, place, &from, kind, (data.high_watermark, data.log_start_offset));
+            } else {
+                data.read.end = FetchEnd::AtOnce;
+            }
+        }
+        ctx.reply(&reply, FetchReply::Read(data));
     }
 
     /// Sends `data`, which has its records, to the request. A session that got none is parked at this partition.
@@ -345,12 +377,6 @@ impl PartData {
 }
 
 impl ReadWait {
-    pub fn done(mut self, ctx: &mut Context, data: ReadData, aborted: Option<Vec<AbortedTransaction>>) {
-        self.data.aborted = aborted;
-        self.data.filled(data, self.limit, self.max_bytes);
-        ctx.reply(&self.reply, FetchReply::Read(self.data));
-    }
-
     pub fn failed(mut self, ctx: &mut Context, error: ErrorCode) {
         self.data.error = error;
         self.data.high_watermark = Offset::NONE;

@@ -58,14 +58,7 @@ impl HostedPartition {
                 ctx.env.observe(Observation::LogFlushed { partition: self.name.clone(), end });
             }
             LogEvent::Read { ticket, data } => match self.tickets.remove(&ticket) {
-                Some(Purpose::Read(read)) => {
-                    self.served(ctx, &data, read.replica, read.data.high_watermark);
-                    if self.release_lagging(ctx, &data, read.replica, read.data.high_watermark) {
-                        self.later(Event::Tick);
-                    }
-                    let aborted = read.committed_from.map(|from| self.aborted(from, &data));
-                    read.done(ctx, data, aborted);
-                }
+                Some(Purpose::Read(wait)) => self.complete_read(ctx, *wait, data),
                 Some(Purpose::Scan(scan)) => self.scan_goes_on(ctx, *scan, data),
                 Some(Purpose::Load) => self.loaded(ctx, Ok(data)),
                 Some(Purpose::Abandoned) => {}

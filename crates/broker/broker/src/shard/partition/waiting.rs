@@ -3,7 +3,7 @@
 use collections::SortedMap;
 use protocol::batch::Batch;
 use protocol::{BrokerEpoch, Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
-use replication::{SessionEntry, Token, WatchKind};
+use replication::{FetchFrom, SessionEntry, Token, WatchKind};
 use runtime::Post;
 use tokio::sync::oneshot;
 
@@ -85,8 +85,10 @@ pub enum Purpose {
 /// A read for a fetch that is waiting for the disk.
 pub struct ReadWait {
     pub data: PartData,
-    /// The follower that reads; [`NodeId::NONE`] for a consumer.
-    pub replica: NodeId,
+    pub from: FetchFrom,
+    /// Set if the request waits for its fetch session.
+    pub place: Option<SessionEntry>,
+    pub kind: WatchKind,
     /// The offset that was asked for, if the consumer needs the aborted transactions.
     pub committed_from: Option<Offset>,
     pub limit: Offset,
