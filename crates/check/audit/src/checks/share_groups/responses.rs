@@ -97,9 +97,12 @@ fn check_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
     let base = batch.base_offset;
     let committed = Offset(replica.peaks.high_watermark);
     let Some(view) = source.view() else { return subject.unchecked(Guarantee::ShareTrue, Unknown::Log) };
-    let Some(stable) = source.log.last_stable(view, committed) else {
+    // A log that was opened or cut does not wait for the commit of markers that it has.
+    let end = committed.max(*replica.end.now());
+    let Some(stable) = source.log.last_stable(view, end) else {
         return subject.unchecked(Guarantee::ShareTrue, Unknown::Log);
     };
+    let stable = stable.min(committed);
     let misread = replica.damage.has_misread_batches().then_some(Unknown::Damage.into());
     let harm = source.log.is_removed(stable).then_some(REMOVED).or(misread);
     subject.require_unless(
@@ -111,7 +114,7 @@ fn check_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
     if !batch.is_transactional() || batch.count == 0 {
         return;
     }
-    let TransactionEnd::Marker(marker) = source.log.end_of(view, batch.producer_id, base, committed) else {
+    let TransactionEnd::Marker(marker) = source.log.end_of(view, batch.producer_id, base, end) else {
         return subject.unchecked(Guarantee::ShareTrue, Unknown::Marker);
     };
     let is_missed = subject.step.judge.is_some_and(|judge| source.log.may_have_missed(judge.node.id, marker));

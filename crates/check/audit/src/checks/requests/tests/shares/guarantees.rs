@@ -235,6 +235,16 @@ fn what_is_delivered_is_committed_and_within_the_window() {
     queue("share-true/unstable", 0, |lab, wrong| {
         transact(lab, pick(wrong, None, Some(marker(0, 0))));
     });
+    queue("share-true/unstable", 0, |lab, wrong| {
+        lab.confirm(ORDERS, 0);
+        lab.produce(batch(0, 0, true));
+        lab.commit(ORDERS);
+        // The marker need not be committed: a log that was opened does not wait for that.
+        if !wrong {
+            lab.produce(marker(0, 0));
+        }
+        lab.deliver(0..1, &batch(0, 0, true));
+    });
     queue("share-true/aborted", 0, |lab, wrong| {
         let abort = ControlRecord::Abort(Default::default()).marker_batch(7, 0, Timestamp(0)).unwrap();
         transact(lab, Some(pick(wrong, abort, marker(0, 0))));
