@@ -106,12 +106,14 @@ impl<'a> Log<'a> {
 }
 
 impl<'a> Node<'a> {
-    /// Whether it may keep a replica offline because it has lost a disk. It must create the log once the replica is
-    /// marked as missing and the partition has a leader.
+    /// Whether it may keep a replica offline because it has lost a disk or a damaged log. It must create the log once
+    /// the replica is marked as missing and the partition has a leader.
     pub fn awaits_missing_log(&self, key: (Uuid, i32), state: &MetadataPartition) -> bool {
         let process = self.process;
         let is_marked = self.model.metadata.state.brokers.get(&process.node.0).is_some_and(|it| it.has_lost(state));
-        self.model.replaced_disks.contains(&process.node)
+        let has_lost_logs =
+            self.model.replaced_disks.contains(&process.node) || self.model.hosts[self.name()].has_removed_damaged_log;
+        has_lost_logs
             && process.disks.offline_replicas.contains(&key)
             && if is_marked { state.leader < 0 } else { process.running.is_none() }
     }

@@ -36,6 +36,8 @@ pub struct Host {
     /// for operations outside the logs.
     pub failing_until: SortedMap<String, Time>,
     pub has_had_full_disk: bool,
+    /// Whether a process has set a damaged log aside. Its replica is then missing, as on a replaced disk.
+    pub has_removed_damaged_log: bool,
     /// The topic id of the log that is being opened. A duplicate broker reports it before it becomes the node.
     opening: Option<Uuid>,
     /// By the name of a log, and then by log directory.
@@ -146,7 +148,7 @@ impl Host {
                 }
             }
             Observation::LogRemoved { partition } => {
-                self.damaged.remove(&directory_of(partition));
+                self.has_removed_damaged_log |= self.damaged.remove(&directory_of(partition));
             }
             _ => {}
         }
