@@ -112,7 +112,10 @@ fn exemption(
 ) -> Option<Reason> {
     // If the newest record of a log is not committed, the leader names none at all.
     let is_newer = |send: SendRef<'_>| {
-        let is_open = matches!(send.outcome, SendOutcome::Unknown(_) | SendOutcome::Unresolved);
+        let is_open = match send.outcome {
+            SendOutcome::Ok(offset) => send.acks == 1 && offset >= read.end,
+            outcome => matches!(outcome, SendOutcome::Unknown(_) | SendOutcome::Unresolved),
+        };
         send.partition == partition && is_open && (send.timestamp == Timestamp::NONE || send.timestamp > time)
     };
     if lookup.asked.is_none() && lookup.offset.is_none() && run.history.sends.iter().any(is_newer) {
@@ -259,7 +262,7 @@ mod tests {
             for id in 0..2 {
                 fixture.acknowledged(id, id.cast_signed());
             }
-            fixture.run.history.to_mut().sends.change(1, |send| send.outcome = outcome);
+            fixture.run.history.to_mut().sends.change(1, |send| (send.acks, send.outcome) = (1, outcome));
             fixture.read_back(&[0]);
             let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
             read.times = vec![Timestamp(5)];
@@ -267,6 +270,7 @@ mod tests {
             fixture.violated_rule("C-TIME")
         };
         assert_eq!(judge(SendOutcome::Unknown(7)), None);
+        assert_eq!(judge(SendOutcome::Ok(Offset(1))), None, "acks=1 says nothing of what is committed");
         assert!(judge(SendOutcome::Failed(7)).is_some());
     }
 

@@ -52,9 +52,11 @@ fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(SendRef
             deleted: 0,
         });
         row.acked += 1;
+        let may_await_commit = send.acks != -1 && logs.stuck.contains(send.partition);
         match back.partitions.get(send.partition) {
             _ if there => row.there += 1,
             Some(read) if offset.is_some_and(|offset| offset < read.start) => row.deleted += 1,
+            Some(read) if may_await_commit && offset.is_some_and(|offset| offset >= read.end) => row.unread += 1,
             Some(read) if read.incomplete.is_none() => {}
             _ => row.unread += 1,
         }
@@ -90,6 +92,21 @@ mod tests {
             send.acks = -1;
         });
         assert!(count(&history, &back, &Logs::of(&history, &back)).is_empty());
+    }
+
+    #[test]
+    fn records_above_the_high_watermark_of_a_stuck_partition_are_unread() {
+        let mut history = crate::measure::tests::history(0..0);
+        history.sends.edit(|sends| sends.truncate(1));
+        history.sends.change(0, |send| send.acks = 1);
+        let mut back = ReadBack::default();
+        back.partitions.insert(history.partitions[0].clone(), PartitionRead::new(Offset(0), Offset(0)));
+        let mut logs = Logs::of(&history, &back);
+        assert_eq!(count(&history, &back, &logs)[0].gone(), 1);
+
+        logs.stuck.insert(history.partitions[0].clone());
+        let rows = count(&history, &back, &logs);
+        assert_eq!((rows[0].gone(), rows[0].unread), (0, 1));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::ops::Range;
 use collections::{SortedMap, SortedSet};
 use history::topics::is_first_of_its_name;
 use history::{History, PartitionRead, ReadBack, SendOutcome, SendRef};
-use protocol::Offset;
+use protocol::{Offset, TopicPartition};
 
 const NO_PLACE: u32 = u32::MAX;
 
@@ -89,6 +89,8 @@ pub struct Logs {
     kept_from: Vec<Offset>,
     /// By partition.
     pub(crate) removed: Vec<Removed>,
+    /// The partitions that had not recovered at the end. Their leaders may hold records above the high watermark.
+    pub(crate) stuck: SortedSet<TopicPartition>,
     /// When the end of the run made consumers drop their work. What they read from then on was not processed.
     pub work_stopped_ns: Option<u64>,
 }
@@ -112,6 +114,7 @@ impl Logs {
         Self {
             places: history.sends.iter().map(|send| indexes.get(send.partition).copied().unwrap_or(NO_PLACE)).collect(),
             kept,
+            stuck: SortedSet::new(),
             kept_from: finals.iter().map(|read| read.map_or(Offset(0), |read| read.start)).collect(),
             removed: removed.collect(),
             work_stopped_ns: None,

@@ -125,6 +125,7 @@ impl Removals {
             let seen = self.logs.remove(partition).unwrap_or_default();
             *log = Removed { deleted_ns: *deleted_ns, is_successor: log.is_successor, ..seen };
         }
+        logs.stuck = end.stuck.iter().filter(|it| !it.in_core).filter_map(|it| it.partition.clone()).collect();
         logs
     }
 }

@@ -38,6 +38,15 @@ enum Absence {
     Wrong(Acked, &'static str),
 }
 
+/// Whether the leader still has the offset above its high watermark, where no consumer can read it. The ISR may have
+/// stayed below `min.insync.replicas` to the end, which `progress` checks.
+fn awaits_commit(model: &Model, run: &Run<'_>, send: SendRef<'_>, offset: Offset) -> bool {
+    let Some(partition) = model.partitions.get(send.partition) else { return false };
+    let leader = partition.committed.leader().and_then(|node| partition.replica(node));
+    run.stuck.iter().any(|stuck| stuck.partition.as_ref() == Some(send.partition))
+        && leader.is_some_and(|it| (it.current_high_watermark()..it.stored.end).contains(&offset))
+}
+
 impl Replication {
     pub(super) fn check_acks_one(
         &mut self,
@@ -71,6 +80,7 @@ impl Replication {
             let lost = match fates.of(send, offset) {
                 RecordOutcome::There => continue,
                 RecordOutcome::Exempted(why) => Absence::Exempted(why),
+                RecordOutcome::Gone(_) if awaits_commit(model, run, send, offset) => continue,
                 RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => self.absence(model, send, offset),
             };
             let (acked, why) = match lost {

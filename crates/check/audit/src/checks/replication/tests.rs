@@ -231,6 +231,22 @@ fn a_record_with_acks_one_is_lost_only_with_its_leader() {
     assert_eq!(lost_after(replicated).as_deref(), Some(gone), "it was committed");
 }
 
+#[test]
+fn a_record_with_acks_one_may_stay_uncommitted_in_a_stuck_partition() {
+    let stuck = |fixture: &mut StreamFixture| {
+        let class = history::StuckClass::RottenData;
+        let stuck = history::Stuck { in_core: false, partition: Some(orders()), class, allowed: true, why: "".into() };
+        fixture.run.stuck.push(stuck);
+    };
+    assert_eq!(lost_after(stuck), None);
+    let committed = |fixture: &mut StreamFixture| {
+        stuck(fixture);
+        fixture.append(2, 1, 1, 0xbb);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2]);
+    };
+    assert_eq!(lost_after(committed).as_deref(), Some("acks-one/gone-without-reason"));
+}
+
 // C-START
 
 fn opened(fixture: &mut StreamFixture, start: i64, clean: bool) {
