@@ -52,6 +52,9 @@ impl Log {
             Goal::Repair => (self.log_end_offset, last_written(&self.segments)),
             Goal::Reset(_) => unreachable!("an emptied log has no batch to find"),
         };
+        // A repair knows where its log ends, and reads only to find the newest timestamp. It must not remove records,
+        // whatever a corrupt header says.
+        let is_repair = self.cut().goal == Goal::Repair;
         let CutStep::Find { position, rest, newest } = &mut self.cut().step else { unreachable!("a step of finding") };
         let mut position = *position;
         let mut rest = std::mem::take(rest);
@@ -71,11 +74,11 @@ impl Log {
                     let bad = BadBatch::Offsets { base: span.base, last: span.last, expected: from };
                     return self.not_found(position, bad);
                 }
-                Ok(span) if span.last >= to => return self.shorten(position, to.min(span.base), newest),
+                Ok(span) if span.last >= to && !is_repair => return self.shorten(position, to.min(span.base), newest),
                 Ok(span) if u64::from(span.size) <= rest.len() as u64 => {
                     rest.advance(span.size as usize);
                     position += u64::from(span.size);
-                    if newest.is_none_or(|newest| span.max_timestamp > newest.timestamp) {
+                    if span.last < to && newest.is_none_or(|newest| span.max_timestamp > newest.timestamp) {
                         newest = Some(TimeEntry { timestamp: span.max_timestamp, offset: span.last });
                     }
                 }
@@ -85,7 +88,7 @@ impl Log {
         }
         if exhausted || position >= limit {
             // Compaction removed the offsets up to the end.
-            return self.shorten(position, to, newest);
+            return self.shorten(if is_repair { limit } else { position }, to, newest);
         }
         let at = position + rest.len() as u64;
         self.cut().step = CutStep::Find { position, rest, newest };

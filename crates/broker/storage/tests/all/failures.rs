@@ -8,7 +8,7 @@ use storage::{LogConfig, LogEvent, OpenError, OpenHow, Reading, Ticket};
 
 use crate::support::disk::{Failure, MemDisk};
 use crate::support::driver::{DIR, Driver, ticket_of};
-use crate::support::{NOW, Random, batch};
+use crate::support::{NOW, Random, batch, batch_at};
 
 const END: i64 = 24;
 
@@ -166,6 +166,33 @@ fn a_repair_that_fails_is_done_by_the_next_start() {
         assert_eq!(kept(&mut reopened, random), before, "{failures:?}");
     }
     assert!(refused > 50 && without_copy > 0, "{refused} refused, {without_copy} without a copy of what was cut");
+}
+
+#[test]
+fn the_repair_after_a_full_disk_keeps_a_batch_with_a_corrupt_header() {
+    /// The most significant byte of the first batch's last offset delta.
+    const LAST_OFFSET_DELTA: usize = 23;
+
+    let random = &mut Random::new(1);
+    let mut driver = Driver::open(&MemDisk::default(), random, &LogConfig::default(), OpenHow::UNKNOWN);
+    driver.log.assign_epoch(LeaderEpoch(1));
+    for _ in 0..3 {
+        assert!(append(&mut driver).is_some());
+    }
+    driver.log.flush();
+    driver.settle(random);
+
+    let segment = format!("{DIR}/{:020}.log", 0);
+    let mut bytes = driver.disk.get(&segment).expect("it is flushed");
+    bytes[LAST_OFFSET_DELTA] ^= 1;
+    driver.disk.put(&segment, &bytes);
+
+    // The failed batch has the newest timestamp, so the repair reads the others again.
+    driver.disk.set_space(Some(0));
+    driver.log.append_as_leader(LeaderEpoch(1), vec![batch_at(i64::MAX / 2, 0, -1, 1, 80, 3)], NOW).unwrap();
+    driver.settle(random);
+    assert_eq!(driver.log.log_end_offset(), Offset(3));
+    assert_eq!(driver.disk.get(&segment), Some(bytes));
 }
 
 #[test]
