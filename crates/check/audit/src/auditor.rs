@@ -174,6 +174,12 @@ impl Auditor {
         self.model.parsed_disks.clear();
     }
 
+    /// Notes that a duplicate broker gets a copy of the node's disk.
+    pub fn copy_disk(&mut self, node: NodeId) {
+        self.flush();
+        self.model.copy_disk(node);
+    }
+
     /// Announces that the node's next `DiskReplaced` event is not a wipe: some disks may stay, or old data may return.
     pub fn before_disk_change(&mut self, node: NodeId, change: DiskChange, keeps_metadata_log: bool) {
         self.flush();

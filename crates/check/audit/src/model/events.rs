@@ -200,6 +200,13 @@ impl Model {
         }
     }
 
+    /// Notes that a duplicate broker gets a copy of the node's disk.
+    pub fn copy_disk(&mut self, node: NodeId) {
+        for replica in self.partitions.replicas_on(node) {
+            replica.stored.copy_to_other_disk();
+        }
+    }
+
     /// Announces that the node's next `DiskReplaced` event is not a wipe.
     pub fn before_disk_change(&mut self, node: NodeId, change: DiskChange, keeps_metadata_log: bool) {
         self.takeovers.note_disk_change(node);

@@ -212,6 +212,9 @@ impl Watch {
         let name = twin_of(host);
         self.name_host(number, &name, NodeId::NONE);
         self.duplicates.add(number, host, name, node);
+        if self.duplicates.node_on(host, node) == node {
+            self.audit(|auditor| auditor.copy_disk(node));
+        }
     }
 
     /// Another process is the node from now on. Checkers see the end of the old process and a start on another disk.

@@ -195,6 +195,11 @@ impl StoredLog {
         }
     }
 
+    /// The node's disk is copied for a duplicate broker.
+    pub fn copy_to_other_disk(&mut self) {
+        self.other_disk.clone_from(&self.batches);
+    }
+
     /// The process on the node's other host takes over. Its log lacks everything from the first batch that it held in
     /// another epoch. Returns the number of those batches, which no check can compare from now on.
     pub fn switch_disk(&mut self) -> usize {
@@ -400,6 +405,16 @@ mod tests {
         assert_eq!(replica.switch_disk(), 2);
         replica.recover_to(Offset(2));
         assert_eq!([0, 1].map(|offset| replica.held(Offset(offset))), [Held::Batch(mark(0)), Held::Unseen]);
+    }
+
+    #[test]
+    fn a_duplicate_broker_lacks_what_replaced_its_batches_after_the_copy() {
+        let mut replica = StoredLog::default();
+        replica.append(Offset(0), mark(0));
+        replica.copy_to_other_disk();
+        replica.recover_to(Offset(0));
+        replica.append(Offset(0), HeldBatch { epoch: LeaderEpoch(2), ..mark(0) });
+        assert_eq!((replica.switch_disk(), replica.differs_from), (1, Some(Offset(0))));
     }
 
     #[test]
