@@ -388,6 +388,7 @@ pub const PROBES: &[Probe] = &[
         "disk_read_found_no_records",
         "a fetch session read from disk and found only offsets that compaction removed",
     ),
+    probe("transaction_prepared_at_the_end", "a transaction began to commit or abort in the last second of the run"),
     probe("flush_ended_during_truncation", "a flush reported offsets that a pending truncation removes"),
     probe("log_lost_before_open", "a log that the previous process never opened was missing at the next start"),
     probe("compacted_gap_between_segments", "a compacted log on disk had a durable offset gap between two segments"),

@@ -4,6 +4,8 @@
 //! saw: C-CMP-TXN checks that in compacted topics, C-TXN-MARK in the others. C-TXN-MARK also checks the epochs of
 //! markers and the order of states in `__transaction_state`. C-TXN-LSO demands that no transaction is left open.
 
+use std::time::Duration;
+
 use check::lost::ID_CROSSED;
 use check::obstacle::obstacle;
 use check::transactions::{Check, Facts, Tallies};
@@ -14,7 +16,7 @@ use history::topics::named;
 use protocol::messages::TransactionLogValue;
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{Bytes, Offset, TopicPartition};
+use protocol::{Bytes, LeaderEpoch, Offset, TopicPartition};
 
 use crate::checks::transactions::stuck::why_no_marker;
 use crate::disk::coordinator_log::{LogRecord, batch_records};
@@ -36,6 +38,7 @@ check::rules! {
         tags: [DataLoss, Transaction], also_in: ["compaction-keeps-view", "version-1-hole"];
     IMPOSSIBLE_STEP = "markers/impossible-step",
         "__transaction_state contains an invalid state transition", tags: [Transaction];
+    /// Not checked: a transaction that was prepared in the last second of the run.
     NEVER_COMPLETE = "lso-advances/never-complete",
         "hanging transaction: it never left PrepareCommit or PrepareAbort", tags: [Transaction];
 }
@@ -48,6 +51,9 @@ check::reasons! {
     /// Used by `lso-advances`. Covers one log, or an open transaction in it. Tested by `markers_wait_for_all_brokers`.
     DOWN: Exemption = "node-cannot-start", "the replica's broker cannot start because its disk is corrupt";
 }
+
+/// A transaction may time out just before the run ends. Its markers and its last state take at most this long.
+const COMPLETION_TIME: Duration = Duration::from_secs(1);
 
 /// The last record of a transactional id.
 struct LastState {
@@ -151,8 +157,12 @@ impl LogOnDisk<'_> {
             }
         }
         tallies.of(Check::Stable).judged += 1;
+
+        // The final read does not wait for a transaction whose records have all been deleted, so its timeout may not
+        // have passed yet.
+        let start = self.facts.run.read_back.partitions.get(&self.log.partition).map_or(Offset::ZERO, |it| it.start);
         for (id, written) in &producers {
-            let Some(&(base, epoch)) = written.open.first() else { continue };
+            let Some(&(base, epoch)) = written.open.iter().find(|(base, _)| *base >= start) else { continue };
             let stuck = why_no_marker(self.model, disks, &self.log.partition, *id, base..self.log.end);
             if let Some(why) = self.is_down.then_some(DOWN).or(stuck) {
                 tallies.of(Check::Stable).exempt(1, why);
@@ -187,6 +197,13 @@ impl LogOnDisk<'_> {
         }
     }
 
+    /// Whether the record at this offset was appended so late that its transaction had no time to complete.
+    fn is_recent(&self, offset: Offset) -> bool {
+        let Some(log) = self.model.committed_log(&self.log.partition) else { return false };
+        let batch = log.first_seen.range(..=(offset, LeaderEpoch(i32::MAX))).next_back();
+        batch.is_some_and(|(_, seen)| offset <= seen.last && seen.at + COMPLETION_TIME > Time(self.facts.run.ended_ns))
+    }
+
     fn states(&self, tallies: &mut Tallies) {
         let mut last: SortedMap<Bytes, LastState> = SortedMap::new();
         // Compaction has removed no record between these offsets.
@@ -210,6 +227,10 @@ impl LogOnDisk<'_> {
         }
         for LastState { offset, number, state } in last.values().filter(|it| ORDER[it.number].0.starts_with("Prepare"))
         {
+            if self.is_recent(Offset(*offset)) {
+                instrument::sometimes!("transaction_prepared_at_the_end");
+                continue;
+            }
             let needs = |partition: &TopicPartition| {
                 let TopicPartition { topic, partition: index } = named(partition);
                 let mut topics = state.transaction_partitions.iter().flatten();
