@@ -317,7 +317,7 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64, offsets: &Range<
             Err(_) => return Looked::Done,
         };
         let first = read.data.records.is_empty();
-        let fits = offsets.contains(&span.last) && is_in_order(read, &span)
+        let fits = offsets.contains(&span.last) && is_in_order(read, &span, left)
             || instrument::planted!(impossible_offsets_are_gap);
         if read.from_index && read.behind.is_none() && (span.base > read.bounds.from || !fits) {
             return Looked::Lost;
@@ -369,12 +369,17 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64, offsets: &Range<
 }
 
 /// Whether the batch with which the unprocessed bytes begin lies between its neighbours, as far as they were read. No
-/// CRC covers a base offset, and a damaged one would pass for a gap of compaction.
-fn is_in_order(read: &Read, span: &BatchSpan) -> bool {
+/// CRC covers a base offset, and a damaged one would pass for a gap of compaction. So would another log's batch after a
+/// misdirected write, but the remains of an overwritten batch follow it. `left` bytes of the segment remain.
+fn is_in_order(read: &Read, span: &BatchSpan, left: u64) -> bool {
     let next = span.size as usize;
     let leaps = span.base > read.behind.unwrap_or(read.bounds.from);
-    let overlaps = leaps
-        && next + HEADER_SIZE <= read.rest.len()
-        && stated_base(&read.rest.slice(next, next + HEADER_SIZE)).is_some_and(|base| base < span.end());
-    !overlaps && read.behind.is_none_or(|behind| behind <= span.base)
+    if leaps && next + HEADER_SIZE <= read.rest.len() {
+        let header = read.rest.slice(next, next + HEADER_SIZE);
+        let is_valid = peek(&header, left - u64::from(span.size)).is_ok();
+        if !is_valid || stated_base(&header).is_some_and(|base| base < span.end()) {
+            return false;
+        }
+    }
+    read.behind.is_none_or(|behind| behind <= span.base)
 }

@@ -340,3 +340,20 @@ fn a_damaged_file_of_epochs_changes_no_batch() {
         assert_eq!(content(driver), content(with_epochs(EPOCHS, EPOCH_FILE, 9)), "{wrong}");
     }
 }
+
+#[test]
+fn a_misdirected_batch_of_another_log_is_not_served_as_a_gap() {
+    let random = &mut Random::new(1);
+    let config = LogConfig { tail_bytes: 0, ..LogConfig::default() };
+    let disk = MemDisk::default();
+    let segment = format!("{DIR}/00000000000000000000.log");
+    let mut bytes = [0, 2, 4, 6].map(|base| batch(base, 0, 2, 100, base as u64).bytes.to_vec()).concat();
+    disk.put(&segment, &bytes);
+    let mut driver = Driver::open(&disk, random, &config, OpenHow::UNKNOWN);
+
+    let foreign = batch(5, 0, 1, 10, 9).bytes.to_vec();
+    bytes[..foreign.len()].copy_from_slice(&foreign);
+    disk.corrupt(&segment, &bytes);
+    let error = driver.read(random, Offset(0), Offset(8), 1 << 20, true).expect_err("the batch is foreign");
+    assert!(error.to_string().contains("offsets 5 to 5 do not belong here"), "{error}");
+}

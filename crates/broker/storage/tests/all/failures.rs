@@ -185,7 +185,7 @@ fn the_repair_after_a_full_disk_keeps_a_batch_with_a_corrupt_header() {
     let segment = format!("{DIR}/{:020}.log", 0);
     let mut bytes = driver.disk.get(&segment).expect("it is flushed");
     bytes[LAST_OFFSET_DELTA] ^= 1;
-    driver.disk.put(&segment, &bytes);
+    driver.disk.corrupt(&segment, &bytes);
 
     // The failed batch has the newest timestamp, so the repair reads the others again.
     driver.disk.set_space(Some(0));

@@ -242,6 +242,13 @@ impl MemDisk {
         }
     }
 
+    /// Changes the content of a file, also for those who have it open.
+    pub fn corrupt(&self, path: &str, bytes: &[u8]) {
+        let mut state = self.0.lock().unwrap();
+        let inode = state.names[path];
+        state.files.get_mut(&inode).unwrap().cached = bytes.to_vec();
+    }
+
     /// The content of a file for readers.
     pub fn get(&self, path: &str) -> Option<Vec<u8>> {
         let state = self.0.lock().unwrap();
