@@ -346,7 +346,7 @@ impl Budget {
     }
 
     /// Whether a node's disk may be replaced by an empty one now: each of its partitions has another replica to rely
-    /// on.
+    /// on, or already does without this one.
     pub fn may_replace(&mut self, now_ns: u64, node: NodeId) -> bool {
         let now = Time(now_ns);
         self.settle(now);
@@ -354,13 +354,18 @@ impl Budget {
         let sound = |partition: &BudgetPartition, id: &NodeId| {
             *id != node && partition.stays(*id) && !partition.damaged.contains_key(id) && self.nodes[id].steady
         };
+        // Otherwise two corrupt nodes would wait for each other, if one of them cannot start.
+        let is_down = self.nodes.get(&node).is_some_and(|node| !node.running);
+        let does_without = |partition: &BudgetPartition| {
+            is_down && partition.leader.is_some() && !partition.candidates().contains(&node)
+        };
         self.check_quorum(&wiped).is_ok()
             && !self.is_deaf(now)
             && self
                 .partitions
                 .values()
                 .filter(|partition| partition.replicas.contains(&node))
-                .all(|partition| partition.isr.iter().any(|id| sound(partition, id)))
+                .all(|partition| partition.isr.iter().any(|id| sound(partition, id)) || does_without(partition))
     }
 
     /// Whether the controller receives nothing, or may not have dealt with what it missed.

@@ -58,6 +58,20 @@ fn a_core_with_a_corrupt_voter_has_all_voters() {
 }
 
 #[test]
+fn a_corrupt_node_that_is_down_and_out_of_sync_does_not_wait_for_a_corrupt_leader() {
+    let mut fixture = BudgetFixture::new(Keep::Committed);
+    fixture.budget.voters.retain(|id, _| *id == NodeId(1));
+    fixture.begin(&harm(2, Harm::Rot));
+    fixture.begin(&harm(3, Harm::Rot));
+    fixture.isr(2, 2, &[2]);
+    assert!(!fixture.budget.may_replace(fixture.now, NodeId(3)), "it may still join the ISR");
+
+    fixture.ended(3, ProcessEnd::Killed);
+    assert!(fixture.budget.may_replace(fixture.now, NodeId(3)));
+    assert!(!fixture.budget.may_replace(fixture.now, NodeId(2)));
+}
+
+#[test]
 fn a_corrupt_voter_added_late_brings_all_voters() {
     let mut fixture = BudgetFixture::of(Keep::Committed, 5);
     fixture.controller(3, 2);
