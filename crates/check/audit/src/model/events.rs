@@ -45,6 +45,7 @@ impl Model {
     /// Applies an event of a process whose node id another process has taken.
     pub fn observe_superseded(&mut self, event: &Stamped) {
         known::of(&mut self.hosts, &event.host).observe(event, None);
+        self.coordinators.observe_group_state(event);
         if let Some(name) = partition_of(&event.what) {
             self.partitions.ensure(name).observe_superseded(event);
         }

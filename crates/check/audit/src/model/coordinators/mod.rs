@@ -81,16 +81,21 @@ impl Coordinators {
         self.successions.get(partition)?.instances.get(host)?.coordinator.classic_record(group)
     }
 
+    /// Takes an event of any process, including one that a duplicate broker has replaced.
+    pub fn observe_group_state(&mut self, event: &Stamped) {
+        if let Observation::GroupState { group, state, .. } = &event.what
+            && let Some(succession) = partition_of(&event.what).and_then(|it| self.successions.get_mut(it))
+            && let Some(instance) = succession.instances.get_mut(&event.host)
+        {
+            instance.coordinator.group_entered(group, state, event.at());
+        }
+    }
+
     pub fn observe(&mut self, event: &Stamped) {
         match partition_of(&event.what) {
             Some(partition) if is_internal(partition) => {
-                let succession = known::of(&mut self.successions, partition);
-                succession.observe(event);
-                if let Observation::GroupState { group, state, .. } = &event.what
-                    && let Some(instance) = succession.instances.get_mut(&event.host)
-                {
-                    instance.coordinator.group_entered(group, state, event.at());
-                }
+                known::of(&mut self.successions, partition).observe(event);
+                self.observe_group_state(event);
             }
             None if matches!(event.what, Observation::ProcessEnded { .. }) => {
                 self.deletions.process_ended(&event.host, &mut self.offsets_expire);
@@ -184,7 +189,7 @@ impl Coordinators {
             CoordinatorStep::TopicsDeleted(topics) => coordinator.topics_deleted(topics),
             _ => {}
         }
-        // The states of groups reach no check once a duplicate broker has replaced the process.
+        // A process that a duplicate broker has replaced need not expire anything.
         if !fact.node.is_none() {
             coordinator.look(&circumstances, tally);
         }

@@ -352,6 +352,22 @@ fn a_group_expires_only_without_offsets() {
 }
 
 #[test]
+fn a_rebalance_also_ends_in_a_process_that_a_duplicate_broker_has_replaced() {
+    let judge = |state| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.empty_group(0);
+        scene.state(1, "PreparingRebalance", 1);
+        let partition = scene.partition.clone();
+        let what = Observation::GroupState { partition, group: "billing".into(), state, generation: 1, members: 0 };
+        let event = Stamped { id: 2, at_ns: 2 * MILLISECOND, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
+        scene.auditor.observe_superseded(event);
+        scene.write(3, GROUP, None);
+        scene.judge("C-GRP-EXP").exempted()
+    };
+    assert_eq!(["Empty", "CompletingRebalance"].map(judge), [Some(0), None]);
+}
+
+#[test]
 fn what_is_due_has_to_expire() {
     let judge = |until_ms, is_set_back: bool| {
         let mut scene = Scene::new(OFFSETS_TOPIC);
