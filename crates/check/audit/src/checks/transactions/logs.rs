@@ -112,7 +112,11 @@ impl LogOnDisk<'_> {
         let appended_at = |batch: &DiskBatch| {
             Some(self.model.committed_log(partition)?.first_seen.get(&(batch.base, batch.epoch))?.at)
         };
-        let between = appended_at(&before?).unwrap_or(Time::ZERO)..=appended_at(batch).unwrap_or(Time::NEVER);
+        // A leader knows a batch from when it writes it, which a stalled disk may complete much later.
+        let before = before?;
+        let versions = self.model.partitions.get(partition).and_then(|it| it.written.producers.get(&producer));
+        let known_at = versions.and_then(|it| it.written_at(before.base, before.epoch)).or(appended_at(&before));
+        let between = known_at.unwrap_or(Time::ZERO)..=appended_at(batch).unwrap_or(Time::NEVER);
         let mut expiries = self.model.coordinators.forgotten.get(&(partition.clone(), producer))?.iter();
         expiries.any(|at| between.contains(at)).then_some(PRODUCER_EXPIRED_BETWEEN_BATCHES)
     }

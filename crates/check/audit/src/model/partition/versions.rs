@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 
 use check::Reason;
-use protocol::Offset;
+use protocol::run_time::Time;
+use protocol::{LeaderEpoch, Offset};
 
 use crate::model::partition::lineage::{Stamp, View};
 use crate::reasons::COMPACTED_AND_LOST;
@@ -42,6 +43,12 @@ impl<T> Versions<T> {
     /// The values in whichever log, the newest first.
     pub fn written(&self) -> impl Iterator<Item = &T> {
         self.list.iter().rev().filter_map(|(_, value)| value.as_ref())
+    }
+
+    /// When a leader of this epoch wrote the version at this offset.
+    pub fn written_at(&self, offset: Offset, epoch: LeaderEpoch) -> Option<Time> {
+        let mut stamps = self.list.iter().map(|(stamp, _)| stamp);
+        stamps.find(|stamp| (stamp.offset, stamp.epoch) == (offset, epoch)).map(|stamp| stamp.at)
     }
 
     /// The versions in a log, the newest first. `None` stands for any number of unknown ones.
