@@ -262,7 +262,10 @@ mod tests {
             for id in 0..2 {
                 fixture.acknowledged(id, id.cast_signed());
             }
-            fixture.run.history.to_mut().sends.change(1, |send| (send.acks, send.outcome) = (1, outcome));
+            fixture.run.history.to_mut().sends.change(1, |send| {
+                send.acks = 1;
+                send.outcome = outcome;
+            });
             fixture.read_back(&[0]);
             let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
             read.times = vec![Timestamp(5)];

@@ -13,7 +13,6 @@ use runtime::{Fact, Observation};
 
 use crate::by_partition::ByPartition;
 use crate::checker::{Checker, Collected, Inspection, Visit};
-use crate::checks::replication::latest::serves_log_of;
 use crate::checks::replication::starts;
 use crate::event::{Stamped, StampedFact};
 use crate::known::Offset0;
@@ -149,7 +148,7 @@ impl Replication {
             },
             Observation::Served { from, to, high_watermark, leader_epoch, .. } => {
                 self.check_fetch(event, partition, from..to, high_watermark);
-                if serves_log_of(partition, event.node, leader_epoch) {
+                if partition.replica(event.node).is_none_or(|replica| replica.has_log_of(leader_epoch)) {
                     self.partition(name).shown.note(leader_epoch, event.at_ns, to);
                 }
                 let first = partition.replica(event.node).map_or(from, |replica| replica.first_served(from));

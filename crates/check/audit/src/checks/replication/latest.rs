@@ -1,7 +1,7 @@
 //! What C-HWMONO reads in the events: a leader's high watermark never goes back within its epoch.
 
 use check::Violation;
-use protocol::{LeaderEpoch, NodeId, Offset};
+use protocol::{LeaderEpoch, Offset};
 use runtime::observation::ReplicaRole;
 
 use crate::checks::replication::checker::Replication;
@@ -10,13 +10,6 @@ use crate::model::partition::Partition;
 
 check::rules! {
     HIGH_WATERMARK = "latest-never-back/high-watermark", "a leader's high watermark decreased within one leader epoch";
-}
-
-/// Whether the records that a node serves are certainly in the log of this epoch's leader. A follower knows a new epoch
-/// before it has truncated its log, and until then it may serve records that the election has lost.
-pub(super) fn serves_log_of(partition: &Partition, node: NodeId, epoch: LeaderEpoch) -> bool {
-    let Some(replica) = partition.replica(node) else { return true };
-    replica.current_role() == ReplicaRole::Leader || replica.stored.last_epoch() == epoch
 }
 
 impl Replication {

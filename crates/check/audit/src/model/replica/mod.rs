@@ -144,6 +144,12 @@ impl Replica {
         self.role.now().kind
     }
 
+    /// Whether its records are certainly in the log of this epoch's leader. A follower knows a new epoch before it has
+    /// truncated its log, and until then it may serve records that the election has lost.
+    pub fn has_log_of(&self, epoch: LeaderEpoch) -> bool {
+        self.current_role() == ReplicaRole::Leader || self.stored.last_epoch() == epoch
+    }
+
     /// [`Offset::NONE`] until the current process has reported a high watermark.
     pub fn current_high_watermark(&self) -> Offset {
         self.process_peak.min(*self.high_watermark.now())
