@@ -390,7 +390,9 @@ impl GroupModel {
                 PARTITION_STILL_OWNED,
                 format_args!("not {}, which {other} owns", Plain(shared)),
             );
-            owner.unless_moved(now, verdict)?;
+            // Responses arrive in any order, so either member may have been removed before the other got the partition.
+            let since = owner.admitted.sent.min(membership.admitted.sent);
+            owner.unless_moved(now, membership.unless_moved(now, verdict)).unless(&[], since)?;
         }
         self.members.entry(id.clone()).and_modify(|membership| membership.owned.clone_from(partitions));
         Ok(())

@@ -49,6 +49,19 @@ fn a_member_keeps_its_place_and_its_partitions_for_a_session() {
 }
 
 #[test]
+fn the_removal_of_either_member_explains_a_shared_partition() {
+    let (mut model, [a, b]) = two();
+    model.members.get_mut(&a).unwrap().admitted = at(200);
+    model.members.get_mut(&b).unwrap().admitted = at(100);
+
+    // The response to the earlier join arrives last.
+    model.grant(&a, &partitions(&[0]), at(300).heard).unwrap();
+    let violation = model.grant(&b, &partitions(&[0]), at(300).heard).unwrap_err();
+    assert!(violation.excuses.contains(&Excuse::LateRequest));
+    assert_eq!(violation.since_ns, at(100).sent.0);
+}
+
+#[test]
 fn a_static_member_inherits_from_an_id_that_does_not_show_its_instance() {
     let (mut model, [a, b]) = two();
     model.give(7, &a, protocol::Bytes::new());
