@@ -356,6 +356,10 @@ pub const PROBES: &[Probe] = &[
         "after the last fault, an exited node was restarted while another was still shutting down",
     ),
     probe(
+        "node_restarted_after_healing",
+        "after the last fault, a node exited for an earlier disk fault and was restarted",
+    ),
+    probe(
         "pipeline_skipped_copied_record",
         "a pipeline skipped a record that it had copied before its offset was reset",
     ),

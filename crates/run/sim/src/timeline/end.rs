@@ -24,6 +24,8 @@ impl Driver<'_> {
             self.set_clock_right(&host);
             self.start_healed(&host);
         }
+        // A node that still runs may exit for an earlier disk error while the topics are awaited.
+        self.with_watch(|watch| watch.processes.note_final_start());
         // A request that changed a password or a right may have arrived after the one that undid it.
         for index in 0..self.timeline.faults.len() {
             self.enforce(index);

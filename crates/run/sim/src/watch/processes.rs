@@ -80,6 +80,11 @@ impl Processes {
         self.calm_since = Some(now);
     }
 
+    /// The hosts that were down have been started. From now on, no fault restarts a node that gives up.
+    pub(crate) const fn note_final_start(&mut self) {
+        self.is_healed = true;
+    }
+
     /// Everything is healed.
     pub fn heal(&mut self, now: Time) {
         if std::mem::take(&mut self.faults_in_force) > 0 {
@@ -172,6 +177,9 @@ impl Processes {
             self.stops.push(crash);
             // After the healing a start is tried once more. Only damage can stop that process.
             starts_again = self.is_healed && !self.life(event).is_after_healing;
+            if starts_again {
+                instrument::sometimes!("node_restarted_after_healing");
+            }
         } else {
             starts_again = self.crashes.iter().filter(|it| it.host == crash.host).count() < STARTS_AFTER_CRASHES;
             self.crashes.push(crash.of_kind(CrashKind::Exit));
