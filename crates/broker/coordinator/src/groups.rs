@@ -178,6 +178,8 @@ impl Coordinator {
     pub(crate) fn expire_offsets(&mut self) {
         for name in self.names() {
             let Self { core, classic, consumer, .. } = self;
+            consumer.remove_orphaned_regexes(core, classic, &name);
+
             let all_gone = if consumer.contains(&name) {
                 expire(core, &name, Since::Commit, |_, topic| consumer.is_subscribed(&name, topic))
             } else {

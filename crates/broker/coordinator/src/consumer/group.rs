@@ -159,6 +159,22 @@ impl Group {
         core.write(Record::Regex(key, value));
     }
 
+    /// Removes the topics of the regular expressions to which no member subscribes. Returns whether there were any.
+    pub fn remove_unused_regexes(&mut self, core: &mut Core) -> bool {
+        let first = RegexKey { group: self.name.clone(), regex: Str::EMPTY };
+        let mut unused = Vec::new();
+        for (key, _) in core.state.regexes.range(first..).take_while(|(key, _)| key.group == self.name) {
+            if !self.index.regexes.contains_key(&key.regex) {
+                unused.push(key.regex.clone());
+            }
+        }
+
+        for regex in &unused {
+            self.write_regex(core, regex, None);
+        }
+        !unused.is_empty()
+    }
+
     /// Removes the records of a member. The group's epoch is the caller's matter.
     pub fn remove_member(&mut self, core: &mut Core, id: &Str) {
         self.write_assignment(core, id, None);

@@ -10,7 +10,7 @@ use super::topics::Topics;
 use crate::classic;
 use crate::core::Core;
 use crate::pattern::Pattern;
-use crate::record::{Record, RegexKey};
+use crate::record::Record;
 use crate::viewer::Viewer;
 
 /// See the module's documentation.
@@ -52,18 +52,27 @@ impl Groups {
         self.all.get(group).is_some_and(|group| group.index.topics.contains_key(topic))
     }
 
+    /// Removes the regular expressions whose last subscriber was lost in an unclean election. Their topics would count
+    /// as subscribed, so their offsets would never expire.
+    pub fn remove_orphaned_regexes(
+        &mut self,
+        core: &mut Core,
+        classic: &mut SortedMap<Str, classic::Group>,
+        name: &Str,
+    ) {
+        let Some(group) = self.all.get_mut(name) else { return };
+        if group.remove_unused_regexes(core) {
+            self.end(core, classic, name);
+        }
+    }
+
     /// Removes an empty group.
     pub fn remove(&mut self, core: &mut Core, name: &Str) {
         let Some(mut group) = self.all.remove(name) else { return };
         assert_eq!(group.index.members, 0, "{name}: a group is removed that has members");
         group.repair(core);
         core.write(Record::TargetEpoch(name.clone(), None));
-        let first = RegexKey { group: name.clone(), regex: Str::EMPTY };
-        let regexes = core.state.regexes.range(first..).take_while(|(key, _)| key.group == *name);
-        let regexes: Vec<Str> = regexes.map(|(key, _)| key.regex.clone()).collect();
-        for regex in regexes.iter() {
-            group.write_regex(core, regex, None);
-        }
+        group.remove_unused_regexes(core);
         core.write(Record::TopicsRemoved(name.clone()));
         core.write(Record::Epoch(name.clone(), None));
     }

@@ -3,12 +3,11 @@
 //! The partitions of a member that has left are free at once. The others learn of a new target assignment at their next
 //! heartbeats.
 
-use collections::{SortedMap, StableSort};
+use collections::SortedMap;
 use protocol::messages::{ConsumerGroupHeartbeatRequest as Request, ConsumerGroupHeartbeatResponse as Response};
 use protocol::{ErrorCode, Monotonic, Str};
 
 use super::groups::Groups;
-use super::index::regex;
 use super::refusal::ApiError;
 use super::valid::PAUSES;
 use crate::classic;
@@ -55,16 +54,10 @@ impl Groups {
             return;
         }
         let Some(group) = self.all.get_mut(name) else { return };
-        let mut regexes = Vec::new();
         for id in ids {
-            regexes.extend(group.member(core, id).and_then(|member| regex(member)).cloned());
             group.remove_member(core, id);
         }
-        regexes.stable_sort();
-        regexes.dedup();
-        for regex in regexes.iter().filter(|regex| !group.index.regexes.contains_key(*regex)).collect::<Vec<_>>() {
-            group.write_regex(core, regex, None);
-        }
+        group.remove_unused_regexes(core);
         if group.is_classic(core) {
             return self.downgrade(core, classic, name).prepare(core);
         }

@@ -10,7 +10,7 @@ use protocol::messages::ConsumerGroupHeartbeatRequest;
 
 use crate::groups::client::Client;
 use crate::groups::consumer::pair;
-use crate::groups::host::Host;
+use crate::groups::host::{Host, commit, commit_errors, fetch, offsets};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -57,6 +57,28 @@ fn a_group_goes_on_whichever_records_its_log_lacks() {
     }
 }
 
+#[test]
+fn offsets_expire_although_the_subscriber_of_a_regular_expression_is_lost() {
+    let config = Config { offsets_retention: 60 * SECOND, offsets_check_interval: SECOND, ..Config::default() };
+    let mut host = Host::new(config);
+    let mut a = Client { regex: Some("t[0-9]".into()), ..Client::new("a", &[]) };
+    host.round(&mut a);
+    host.pass(SECOND);
+    host.settle(&mut [&mut a]);
+    assert_eq!(commit_errors(host.call(commit("g", "a", a.epoch, 0, 7))), [0]);
+
+    let mut kept: Vec<_> = records(&host).into_iter().map(|(_, record)| record).collect();
+    kept.retain(|record| !matches!(record, Record::Member(..)));
+    assert!(kept.iter().any(|record| matches!(record, Record::Regex(_, Some(_)))));
+    host.replace_log(&kept);
+    host.fail_over();
+
+    host.pass(30 * SECOND);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [7]);
+    host.pass(60 * SECOND);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [-1]);
+}
+
 /// The log of a follower that had `whole` batches, and has copied the compacted log up to the batch `end`.
 fn copy(host: &Host, whole: usize, end: usize) -> Vec<Record> {
     let mut keys = BTreeSet::new();
@@ -98,7 +120,9 @@ proptest! {
         host.replace_log(&log);
         host.fail_over();
         // A client that has lost its coordinator sends every field again.
-for client in clients.iter_mut() { client.is_unsure = true; }
+        for client in &mut clients {
+            client.is_unsure = true;
+        }
         // Nobody new joins, since that would begin an epoch in any case. The time is more than a session.
         let mut members: Vec<_> = clients.iter_mut().filter(|client| client.epoch > 0).collect();
         for _ in 0..20 {
