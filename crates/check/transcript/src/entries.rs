@@ -260,6 +260,17 @@ impl SentMessage<'_> {
 }
 
 impl Transcript {
+    /// Whether leaders of different epochs have committed a record at this record's offset. That follows an unclean
+    /// election, and it is then unknown which of these records a replica has.
+    pub fn is_offset_reused(&self, record: &Written) -> bool {
+        self.written.iter().any(|other| {
+            other.offset == record.offset
+                && other.partition == record.partition
+                && other.leader_epoch != record.leader_epoch
+                && other.committed.is_some()
+        })
+    }
+
     /// Each request, and behind it its response.
     pub fn messages(&self) -> impl Iterator<Item = SentMessage<'_>> {
         self.exchanges.iter().flat_map(|exchange| {

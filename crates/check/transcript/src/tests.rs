@@ -6,11 +6,11 @@ use protocol::messages::metadata_response::{MetadataResponsePartition, MetadataR
 use protocol::messages::{
     EndTxnRequest, FetchResponse, IncrementalAlterConfigsRequest, MetadataResponse, SaslAuthenticateRequest,
 };
-use protocol::{ApiKey, Bytes, Chunks, ErrorCode, Message, TopicPartition, Uuid};
+use protocol::{ApiKey, Bytes, Chunks, ErrorCode, LeaderEpoch, Message, TopicPartition, Uuid};
 use runtime::Frame;
 
 use crate::content::Content;
-use crate::entries::own_frames;
+use crate::entries::{Moment, Transcript, Written, own_frames};
 use crate::layout::{APIS, Field, Role, Type};
 use crate::read;
 
@@ -101,6 +101,29 @@ fn no_api_shows_bytes_values_or_messages() {
     for field in APIS.iter().flat_map(|layout| layout.fields) {
         check(field, &field.ty);
     }
+}
+
+#[test]
+fn an_offset_is_reused_if_two_leaders_have_committed_it() {
+    let record = |offset, epoch, is_committed: bool| Written {
+        at: Moment::default(),
+        host: "b1".into(),
+        partition: TopicPartition::new("__consumer_offsets", 0),
+        leader_epoch: LeaderEpoch(epoch),
+        offset,
+        kind: "OffsetCommit",
+        key: Bytes::new(),
+        content: Content::default(),
+        producer: None,
+        marker: None,
+        committed: is_committed.then(Moment::default),
+        lost: None,
+    };
+    let written = vec![record(70, 3, true), record(71, 3, false), record(70, 4, true), record(71, 4, true)];
+    let transcript = Transcript { written, ..Transcript::default() };
+
+    assert!(transcript.is_offset_reused(&transcript.written[2]));
+    assert!(!transcript.is_offset_reused(&transcript.written[3]));
 }
 
 #[test]

@@ -93,6 +93,7 @@ pub fn of_coordinator(run: &RunIndex<'_>, focus: &Focus) -> Vec<FirstViolation> 
             if let Some(last) = records.iter().rfind(|it| is_committed(it, cleaning.at))
                 && cleaning.removes(last.offset)
                 && !last.content.has("tombstone")
+                && !run.transcript.is_offset_reused(last)
             {
                 let why = format!("removes offset {}, the last committed record of its key", last.offset);
                 hints.push(FirstViolation::new(
