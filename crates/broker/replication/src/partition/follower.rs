@@ -195,8 +195,12 @@ impl Follower {
         if self.position(replica).is_none_or(|now| now.leader_epoch != leader_epoch) {
             return;
         }
-        if end < replica.log_end_offset {
-            self.reconciled |= end < replica.log_start_offset;
+        if end < replica.log_start_offset {
+            // An unclean election has lost even the records that this replica had deleted. The leader's records at
+            // these offsets may be new, so they are copied too.
+            self.reconciled = true;
+            replica.restart(start, out);
+        } else if end < replica.log_end_offset {
             replica.truncate(end, out);
         } else if start > replica.log_end_offset {
             self.reconciled = true;
