@@ -60,6 +60,8 @@ pub(super) struct Expiry {
 pub(super) struct PartitionMemory {
     /// For a node and an epoch: the end of the last batch that its process appended after another had taken over.
     pub(super) superseded_ends: SortedMap<(NodeId, LeaderEpoch), Offset>,
+    /// For a node: the controller's leader epoch when the node last removed its log.
+    pub(super) removed_in: SortedMap<NodeId, LeaderEpoch>,
     /// Batches acknowledged with acks=1, by base offset.
     pub(super) acks_one: SortedMap<Offset, Vec<Acked>>,
     /// What clients were told to be committed.
@@ -130,7 +132,12 @@ impl Replication {
                 }
             }
             Observation::LogOpened { start, clean, .. } => self.check_opened_start(event, partition, start, clean),
-            Observation::LogRemoved { .. } => self.starts.forget(event.node, event.at(), |it| it == name),
+            Observation::LogRemoved { .. } => {
+                self.starts.forget(event.node, event.at(), |it| it == name);
+                if let Some(state) = partition.committed.states.last() {
+                    self.partition(name).removed_in.insert(event.node, state.leader_epoch);
+                }
+            }
             Observation::Appended { base, last, leader_epoch: epoch, crc, .. } => {
                 self.check_same_bytes(event, partition, base, HeldBatch { last, epoch, crc, producer: None });
             }

@@ -66,15 +66,17 @@ impl Replication {
             // A replica that was removed, or learns earlier that the topic is deleted, may have removed a log that
             // the leader has counted.
             let is_removed = || controller.is_some_and(|state| !state.isr.contains(node));
-            let has_left = || replica.is_none() && (is_removed() || self.deleted.contains(&partition.name.topic));
+            let memory = self.partitions.get(&partition.name);
+            // A reassignment may have given it a new log since.
+            let is_gone = || replica.is_none() || memory.and_then(|it| it.removed_in.get(node)) > Some(&epoch);
+            let has_left = || is_gone() && (is_removed() || self.deleted.contains(&partition.name.topic));
             (end < to).then(|| {
                 // A former leader counts what a member had fetched before a lossy election made it cut its log.
                 let is_ahead = replica.is_some_and(|replica| replica.stored.leader_epoch > epoch);
                 let replaced = if is_ahead { known.replaced(epoch, end).map(reason) } else { None };
                 let lost = replica.is_some_and(|replica| replica.stored.has_lost(to)).then_some(LOST).or(replaced);
                 // A leader that has not heard of a duplicate broker counts the process that goes on fetching.
-                let copied =
-                    self.partitions.get(&partition.name).and_then(|known| known.superseded_ends.get(&(*node, epoch)));
+                let copied = memory.and_then(|it| it.superseded_ends.get(&(*node, epoch)));
                 let former = (copied.is_some_and(|copied| to <= *copied) && is_removed()).then_some(FORMER);
                 (lost.or(former).or(has_left().then_some(ISR_MEMBER_REMOVED)), *node, end)
             })

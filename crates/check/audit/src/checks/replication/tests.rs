@@ -42,6 +42,23 @@ fn only_a_removed_replica_may_lack_its_log() {
     assert_eq!(claim(&[1, 2, 3], false).as_deref(), Some(broken));
 }
 
+#[test]
+fn a_replica_that_was_removed_in_a_later_epoch_may_have_a_new_log() {
+    let claim = |leader: i32| {
+        let mut fixture = committed(Keep::Committed);
+        for node in [1, 2, 3] {
+            fixture.append(node, 1, 1, 0xbb);
+        }
+        fixture.commit(leader, 1, &[1, 2]);
+        fixture.emit(3, Observation::LogRemoved { partition: orders() });
+        fixture.role(3, ReplicaRole::Follower, leader, 0);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2, 3]);
+        fixture.violated_rule("C-HWSAFE")
+    };
+    assert_eq!(claim(2), None);
+    assert_eq!(claim(1).as_deref(), Some("high-watermark-safe/passed-member"));
+}
+
 // C-READ-HW
 
 #[test]
