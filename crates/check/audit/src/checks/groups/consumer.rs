@@ -53,11 +53,12 @@ impl Groups {
         let (request, response) = x.decode::<ConsumerGroupHeartbeatRequest>()?;
         let error = x.about("group", &request.group_id).coordinator_error(response.error_code);
         let epoch = request.member_epoch;
-        if let Some(contact) = self.heard(x, request)
-            && error.is_ok()
-            && epoch >= 0
-        {
-            contact.renewed_at = contact.renewed_at.max(x.read_at);
+        if let Some(contact) = self.heard(x, request) {
+            if error.is_ok() && epoch >= 0 {
+                contact.renewed_at = contact.renewed_at.max(x.read_at);
+            } else if error == ErrorCode::CoordinatorNotAvailable {
+                contact.timed_out_at = contact.timed_out_at.max(x.read_at);
+            }
         }
         let id = match &response.member_id {
             Some(id) if error.is_ok() => id,
@@ -100,6 +101,13 @@ impl Groups {
                 member.subscription.value(led.view).is_some_and(|it| it.instance_id.as_ref() == Some(instance))
             };
             let is_valid = states.always(fits) && request.instance_id.as_ref().is_none_or(is_same_instance);
+            // Behind a slow append, a heartbeat changes the epoch in memory and times out before its record is written.
+            if is_valid && let Some(contact) = member.contacts.get(&x.node.id) {
+                let (stamp, _) = stored(guarantee, member.assignment.newest(led.view))?;
+                if contact.timed_out_at > stamp.at.max(contact.renewed_at) {
+                    return Err(Skip::Unchecked(guarantee, Unknown::Unwritten));
+                }
+            }
             x.require_unless(!is_valid, group.why_unassigned(&x, member), MEMBER_EPOCH, detail);
         }
         Ok(())

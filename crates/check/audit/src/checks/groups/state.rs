@@ -91,6 +91,8 @@ pub struct Contact {
     pub renewed_at: Time,
     /// Its session was not renewed after this time.
     pub heard_at: Time,
+    /// When the coordinator read the last heartbeat that has timed out there.
+    pub timed_out_at: Time,
 }
 
 /// A member of a consumer group.

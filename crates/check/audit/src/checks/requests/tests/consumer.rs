@@ -98,6 +98,19 @@ fn epochs_rise_and_fence() {
 }
 
 #[test]
+fn a_member_may_be_fenced_while_the_record_of_a_timed_out_heartbeat_is_not_written() {
+    group_rule("valid-accepted/member-epoch", |lab, wrong| {
+        lab.wait(1);
+        lab.call(beat(5, ErrorCode::CoordinatorNotAvailable, 0));
+        lab.wait(1);
+        if wrong {
+            assign(lab, "a", 5, &[0], &[]);
+        }
+        lab.call(beat(5, ErrorCode::FencedMemberEpoch, 0));
+    });
+}
+
+#[test]
 fn a_partition_has_one_owner_that_wants_it() {
     let target = |lab: &mut Lab, of_b: &[i32]| {
         aim(lab, "a", &[0]);
