@@ -40,6 +40,8 @@ pub enum Excuse {
     FormerLeader,
     /// An earlier response is that of a leader which had been replaced.
     FormerLeaderEarlier,
+    /// The broker that responded may have asked a transaction coordinator which had been replaced.
+    FormerCoordinatorAsked,
     /// The response is that of a leader whose high watermark had not reached the beginning of its epoch.
     NewLeader,
     /// The same of the response to the request that was sent at `sent_ns`.

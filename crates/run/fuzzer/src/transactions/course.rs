@@ -81,7 +81,7 @@ impl Transactor {
     fn goes_on(&self, open: &Open, code: ErrorCode) -> Option<()> {
         let verdict = among(code, &[ErrorCode::None], TRANSACTION_REQUEST_REFUSED);
         self.caller.judge(if FENCED.contains(&code) {
-            self.unless_aborted(open, verdict)
+            self.unless_aborted(open, verdict).or_after(&[Excuse::FormerCoordinatorAsked])
         } else {
             verdict.unless(COMMITTED, self.since)
         })?;

@@ -198,6 +198,12 @@ impl Evidence {
                 let earlier = &exchanges[exchanges.partition_point(|exchange| Time(exchange.heard_ns) < since)..];
                 self.was_replaced(client, &partitions, earlier)
             }
+            Excuse::FormerCoordinatorAsked => last.iter().any(|exchange| {
+                let homes = partitions.iter().filter(|partition| partition.topic == TRANSACTIONS_TOPIC);
+                let leaders = homes.filter_map(|home| self.leaders.get(home));
+                let mut terms = leaders.flat_map(|leaders| leaders.terms_since(Time(exchange.sent_ns)));
+                terms.any(|term| term.replaced_at <= Time(exchange.heard_ns))
+            }),
             Excuse::NewLeader => last.iter().any(was_behind),
             Excuse::NewLeaderEarlier { sent_ns } => exchanges.iter().filter(|it| it.sent_ns == sent_ns).any(was_behind),
             Excuse::Failover => has_failed_over(since),

@@ -98,7 +98,7 @@ const fn reason(exemption: Excuse) -> Reason {
         Excuse::LateRequest => REQUESTS_REORDERED,
         Excuse::SlowRequest => SLOW_REQUEST,
         Excuse::RepeatedForward => REQUEST_FORWARDED_TWICE,
-        Excuse::FormerLeader | Excuse::FormerLeaderEarlier => STALE_LEADER_RESPONDED,
+        Excuse::FormerLeader | Excuse::FormerLeaderEarlier | Excuse::FormerCoordinatorAsked => STALE_LEADER_RESPONDED,
         Excuse::NewLeader | Excuse::NewLeaderEarlier { .. } => NEW_LEADER_BEHIND,
         Excuse::TurnedAway { .. } => GROUP_FULL,
         Excuse::DamagedSegment => DAMAGED,

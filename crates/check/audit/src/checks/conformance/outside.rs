@@ -89,6 +89,7 @@ fn doubt(exemption: Excuse, surprise: &Surprise, at_ns: u64, changes: &ClusterCh
         Excuse::Failover
         | Excuse::FormerLeader
         | Excuse::FormerLeaderEarlier
+        | Excuse::FormerCoordinatorAsked
         | Excuse::NewLeader
         | Excuse::LostRecordServed { .. } => changed_since(since_ns),
         Excuse::NewLeaderEarlier { sent_ns: from_ns }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use protocol::run_time::MILLISECOND;
+use protocol::topics::TRANSACTIONS_TOPIC;
 use protocol::{ApiKey, Chunks, ErrorCode, LeaderEpoch, Message, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::surprise::{Breach, Exchange, Excuse, Subject, Surprise};
@@ -150,6 +151,26 @@ fn only_the_leader_that_responded_counts_as_former_or_new() {
         assert!(!scene(10).exemptions(exemption, 2));
     }
     assert!(!scene(9).exemptions(Excuse::NewLeaderEarlier { sent_ns: 1_900 * MILLISECOND }, 2));
+}
+
+#[test]
+fn any_broker_may_have_asked_a_transaction_coordinator_that_was_replaced() {
+    let coordinates = |scene: Scene, ms, node, epoch| {
+        let role = Observation::ReplicaRole {
+            partition: TopicPartition::new(TRANSACTIONS_TOPIC, 0),
+            role: ReplicaRole::Leader,
+            leader_epoch: LeaderEpoch(epoch),
+            log_end_offset: Offset::ZERO,
+            high_watermark: Offset::ZERO,
+            epoch_start: Offset::ZERO,
+        };
+        scene.event(ms, node, role)
+    };
+    let scene = || coordinates(Scene::new(), 0, 2, 0);
+
+    assert!(coordinates(scene(), 1_500, 3, 1).exemptions(Excuse::FormerCoordinatorAsked, 1));
+    assert!(!scene().exemptions(Excuse::FormerCoordinatorAsked, 1));
+    assert!(!scene().leads(1_500, 2, 1, (10, 10)).exemptions(Excuse::FormerCoordinatorAsked, 1));
 }
 
 #[test]
