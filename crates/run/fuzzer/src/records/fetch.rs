@@ -131,7 +131,12 @@ impl Partition {
             caller.judge(self.log.starts_at(data.log_start_offset))?;
         }
         let batches = batches::whole(data.records.as_ref())?;
-        let is_starved = offset < data.high_watermark && !has_records;
+        let mut is_starved = offset < data.high_watermark && !has_records;
+        // The last stable offset of a follower falls back while it truncates its log.
+        if is_starved && !is_leader && (0..=offset).contains(&data.last_stable_offset) {
+            instrument::sometimes!("follower_last_stable_behind");
+            is_starved = false;
+        }
         caller.judge(
             demand(!is_starved, EMPTY_FETCH, format_args!("the batch with {offset}")).unless(&[Excuse::Loss], since),
         )?;
