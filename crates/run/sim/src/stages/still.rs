@@ -20,6 +20,7 @@ const ROUNDS: usize = 10;
 impl Recovering<'_, '_> {
     /// Returns when all readings in `ended` are of the present state, so that the disks can be read.
     pub(super) async fn come_to_rest(&mut self, ended: &mut Ended, partitions: &[TopicPartition], healed: Healed) {
+        let mut is_at_rest = false;
         for _ in 0..ROUNDS {
             if !self.is_whole() && self.now() < healed.due() {
                 // A session that a fault had interrupted has run out since the cluster looked whole.
@@ -40,9 +41,16 @@ impl Recovering<'_, '_> {
             } else if !self.describe_again(ended).await {
                 // The logs were the same all the time, so all that clients have seen came before the reading.
                 ended.read_back.began_ns = Some(self.now().0);
+                is_at_rest = true;
                 break;
             }
         }
+        if !is_at_rest {
+            // A partition that never comes to rest may have used up all rounds.
+            instrument::sometimes!("logs_never_at_rest");
+            self.describe_again(ended).await;
+        }
+
         let has_recovered = self.is_whole() && self.recorder().pending() == 0 && ended.read_back.has_all(partitions);
         ended.healed.bound = if has_recovered { healed.bound.min(self.now() - healed.at) } else { healed.bound };
     }
