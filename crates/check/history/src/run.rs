@@ -37,7 +37,7 @@ pub struct Run<'a> {
     pub groups: Vec<GroupEnd>,
     /// By the name of the group.
     pub group_facts: SortedMap<String, GroupFacts>,
-    /// Partitions of groups and transactions that took no records in the end, because their replicas were damaged.
+    /// Partitions that took no records in the end, because their replicas were damaged.
     pub halted: Vec<TopicPartition>,
     /// The names of groups and transactional ids, each with the partition that has its records.
     pub homes: Vec<(String, TopicPartition)>,

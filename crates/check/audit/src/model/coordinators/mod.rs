@@ -43,7 +43,7 @@ use crate::model::coordinators::coordinator::{Change, Coordinator, Step};
 use crate::model::coordinators::crossings::{Crossings, Written};
 use crate::model::coordinators::deletions::{Deletions, RequestId};
 use crate::model::coordinators::requests::{Begun, Requests};
-use crate::model::coordinators::succession::{CoordinatorInstance, Succession};
+use crate::model::coordinators::succession::{CoordinatorInstance, Succession, is_leader_unopened};
 use crate::model::partition::Partitions;
 use crate::model::partition::committed::BatchId;
 use crate::run_end::RunEnd;
@@ -272,6 +272,13 @@ impl Coordinators {
             let is_halted = partitions.get(name).is_some_and(|partition| succession.is_halted(partition, end));
             if is_halted || succession.is_unreadable(name, end) {
                 run.halted.extend([name.clone()]);
+            }
+        }
+        // A transaction also waits for the partitions that need its markers.
+        for partition in partitions.iter() {
+            if !run.halted.contains(&partition.name) && is_leader_unopened(partition, end) {
+                instrument::sometimes!("leader_log_never_opened");
+                run.halted.push(partition.name.clone());
             }
         }
     }

@@ -161,3 +161,10 @@ impl Succession {
         !takes_records && replicas.iter().any(|node| is_down(node) || is_damaged(node))
     }
 }
+
+/// Whether the last leader of a partition has a damaged log, which it has not opened.
+pub fn is_leader_unopened(partition: &Partition, end: &RunEnd) -> bool {
+    let Some(CommittedState { leader, .. }) = partition.committed.states.last() else { return false };
+    let is_open = partition.replica(*leader).is_some_and(|replica| replica.is_open);
+    !is_open && end.disks.iter().any(|disk| disk.node == *leader && has_damaged_log(disk, &partition.name))
+}
