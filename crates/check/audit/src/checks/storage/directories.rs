@@ -158,8 +158,12 @@ impl Broker<'_> {
 
         if node.process.disks.offline_replicas.contains(&key) {
             // A replica without a log may have one in any directory that the broker cannot read.
-            let may_have =
-                |it: &DirectorySnapshot| holders.is_empty() || it.id == assigned || it.logs.contains_key(&name);
+            // So may one whose assigned directory is gone, since the broker cannot read the id of an offline one.
+            let is_gone = self.registration.actual_directory_of(state).is_some()
+                && node.host.directories.iter().all(|it| it.id != assigned);
+            let may_have = |it: &DirectorySnapshot| {
+                holders.is_empty() || is_gone || it.id == assigned || it.logs.contains_key(&name)
+            };
             if node.has_read(*changed) && !node.host.directories.iter().any(|it| self.is_offline(it) && may_have(it)) {
                 // The directory that the log was leaving has failed before the end of the move.
                 let disks = &node.process.disks;

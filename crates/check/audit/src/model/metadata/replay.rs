@@ -13,6 +13,9 @@ use protocol::{MetadataRecord as Record, Uuid};
 
 use crate::words::hosts_of;
 
+/// The highest reserved directory id: that of a replica whose directory has failed.
+const LOST: u128 = 2;
+
 /// How a record contradicts those before it.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
@@ -387,7 +390,6 @@ impl MetadataBroker {
     /// Whether it is neither fenced nor shutting down, and its replica is not in an offline directory (KIP-858). Of a
     /// broker that has never spoken of several directories, an unknown id is that of a replaced disk.
     pub fn can_lead(&self, partition: &MetadataPartition) -> bool {
-        const LOST: u128 = 2;
         let has_several = self.directories().len() > 1 || self.record.cordoned_log_dirs.is_some();
         let is_offline = self.directory_of(partition).is_some_and(|id| match u128::from_be_bytes(id.0) {
             ..LOST => false,
@@ -395,6 +397,11 @@ impl MetadataBroker {
             _ => has_several && !self.directories().contains(&id),
         });
         !self.fenced && !self.leaving && !is_offline && !self.has_lost(partition)
+    }
+
+    /// The id of its replica's directory, unless a reserved id stands in its place.
+    pub fn actual_directory_of(&self, partition: &MetadataPartition) -> Option<Uuid> {
+        self.directory_of(partition).filter(|id| u128::from_be_bytes(id.0) > LOST && !self.has_lost(partition))
     }
 
     /// Whether the log of its replica is marked as missing, by a directory id with a reserved beginning.

@@ -141,6 +141,23 @@ fn a_replica_is_offline_only_with_its_directory_and_then_leaves_the_isr() {
 }
 
 #[test]
+fn a_replica_of_an_unknown_directory_may_be_offline_while_another_directory_is() {
+    let violated = |assigned| {
+        let mut lab = lab();
+        lab.change(with!(PartitionChangeRecord { isr: Some(vec![1]), directories: Some(vec![Uuid::ZERO, assigned]) }));
+        lab.disks[1].directories[0].logs.clear();
+        lab.disks[1].directories[1].logs.insert("orders-0".into(), ORDERS);
+        place(&mut lab, 1);
+        fail(&mut lab, "data");
+        lab.fact(2, Fact::ReplicaOffline { partition: orders(), topic_id: ORDERS });
+        lab.pass(1_000, &|_| {});
+        lab.checker.tally().first().map(|it| it.rule_name().to_owned())
+    };
+    assert_eq!(violated(Uuid::from_halves(99, 99)), None);
+    assert_eq!(violated(SECOND).as_deref(), Some("work-done/replica-offline"));
+}
+
+#[test]
 fn a_replica_stays_offline_if_its_directory_has_failed_before_the_end_of_its_move() {
     let moved = |is_in_time| {
         let mut lab = lab();
