@@ -115,7 +115,7 @@ impl Group {
         let old_id = self.statics[instance].clone();
         let leader_before = self.leader.clone();
         let led = leader_before.as_ref() == Some(&old_id);
-        let was_unsynced = self.unsynced.contains(&old_id);
+        // As in Kafka, the new id does not inherit the deadline for SyncGroup, which may be about to end.
         let mut member = self.remove(&old_id).expect("a static member is a member");
         if let Some(join) = member.join.take() {
             core.reply_now(join, Response::Join(join_error(&old_id, ErrorCode::FencedInstanceId)));
@@ -138,9 +138,6 @@ impl Group {
         self.insert(id.clone(), member);
         if led {
             self.leader = Some(id.clone());
-        }
-        if was_unsynced {
-            self.unsynced.insert(id.clone());
         }
         self.renew_session(core, &id);
         let is_stable = self.phase == Phase::Stable

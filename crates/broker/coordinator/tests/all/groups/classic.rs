@@ -276,6 +276,29 @@ fn a_static_member_returns_without_a_rebalance() {
 }
 
 #[test]
+fn a_returning_static_member_does_not_inherit_the_deadline_for_its_sync() {
+    let mut host = Host::new(Config::default());
+    let joins = ["one", "two"].map(|instance| host.join(&Str::EMPTY, Some(instance)));
+    host.pass(7 * SECOND);
+    let [one, two] = joins.map(|join| host.joined(join));
+    assert_eq!(one.leader, one.member_id);
+    let sync = host.sync(&one.member_id, 1, &[(&two.member_id, "all")]);
+    host.synced(sync);
+
+    // The second member never syncs, and returns shortly before the rebalance timeout of 60 s ends.
+    for _ in 0..11 {
+        host.pass(5 * SECOND);
+        assert_eq!([&one, &two].map(|it| host.beat(&it.member_id, 1)), [ErrorCode::None; 2]);
+    }
+    let again = host.join(&Str::EMPTY, Some("two"));
+    let returned = host.joined(again);
+    host.pass(6 * SECOND);
+
+    let sync = host.sync(&returned.member_id, 1, &[]);
+    assert_eq!(host.synced(sync).assignment, "all");
+}
+
+#[test]
 fn a_group_survives_its_coordinator() {
     let mut host = Host::new(Config::default());
     let Pair { leader: a, follower: b, generation } = host.pair();
