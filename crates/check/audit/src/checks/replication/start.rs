@@ -115,9 +115,8 @@ impl Replication {
         let replica = partition.replica(event.node);
         let moves = known::of(&mut self.starts.moves, &partition.name);
         moves.highest = moves.highest.max(Offset0(to));
-        if replica.is_some_and(|replica| replica.current_role() == ReplicaRole::Leader) {
-            moves.raises.push(Raise { at: event.at(), node: event.node, to });
-        }
+        let is_of_leader = replica.is_some_and(|replica| replica.current_role() == ReplicaRole::Leader);
+        moves.raises.push(Raise { at: event.at(), node: event.node, to, is_of_leader });
         let high_watermark = replica.map_or(Offset::NONE, |replica| replica.current_high_watermark());
         if to > high_watermark {
             self.log_start.record_violation(|| {
@@ -143,7 +142,8 @@ impl Replication {
         for deletion in &run.history.deletions {
             let Some(answered_at) = deletion.answered_ns.map(Time) else { continue };
             let mut raises = self.starts.moves.get(&deletion.partition).into_iter().flat_map(|moves| &moves.raises);
-            let raise = raises.rfind(|raise| raise.at <= answered_at && raise.to == deletion.below);
+            let raise =
+                raises.rfind(|raise| raise.is_of_leader && raise.at <= answered_at && raise.to == deletion.below);
             let raised_at = raise.map_or(Time::ZERO, |raise| raise.at);
             let confirmed = Confirmed { deletion, answered_at, leader: raise.map(|raise| raise.node), raised_at };
             self.leader_remembers(model, &confirmed);
@@ -157,7 +157,7 @@ impl Replication {
             let exempted = broken.map(|it| {
                 let sources = |from| self.sources(model, partition, offset, from..=at, at == Time(run.ended_ns));
                 let mut raises = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.raises);
-                // Retention may have deleted more already.
+                // Retention may have deleted more already, also on a follower that has been elected since.
                 let was_deleted = raises.any(|raise| raise.at <= it.answered_at && raise.to >= it.deletion.below);
                 let is_buffered = was_deleted && sources(it.answered_at).next().is_none();
                 let buffered = is_buffered.then_some(FETCHED_BEFORE_DELETION);

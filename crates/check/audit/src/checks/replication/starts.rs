@@ -9,12 +9,13 @@ use protocol::{NodeId, Offset, TopicPartition};
 use crate::event::{self, Stamped};
 use crate::known::{self, Offset0};
 
-/// A leader raised its log start.
+/// A replica raised its log start.
 #[derive(Debug)]
 pub(super) struct Raise {
     pub(super) at: Time,
     pub(super) node: NodeId,
     pub(super) to: Offset,
+    pub(super) is_of_leader: bool,
 }
 
 /// A replica served offsets below the highest log start.

@@ -376,6 +376,22 @@ fn deleted_records_are_not_served_later() {
 }
 
 #[test]
+fn a_slow_consumer_may_process_records_that_a_follower_had_deleted_before() {
+    let violated = deleted(|fixture| {
+        for offset in 1..3 {
+            fixture.append(2, offset, 1, 0xbb);
+        }
+        fixture.high_watermark(2, ReplicaRole::Follower, 1, 3, &[]);
+        fixture.emit(2, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(3) });
+        for (offset, at_ns) in [(0, 70), (1, 71)] {
+            fixture.read(offset, offset.cast_unsigned());
+            fixture.run.history.reads.edit(|reads| reads.last_mut().expect("just read").at_ns = at_ns);
+        }
+    });
+    assert_eq!(violated, None);
+}
+
+#[test]
 fn a_slow_consumer_may_process_deleted_records_that_nobody_served_since() {
     let served = |at_ns, start| {
         deleted(|fixture| {
