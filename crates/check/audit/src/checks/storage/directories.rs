@@ -159,8 +159,8 @@ impl Broker<'_> {
         if node.process.disks.offline_replicas.contains(&key) {
             // A replica without a log may have one in any directory that the broker cannot read.
             // So may one whose assigned directory is gone, since the broker cannot read the id of an offline one.
-            let is_gone = self.registration.actual_directory_of(state).is_some()
-                && node.host.directories.iter().all(|it| it.id != assigned);
+            let ids = node.host.directories.iter().filter_map(|it| it.id);
+            let is_gone = self.registration.is_assigned_elsewhere(state, ids);
             let may_have = |it: &DirectorySnapshot| {
                 holders.is_empty() || is_gone || it.id == assigned || it.logs.contains_key(&name)
             };

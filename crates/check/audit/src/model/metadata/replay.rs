@@ -399,9 +399,11 @@ impl MetadataBroker {
         !self.fenced && !self.leaving && !is_offline && !self.has_lost(partition)
     }
 
-    /// The id of its replica's directory, unless a reserved id stands in its place.
-    pub fn actual_directory_of(&self, partition: &MetadataPartition) -> Option<Uuid> {
-        self.directory_of(partition).filter(|id| u128::from_be_bytes(id.0) > LOST && !self.has_lost(partition))
+    /// Whether its replica is assigned to a directory that has none of these ids. The mark of a missing log replaces
+    /// only the first half of an id.
+    pub fn is_assigned_elsewhere(&self, partition: &MetadataPartition, mut ids: impl Iterator<Item = Uuid>) -> bool {
+        let Some(assigned) = self.directory_of(partition) else { return false };
+        u128::from_be_bytes(assigned.0) > LOST && ids.all(|id| id.0[8..] != assigned.0[8..])
     }
 
     /// Whether the log of its replica is marked as missing, by a directory id with a reserved beginning.
