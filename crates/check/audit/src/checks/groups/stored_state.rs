@@ -1,7 +1,8 @@
 //! C-GRP-FOLD: what coordinators answer is what their log says.
 //!
 //! The check folds the records of `__consumer_offsets` by rules of its own, and compares the result with the responses
-//! of the coordinators after the members of all groups had ended. So the log had nothing uncommitted then.
+//! of the coordinators after the members of all groups had ended. A partition that stays stuck may still have
+//! uncommitted records then, which a response need not show.
 //!
 //! A run asks again until nothing has changed between the responses and its reading of the disks.
 
@@ -72,6 +73,16 @@ fn offsets_differ(table: &Table, end: &GroupEnd) -> Option<String> {
         format!("{partition} at {offset} in leader epoch {epoch}")
     };
     difference(own.iter().map(shown), described.iter().map(shown))
+}
+
+/// How the members in the log differ from the response.
+fn members_differ(table: &Table, end: &GroupEnd) -> Option<String> {
+    let group = Str::from(end.name.as_str());
+    match &end.answer {
+        GroupAnswer::Classic(described) => classic_differs(table, &group, described),
+        GroupAnswer::Consumer(described) => consumers_differ(table, &group, described, &[]),
+        GroupAnswer::None => None,
+    }
 }
 
 fn classic_differs(table: &Table, group: &Str, described: &ClassicGroup) -> Option<String> {
@@ -203,6 +214,7 @@ impl Checker for CoordinatorState {
     fn finish(&mut self, model: &Model, run: &RunEnd) -> Vec<Judgement> {
         let logs = self.logs(model, run);
         let mut table = Table::default();
+        let mut committed = Table::default();
         for (partition, record) in
             logs.iter().flat_map(|(it, (_, records))| records.iter().map(move |record| (it, record)))
         {
@@ -213,16 +225,19 @@ impl Checker for CoordinatorState {
                     Violation::of(RECORD_UNREADABLE).with_place("record", (partition, Offset(record.offset)))
                 });
             }
+            if model.committed_log(partition).is_some_and(|log| record.offset < log.committed_end.0.0) {
+                committed.take(OFFSETS_TOPIC, record);
+            }
         }
         for end in run.groups.iter().filter(|end| end.offsets.is_some() || end.answer != GroupAnswer::None) {
-            let group = Str::from(end.name.as_str());
-            let members = match &end.answer {
-                GroupAnswer::Classic(described) => classic_differs(&table, &group, described),
-                GroupAnswer::Consumer(described) => consumers_differ(&table, &group, described, &[]),
-                GroupAnswer::None => None,
-            };
+            let mut members = members_differ(&table, end);
+            if members.is_some() && members_differ(&committed, end).is_none() {
+                instrument::sometimes!("group_described_before_commit");
+                members = None;
+            }
             let deleted = Self::lacks_only_deleted(model, &table, end).then_some(DESCRIBED_TOPIC_DELETED);
-            let offsets = offsets_differ(&table, end).map(|difference| (difference, None));
+            let offsets = offsets_differ(&table, end).filter(|_| offsets_differ(&committed, end).is_some());
+            let offsets = offsets.map(|difference| (difference, None));
             let Some((difference, exemption)) = offsets.or(members.map(|difference| (difference, deleted))) else {
                 self.tally.judged += 1;
                 continue;
