@@ -279,6 +279,9 @@ async fn look_up(admin: &Admin, back: &mut ReadBack, deadline: Monotonic) {
         .map(|(partition, _)| partition.clone())
         .take(REQUESTED_APART)
         .collect();
+    let topic_id = |partition: &TopicPartition| admin.cluster().metadata().topics.get(&partition.topic).map(|it| it.id);
+    let ids: Vec<_> = asked.iter().map(topic_id).collect();
+
     for round in 0..6 {
         let spec = |partition: &TopicPartition| {
             let times = &back.partitions[partition].times;
@@ -296,7 +299,12 @@ async fn look_up(admin: &Admin, back: &mut ReadBack, deadline: Monotonic) {
         let requests: Vec<_> = asked.iter().map(|partition| (partition.clone(), spec(partition))).collect();
         let responses = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&requests)).await;
         let Ok(Ok(responses)) = responses else { return };
-        for (partition, spec) in requests {
+        for ((partition, spec), id) in requests.into_iter().zip(&ids) {
+            // ListOffsets has no topic id, so outdated metadata can lead to the leader of a deleted topic.
+            if topic_id(&partition) != *id {
+                instrument::sometimes!("lookup_in_former_topic");
+                continue;
+            }
             let (Some(response), Some(read)) = (responses.get(&partition), back.partitions.get_mut(&partition)) else {
                 continue;
             };
