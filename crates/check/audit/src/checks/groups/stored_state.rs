@@ -225,7 +225,7 @@ impl Checker for CoordinatorState {
                     Violation::of(RECORD_UNREADABLE).with_place("record", (partition, Offset(record.offset)))
                 });
             }
-            if model.committed_log(partition).is_some_and(|log| record.offset < log.committed_end.0.0) {
+            if model.committed_log(partition).is_some_and(|log| Offset(record.offset) < log.committed_end.0) {
                 committed.take(OFFSETS_TOPIC, record);
             }
         }
@@ -236,7 +236,7 @@ impl Checker for CoordinatorState {
                 members = None;
             }
             let deleted = Self::lacks_only_deleted(model, &table, end).then_some(DESCRIBED_TOPIC_DELETED);
-            let offsets = offsets_differ(&table, end).filter(|_| offsets_differ(&committed, end).is_some());
+            let offsets = if offsets_differ(&committed, end).is_some() { offsets_differ(&table, end) } else { None };
             let offsets = offsets.map(|difference| (difference, None));
             let Some((difference, exemption)) = offsets.or(members.map(|difference| (difference, deleted))) else {
                 self.tally.judged += 1;
