@@ -48,6 +48,7 @@ mod world;
 pub use crate::executor::{Panic, quietly, running_host};
 pub use crate::{
     clock::ClockSetting,
+    disk::rot::{Locator, StoredFile},
     disk::{
         device::Damage,
         glob::Glob,

@@ -27,6 +27,7 @@ mod duplicate_brokers;
 mod ending;
 mod evidence;
 mod fail_fast;
+mod final_leader;
 mod forced;
 mod fresh;
 mod full_size;

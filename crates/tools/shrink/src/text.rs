@@ -36,13 +36,13 @@ pub fn file_text(plan: &Scenario, comments: &[String]) -> String {
 }
 
 /// The plan with another text in place of a whole word in its faults: a host, or a partition. `only` is the index of
-/// one fault. `None` if that gives no valid scenario.
+/// one fault; without it, the final leader is renamed too. `None` if that gives no valid scenario.
 pub(crate) fn renamed(plan: &Scenario, only: Option<usize>, names: &[(&str, &str)]) -> Option<Scenario> {
     let is_separator = |letter: char| !letter.is_alphanumeric() && !"-_/.".contains(letter);
     let mut text = String::new();
     let mut next_fault = 0;
     for line in plan.resolved().split_inclusive('\n') {
-        let mut is_meant = false;
+        let mut is_meant = only.is_none() && line.starts_with("final_leader = ");
         if line.starts_with("  { at = ") {
             is_meant = only.is_none_or(|only| only == next_fault);
             next_fault += 1;

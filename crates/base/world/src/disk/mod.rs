@@ -21,5 +21,6 @@ mod operation;
 pub(crate) mod part;
 mod power;
 pub(crate) mod profile;
+pub(crate) mod rot;
 pub(crate) mod trouble;
 mod write;

@@ -1,21 +1,19 @@
-//! Writes and fsyncs of a device with the effects of faults, and faults that change bytes at rest.
+//! Writes and fsyncs of a device with the effects of faults.
 
 use std::io;
 
 use protocol::Chunks;
-use rand_chacha::ChaCha8Rng;
 use runtime::{DiskOutput, DiskResult};
 
 use crate::disk::device::Device;
 use crate::disk::event::{SyncEffect, Synced};
-use crate::disk::glob::Glob;
 use crate::disk::profile::Cost;
 use crate::disk::trouble::Misdirection;
 use crate::ids::FaultId;
-use crate::streams::{below, strikes};
+use crate::streams::below;
 
 /// The unit that a drive writes as a whole and that faults hit, in bytes.
-const SECTOR: u64 = 512;
+pub(super) const SECTOR: u64 = 512;
 
 impl Device {
     /// Writes as much of `data` as faults allow.
@@ -81,34 +79,6 @@ impl Device {
             nth -= sectors;
         }
         self.hits.push(fault);
-    }
-
-    /// Changes one bit in sectors of the files that match. Each sector is hit with a chance of `share` parts per
-    /// million, unless it is not durable. Returns the path of the file for each sector.
-    pub fn rot(&mut self, files: &Glob, share: u32, rng: &mut ChaCha8Rng) -> Vec<String> {
-        let matching: Vec<(String, u64)> = self
-            .names
-            .files()
-            .filter(|(path, _)| files.matches(path))
-            .map(|(path, id)| (path.to_owned(), id))
-            .collect();
-        let mut hit = Vec::new();
-        for (path, id) in matching {
-            let file = self.file(id);
-            for sector in 0..file.len.div_ceil(SECTOR) {
-                let from = sector * SECTOR;
-                let to = ((sector + 1) * SECTOR).min(file.len);
-                if !strikes(rng, share) || file.is_dirty(from, to) {
-                    continue;
-                }
-                let at = from + below(rng, to - from);
-                let byte = file.read(at, 1).to_vec()[0] ^ (1 << below(rng, 8));
-                file.content.write(at, vec![byte].into());
-                file.mark_damaged(at, at + 1, "bit_rot");
-                hit.push(path.clone());
-            }
-        }
-        hit
     }
 
     /// Submits an fsync. Returns its result and the effect that it will have on completion.

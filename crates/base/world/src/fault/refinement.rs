@@ -3,6 +3,7 @@
 use runtime::WireMessage;
 
 use crate::disk::glob::Glob;
+use crate::disk::rot::Locator;
 
 /// Says by its content whether a message is meant. It must not call the world.
 pub type Chooser = Box<dyn Fn(&WireMessage) -> bool + Send>;
@@ -17,4 +18,6 @@ pub struct Refinement {
     pub holds: bool,
     /// Of faults that slow operations of a disk or make them fail: only those on these files.
     pub files: Option<Glob>,
+    /// Of `bit_rot`: bits flip only in these places. The share counts them instead of sectors, and is rounded up.
+    pub places: Option<Locator>,
 }

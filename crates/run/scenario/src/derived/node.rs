@@ -7,10 +7,11 @@ use config::{Config, InitialControllers, Numbers};
 use history::hosts::{DEVICE, is_broker, node_id};
 use probe::Scale;
 use protocol::Uuid;
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
 use crate::fault::{Action, Target};
+use crate::model::internal_topic::InternalTopic;
 use crate::model::shape::FuzzerKind;
 use crate::model::{Scenario, Timers};
 use crate::parse::property::{OF_DIRECTORIES, OF_SOCKETS, OF_THREADS, range_in_worlds};
@@ -217,9 +218,19 @@ pub(crate) fn internal_partitions(scenario: &Scenario, topic: &str) -> Option<u3
     let property = match topic {
         OFFSETS_TOPIC if transacts || scenario.group_names().next().is_some() => "offsets.topic.num.partitions",
         TRANSACTIONS_TOPIC if transacts => "transaction.state.log.num.partitions",
+        SHARE_GROUPS_TOPIC if scenario.queues().next().is_some() => "share.coordinator.state.topic.num.partitions",
         _ => return None,
     };
     numbers(scenario, property).min()?.try_into().ok()
+}
+
+/// The number of partitions and the replication factor of a topic in `[topics]`, or of an internal topic in use.
+pub fn topic_shape(scenario: &Scenario, name: &str) -> Option<(u32, u32)> {
+    if let Some(topic) = scenario.topic(name) {
+        return Some((topic.partitions, topic.replicas.value));
+    }
+    let replicas = numbers(scenario, &InternalTopic::named(name)?.replicas_property()).min()?;
+    Some((internal_partitions(scenario, name)?, replicas.try_into().ok()?))
 }
 
 /// The properties of a host's node. `address` says where a host listens that has this port in a simulated world.

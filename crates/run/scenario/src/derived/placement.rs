@@ -32,6 +32,11 @@ impl Scenario {
         self.extras.get(key, owner)
     }
 
+    pub(crate) fn set_assignment(&mut self, topic: &str, assignment: Assignment) {
+        let (key, owner) = key_of(topic);
+        self.extras.set(key, owner, assignment);
+    }
+
     /// Leaves the placement of all topics to the controller.
     pub fn clear_assignments(&mut self) {
         let own = self.topics.iter().map(|topic| topic.name.value.as_str());
@@ -47,11 +52,7 @@ impl Scenario {
         let mut assigned = Vec::new();
         for InternalTopic { name, .. } in InternalTopic::ALL {
             let Some(assignment) = self.assignment(name) else { continue };
-            let is_used = match name {
-                SHARE_GROUPS_TOPIC => self.queues().next().is_some(),
-                _ => node::internal_partitions(self, name).is_some(),
-            };
-            if is_used || may_use_all {
+            if node::internal_partitions(self, name).is_some() || may_use_all {
                 assigned.push((name, assignment));
             }
         }

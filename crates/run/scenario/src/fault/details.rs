@@ -3,6 +3,7 @@
 use protocol::ApiKey;
 
 use crate::fault::content::{Content, WITH_PARTITIONS};
+use crate::fault::field::StoredField;
 use crate::fault::keys::{KeyWriter, Keys};
 use crate::fault::message::MessageTerm;
 use crate::fault::until::{self, Until};
@@ -17,6 +18,7 @@ pub(crate) enum Detail {
     Of,
     Until,
     Files,
+    Field,
     Dir,
     Unclean,
     ForGood,
@@ -37,6 +39,8 @@ pub struct Details {
     pub until: Option<Spanned<Until>>,
     /// `files`: only operations on the files that match this pattern.
     pub files: Option<String>,
+    /// `field`: bits flip only in this field of batches or index entries.
+    pub field: Option<StoredField>,
     /// `dir`: this entry of `log.dirs`.
     pub dir: Option<Spanned<String>>,
     /// `unclean`: partitions without a leader get one that is not in sync.
@@ -82,6 +86,7 @@ impl Details {
                 Detail::Of => details.of = keys.spanned("of", partition),
                 Detail::Until => details.until = keys.spanned("until", until::read),
                 Detail::Files => details.files = keys.optional("files", glob),
+                Detail::Field => details.field = parse_field(keys),
                 Detail::Dir => details.dir = keys.text("dir"),
                 Detail::Unclean => details.unclean = keys.flag("unclean"),
                 Detail::ForGood => details.for_good = keys.flag("for_good"),
@@ -117,6 +122,7 @@ impl Details {
         );
         out.optional_text("until", self.until.as_ref().map(|until| &until.value));
         out.optional_text("files", self.files.as_ref());
+        out.optional_text("field", self.field.map(StoredField::name));
         out.optional_text("to", self.to.map(Implementation::word));
         out.optional_text("dir", self.dir.as_ref().map(|dir| &dir.value));
         out.optional_plain("unclean", self.unclean.then_some(true));
@@ -132,6 +138,21 @@ pub(super) fn glob(text: &str) -> Result<String, ParseError> {
             .label("a pattern like `*.log`, or `orders-*/*.log` with the directory"));
     }
     Ok(text.to_owned())
+}
+
+/// Reads `field`, and rejects a `files` whose extension excludes every file that has the field.
+fn parse_field(keys: &mut Keys<'_>) -> Option<StoredField> {
+    let names: Vec<_> = StoredField::ALL.iter().map(|field| (field.name(), *field)).collect();
+    let field = keys.choice("field", &names)?;
+
+    let extensions = field.format().extensions();
+    let files = keys.fields.peek("files");
+    let fixed_end = files.rsplit(['*', '?']).next().unwrap_or_default();
+    if extensions.iter().any(|extension| extension.ends_with(fixed_end) || fixed_end.ends_with(extension)) {
+        return Some(field);
+    }
+    let title = format!("no file that matches `{files}` has the field `{}`", field.name());
+    keys.reject("files", code::NOT_TOGETHER, &title, &format!("use a pattern like `orders-0/*{}`", extensions[0]))
 }
 
 fn partition(text: &str) -> Result<(String, i32), ParseError> {

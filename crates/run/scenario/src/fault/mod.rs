@@ -13,6 +13,7 @@ mod content;
 mod details;
 mod error_codes;
 mod families;
+mod field;
 mod keys;
 mod line;
 mod message;
@@ -36,6 +37,7 @@ pub use error_codes::{can_retry, forced_errors};
 pub use families::{
     ClientAction, ClockAction, DiskAction, NetworkAction, ProcessAction, Slower, Target, TopicAction, TopicOrder,
 };
+pub use field::{FileFormat, StoredField};
 pub use line::{At, FaultLine, is_here, read, words};
 pub use message::MessageTerm;
 pub use traits::{BudgetEffect, Harm, Support, TargetKind, Traits};

@@ -24,7 +24,7 @@ pub(crate) fn moving(broker: &BrokerDirectories, dice: &mut Dice) -> DrawnFault 
 pub(crate) fn bad_start(targets: &Targets, dice: &mut Dice) -> DrawnFault {
     // A broker runs on without a disk, which leads to more states than a refused start.
     let mut mistake = if dice.one_in(2) { Mistake::Unmounted } else { dice.pick(Mistake::WORDS).1 };
-    let mut host = dice.pick(&targets.all_brokers()).clone();
+    let mut host = targets.broker(dice);
     let mut dir = None;
 
     // A voter whose metadata log goes back in time may vote twice.

@@ -5,6 +5,7 @@ use protocol::ApiKey;
 use crate::fault::{Awaited, Content, Details, MessageTerm, WITH_PARTITIONS};
 use crate::generate::dice::Dice;
 use crate::generate::targets::{DrawnPartition, Targets, placeless};
+use crate::model::focus::Focus;
 use crate::syntax::term::{self, LinkTerm, NodeTerm};
 
 /// The requests of these APIs from some hosts to others, or their responses.
@@ -46,6 +47,21 @@ pub(crate) enum Pair {
     QueueMember,
     /// A leader asks a share coordinator.
     QueueLeader,
+}
+
+impl Pair {
+    /// Whether the messages between these hosts concern a focus.
+    const fn concerns(self, focus: &Focus) -> bool {
+        match self {
+            Self::Follower | Self::Leader => !matches!(focus, Focus::Metadata),
+            Self::Broker => matches!(focus, Focus::Log { .. } | Focus::Metadata),
+            Self::Voter | Self::Voters => matches!(focus, Focus::Metadata),
+            Self::Producer => matches!(focus, Focus::Log { .. }),
+            Self::Member => matches!(focus, Focus::Group { .. }),
+            Self::Transactor | Self::Coordinator | Self::Verifier => matches!(focus, Focus::Transaction { .. }),
+            Self::QueueMember | Self::QueueLeader => matches!(focus, Focus::SharePartition { .. }),
+        }
+    }
 }
 
 /// Some requests between a pair of hosts.
@@ -200,6 +216,11 @@ impl Targets {
     /// Messages that are responses once in `answers_one_in` times. One time in three they are of transactions, if a
     /// load has any, and every second time of share groups. `None` if there are no hosts for them.
     pub fn exchange(&self, answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
+        if let Some(aim) = &self.aim {
+            let mut table = [OF_ALL_LOADS, OF_TRANSACTIONS, OF_QUEUES].concat();
+            table.retain(|requests| requests.pair.concerns(&aim.focus));
+            return self.exchange_of(&table, answers_one_in, dice);
+        }
         if self.has_queues() && dice.one_in(2) {
             return self.exchange_of(OF_QUEUES, answers_one_in, dice);
         }
@@ -226,7 +247,11 @@ impl Targets {
         let weights: Vec<u64> = table.iter().map(|requests| requests.weight).collect();
         let Requests { pair, apis, .. } = table[dice.weighted(&weights)?];
         let answers = dice.one_in(answers_one_in);
-        let DrawnPartition { topic, index, has_followers } = self.partition(dice)?;
+        // Replicas also talk about internal topics, but clients only about their own.
+        let DrawnPartition { topic, index, has_followers } = match self.aim.as_ref().and_then(|aim| aim.data.clone()) {
+            Some(data) if !matches!(pair, Pair::Follower | Pair::Leader) => data,
+            _ => self.partition(dice)?,
+        };
         let leader = NodeTerm::Leader(topic.clone(), index);
         let one = |hosts: &[NodeTerm], dice: &mut Dice| vec![dice.pick(hosts).clone()];
         let brokers = self.all_brokers();

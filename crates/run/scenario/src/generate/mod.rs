@@ -17,6 +17,7 @@ pub(crate) mod drawn;
 pub(crate) mod errors;
 mod events;
 pub(crate) mod files;
+mod focus;
 pub(crate) mod messages;
 mod plan;
 mod service;

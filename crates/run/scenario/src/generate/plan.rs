@@ -4,6 +4,8 @@ use crate::fault::{Action, At, Detail, FaultKind, FaultLine, Heal, Trigger, Trig
 use crate::generate::chains::{self, Step};
 use crate::generate::dice::Dice;
 use crate::generate::drawn::{DrawnFault, MS, S, at_once};
+use crate::generate::focus::narrow::narrow;
+use crate::generate::focus::placement;
 use crate::generate::targets::Targets;
 use crate::generate::themes::THEMES;
 use crate::generate::{configs, events, service, swarm};
@@ -83,6 +85,11 @@ impl Scenario {
 
 fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     let dice = |name: &str| Dice::new(seed, &format!("chaos/{name}"));
+    let few_words = chaos.focus.is_some().then(|| choose_few_words(chaos, &mut dice("few")));
+    let is_left_out = |word: &FaultKind| match &few_words {
+        Some(few) => !few.contains(word),
+        None => dice(&format!("out/{}", word.word())).one_in(2),
+    };
     let mut weights = Vec::new();
     for (word, weight) in &chaos.menu {
         if word.is_of_security() {
@@ -90,7 +97,7 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
             continue;
         }
         let name = word.word();
-        if chaos.swarm && !word.is_of_voters() && dice(&format!("out/{name}")).one_in(2) {
+        if chaos.swarm && !word.is_of_voters() && is_left_out(word) {
             plan.left_out.push(*word);
             continue;
         }
@@ -104,17 +111,22 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     let index = plan.scenario.phases.iter().position(|phase| phase.name.value == chaos.window.value);
     let Some(index) = index else { return };
     let length = plan.scenario.phases[index].length;
-    let mut lines = Lines { chaos, length, drawn: Vec::new() };
-    if dice("out/service").share(chaos.service) {
+    let is_of_service = dice("out/service").share(chaos.service);
+    let focus = chaos.focus.as_ref().filter(|_| !is_of_service);
+    let aim = focus.and_then(|focus| placement::place(&mut plan.scenario, &focus.value, &mut dice("focus")));
+    let targets = &Targets::new(&plan.scenario).aimed(aim);
+    let mut lines = Lines { chaos, targets, of_narrowing: dice("narrow"), length, drawn: Vec::new() };
+    if is_of_service {
         lines.add_steps(0, service::draw(&mut plan.scenario, length, &mut dice("service")));
     } else {
         storm(&mut lines, plan, &weights, &dice);
-        lines.add_follow_ups(&Targets::new(&plan.scenario), &mut dice("follow-up"));
+        lines.add_follow_ups(&mut dice("follow-up"));
     }
     configs::spare_eligible_replicas(&plan.scenario, &mut lines.drawn);
     plan.scenario.max_concurrent = Some(chaos.max_concurrent);
     // Freezing nodes gives most partitions a new leader epoch, which also ends whatever was stuck in the old one.
-    plan.scenario.core_first = !(chaos.swarm && dice("out/core").one_in(3));
+    // That step also replaces corrupt disks, which a focused seed wants to read.
+    plan.scenario.core_first = targets.aim.is_none() && !(chaos.swarm && dice("out/core").one_in(3));
     plan.scenario.faults.extend(lines.drawn);
     if chaos.heal_at_end
         && let Some(next) = plan.scenario.phases.get(index + 1)
@@ -122,6 +134,18 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
         let at = At::Phase(next.name.value.clone(), 0);
         plan.scenario.faults.push(FaultLine::new(at, Action::Heal(Heal::All), "chaos-heal".to_owned()));
     }
+}
+
+/// Chooses the words of a focused seed by their weights. With few kinds of fault, each combination of them is likely.
+fn choose_few_words(chaos: &Chaos, dice: &mut Dice) -> Vec<FaultKind> {
+    let mut weights: Vec<u64> = chaos.menu.iter().map(|(_, weight)| u64::from(*weight)).collect();
+    let mut words = Vec::new();
+    for _ in 0..dice.even(3, 6) {
+        let Some(chosen) = dice.weighted(&weights) else { break };
+        weights[chosen] = 0;
+        words.push(chaos.menu[chosen].0);
+    }
+    words
 }
 
 /// Draws single faults and chains, at random times of the window. `weights` are those of the words that the seed uses.
@@ -134,19 +158,24 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     let mut of_security = dice("security");
     let mut of_chains = dice("chain");
     let mut of_words: Vec<Dice> = plan.taken.iter().map(|word| dice(&format!("word/{}", word.word()))).collect();
-    let targets = Targets::new(&plan.scenario);
+    let targets = lines.targets;
     // Half of the seeds let no single fault follow an event.
     let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
-    let (share_of_chains, kinds) = chains::mixture(chaos, &targets, &mut of_chains);
-    if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == FaultKind::FailDisk) {
+    let (share_of_chains, kinds) = chains::mixture(chaos, targets, &mut of_chains);
+    // These chains are in every seed, unless the seed is focused on a few other faults.
+    let has_chain_of = |word: FaultKind| match targets.aim {
+        Some(_) => chaos.chains > 0 && plan.taken.contains(&word),
+        None => chaos.chains > 0 && chaos.menu.iter().any(|(listed, _)| *listed == word),
+    };
+    if has_chain_of(FaultKind::FailDisk) {
         // The first chain finds a sound cluster, and the second one the storm.
         let mut of_directories = dice("directories");
         for at in [0, length / 2 / MS * MS] {
-            lines.add_steps(at, chains::of_directories(&targets, &mut of_directories));
+            lines.add_steps(at, chains::of_directories(targets, &mut of_directories));
         }
     }
-    if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == FaultKind::BadStart) {
-        lines.add_steps(0, chains::of_bad_start(&targets, &mut dice("bad-start")));
+    if has_chain_of(FaultKind::BadStart) {
+        lines.add_steps(0, chains::of_bad_start(targets, &mut dice("bad-start")));
     }
     let mut at = 0u64;
     // When the last fault so far begins, and the times at which there is room for a further chain.
@@ -169,7 +198,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         }
         if of_chains.share(share_of_chains) {
             let kind = of_chains.weighted(&kinds).expect("one kind has a weight");
-            let (steps, quiet) = chains::draw(kind, &targets, &mut of_chains);
+            let (steps, quiet) = chains::draw(kind, targets, &mut of_chains);
             last = steps.iter().map(|step| at + step.after).fold(last, u64::max);
             lines.add_steps(at, steps);
             at = at.saturating_add(quiet);
@@ -179,12 +208,12 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         let Some(&word) = plan.taken.get(chosen) else {
             // Only the words of security follow, which are the last of the menu.
             let (word, _) = chaos.menu[chosen + plan.left_out.len()];
-            if let Some(hit) = word.draw_secured(&plan.scenario, &targets, &mut of_security) {
+            if let Some(hit) = word.draw_secured(&plan.scenario, targets, &mut of_security) {
                 lines.add(at, None, hit);
             }
             continue;
         };
-        let Some(mut hit) = word.draw(&targets, &mut of_words[chosen]) else { continue };
+        let Some(mut hit) = word.draw(targets, &mut of_words[chosen]) else { continue };
         assert_eq!(hit.action.kind(), word, "the rule of a word draws that word");
         hit.lasts = hit.lasts.map(|time| fitted(time, length));
         hit.restart_after = hit.restart_after.map(|time| fitted(time, length));
@@ -205,10 +234,11 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         lines.name_voters(&mut dice("voters"));
     }
     // These chains may damage a disk, which named voters do not allow.
-    if chaos.swarm && chaos.chains > 0 && lines.drawn.len() == before && dice("out/filler").one_in(2) {
+    let may_fill = chaos.swarm && chaos.chains > 0 && targets.aim.is_none();
+    if may_fill && lines.drawn.len() == before && dice("out/filler").one_in(2) {
         let mut of_fillers = dice("filler");
         for at in pauses {
-            lines.add_steps(at, chains::filler(&targets, &mut of_fillers));
+            lines.add_steps(at, chains::filler(targets, &mut of_fillers));
         }
     }
 }
@@ -225,6 +255,9 @@ fn fitted(time: u64, window: u64) -> u64 {
 /// The faults of a plan.
 struct Lines<'a> {
     chaos: &'a Chaos,
+    targets: &'a Targets,
+    /// The random stream that restricts faults to a focus.
+    of_narrowing: Dice,
     /// The length of the window, in ns.
     length: u64,
     drawn: Vec<FaultLine>,
@@ -250,14 +283,14 @@ impl Lines<'_> {
     }
 
     /// Gives follow-ups to a share of the admin operations that are drawn so far.
-    fn add_follow_ups(&mut self, targets: &Targets, dice: &mut Dice) {
+    fn add_follow_ups(&mut self, dice: &mut Dice) {
         for index in 0..self.drawn.len() {
             let line = &mut self.drawn[index];
             if let At::Phase(_, at) = line.at.value
                 && line.action.traits().details.contains(&Detail::RepeatAfter)
                 && dice.share(self.chaos.follow_ups)
             {
-                for step in chains::follow_up(line, targets, dice) {
+                for step in chains::follow_up(line, self.targets, dice) {
                     self.add(at + step.after, step.on, step.fault);
                 }
             }
@@ -282,11 +315,14 @@ impl Lines<'_> {
 
     /// Adds a fault if it lies in the window and the menu has its word. A fault that belongs to another one is added
     /// even if this seed leaves out its word.
-    fn add(&mut self, at: u64, on: Option<Trigger>, hit: DrawnFault) {
+    fn add(&mut self, at: u64, on: Option<Trigger>, mut hit: DrawnFault) {
         let word = hit.action.word();
         let is_listed = self.chaos.menu.iter().any(|(known, _)| known.word() == word);
         if at >= self.length || !is_listed {
             return;
+        }
+        if let Some(aim) = &self.targets.aim {
+            narrow(&mut hit, aim, self.targets.transacts(), &mut self.of_narrowing);
         }
         let begins = At::Phase(self.chaos.window.value.clone(), at);
         self.drawn.push(FaultLine {

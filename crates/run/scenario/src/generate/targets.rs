@@ -7,6 +7,8 @@ use protocol::topics::TRANSACTIONS_TOPIC;
 use crate::derived::node;
 use crate::derived::timers;
 use crate::generate::dice::Dice;
+use crate::generate::focus::aim::Aim;
+pub(crate) use crate::generate::focus::aim::DrawnPartition;
 use crate::model::program::{Guarantee, Life};
 use crate::model::{Load, Scenario, Timers, Topic, Work, client_host};
 use crate::syntax::diagnostic::Spanned;
@@ -42,6 +44,8 @@ pub(crate) struct Targets {
     pub is_patient: bool,
     pub keep: Keep,
     pub timers: Timers,
+    /// What the faults of a focused seed hit.
+    pub aim: Option<Aim>,
 }
 
 /// A broker with several log directories.
@@ -50,12 +54,6 @@ pub(crate) struct BrokerDirectories {
     pub host: String,
     pub directories: Vec<String>,
     pub for_metadata: String,
-}
-
-pub(crate) struct DrawnPartition {
-    pub topic: String,
-    pub index: i32,
-    pub has_followers: bool,
 }
 
 impl Targets {
@@ -105,11 +103,38 @@ impl Targets {
             is_patient: ms("request.timeout.ms").min(ms("replica.socket.timeout.ms")) > 3 * S,
             keep: scenario.expect.keep,
             timers: scenario.cluster.timers,
+            aim: None,
         }
+    }
+
+    /// The same targets, of which only the nodes, logs and clients of this aim are hit.
+    pub fn aimed(mut self, aim: Option<Aim>) -> Self {
+        if let Some(Aim { clients, .. }) = &aim
+            && !clients.is_empty()
+        {
+            for hosts in [&mut self.clients, &mut self.members, &mut self.transactors] {
+                hosts.retain(|host| clients.contains(host));
+            }
+            for loads in [&mut self.groups, &mut self.queues] {
+                loads.retain(|(_, hosts)| hosts.iter().any(|host| clients.contains(host)));
+            }
+        }
+        Self { aim, ..self }
+    }
+
+    /// A broker by name.
+    pub fn broker(&self, dice: &mut Dice) -> NodeTerm {
+        let brokers = &self.hosts[..self.brokers as usize];
+        let aimed_at = self.aim.as_ref().map(|aim| aim.node(dice).to_owned()).filter(|host| brokers.contains(host));
+        NodeTerm::Host(aimed_at.unwrap_or_else(|| dice.pick(brokers).clone()))
     }
 
     /// A broker with several log directories, if there is one.
     pub fn with_directories(&self, dice: &mut Dice) -> Option<&BrokerDirectories> {
+        if let Some(aim) = &self.aim {
+            let host = aim.node(dice);
+            return self.with_directories.iter().find(|broker| broker.host == host);
+        }
         (!self.with_directories.is_empty()).then(|| dice.pick(&self.with_directories))
     }
 
@@ -183,6 +208,9 @@ impl Targets {
     }
 
     pub fn partition(&self, dice: &mut Dice) -> Option<DrawnPartition> {
+        if let Some(log) = self.aim.as_ref().and_then(|aim| aim.log(dice)) {
+            return Some(log);
+        }
         if self.topics.is_empty() || !self.needs_cluster {
             return None;
         }
@@ -210,6 +238,9 @@ impl Targets {
     /// One host: any broker, the leader or a follower of a partition, the active controller, a coordinator, or a host
     /// by name.
     pub fn one(&self, dice: &mut Dice) -> NodeTerm {
+        if let Some(aim) = &self.aim {
+            return aim.node_or_leader(dice);
+        }
         if let Some(coordinator) = self.coordinator(dice)
             && dice.one_in(6)
         {
@@ -264,6 +295,7 @@ impl Targets {
             return None;
         }
         Some(match (kind, partition) {
+            _ if self.aim.is_some() => self.broker(dice),
             (0, Some(DrawnPartition { topic, index: partition, .. })) => NodeTerm::Leader(topic, partition),
             (1, Some(DrawnPartition { topic, index: partition, has_followers: true })) => {
                 NodeTerm::Follower(topic, partition)
@@ -275,6 +307,9 @@ impl Targets {
     /// Hosts that are hit together: usually one, sometimes as many voters as may fail. If the budget keeps nothing,
     /// sometimes all brokers.
     pub fn some(&self, dice: &mut Dice) -> Vec<Spanned<NodeTerm>> {
+        if let Some(aim) = &self.aim {
+            return aim.nodes(dice).into_iter().map(placeless).collect();
+        }
         let kind = dice.below(8);
         let one = self.one(dice);
         match kind {
@@ -301,6 +336,9 @@ impl Targets {
     /// A host by name, so that a following fault hits the same one. Usually this is a broker, whose logs are not
     /// fsynced at every write.
     pub fn storing(&self, dice: &mut Dice) -> Spanned<NodeTerm> {
+        if let Some(aim) = &self.aim {
+            return placeless(NodeTerm::Host(aim.node(dice).to_owned()));
+        }
         let any = dice.one_in(4);
         let hosts = if any { self.hosts.len() } else { self.brokers as usize };
         placeless(NodeTerm::Host(dice.pick(&self.hosts[..hosts]).clone()))
@@ -309,6 +347,9 @@ impl Targets {
     /// A link or several: between a leader and its follower, a leader and all other brokers, the controller and the
     /// brokers, two hosts, or two parts of the cluster, in one direction or both. `None` if there is only one host.
     pub fn link(&self, dice: &mut Dice) -> Option<LinkTerm> {
+        if let Some(aim) = &self.aim {
+            return aim.link(&self.hosts, self.voters(), dice);
+        }
         let kind = dice.below(8);
         let one_way = dice.one_in(3);
         let turned = dice.one_in(2);

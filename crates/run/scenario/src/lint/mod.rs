@@ -7,6 +7,7 @@ mod context;
 mod contradictions;
 mod directories;
 mod faults;
+mod focus;
 mod identity;
 mod obstacles;
 mod pacing;
@@ -86,6 +87,8 @@ fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
     lint.pacing();
     lint.check_machines();
     lint.faults();
+    lint.check_focus();
+    lint.check_final_leader();
     lint.check_broker_counts();
     lint.check_reassignment_phases();
     lint.check_quorum();

@@ -41,6 +41,9 @@ impl Lint<'_> {
                 );
             }
             TopicOrder::Create { .. } => {}
+            TopicOrder::ElectLeaders | TopicOrder::Reassign | TopicOrder::ReassignWith { .. } => {
+                self.partition(name, None, span);
+            }
             _ if !is_there => self.no_such_topic(name, span, ""),
             _ => {}
         }

@@ -13,6 +13,13 @@ use crate::syntax::units::ParseError;
 pub struct Assignment(Vec<Vec<u32>>);
 
 impl Assignment {
+    /// Partition 0 gets the first `replicas` of these brokers, and each further partition begins one broker later.
+    pub(crate) fn striped(brokers: &[u32], partitions: u32, replicas: u32) -> Self {
+        let replicas = brokers.len().min(replicas as usize);
+        let replicas_of = |partition| brokers.iter().copied().cycle().skip(partition).take(replicas).collect();
+        Self((0..brokers.len().min(partitions as usize)).map(replicas_of).collect())
+    }
+
     /// The number of listed partitions.
     pub fn partitions(&self) -> u32 {
         self.0.len() as u32

@@ -1,6 +1,7 @@
 //! The values of `[chaos]`.
 
 use crate::fault::FaultKind;
+use crate::model::focus::Focus;
 use crate::syntax::diagnostic::Spanned;
 use crate::syntax::units::Distribution;
 
@@ -14,6 +15,8 @@ pub struct Chaos {
     /// `menu`: the words with their weights, in order of the file. Invariant: no weight is 0, and the words of security
     /// come last.
     pub menu: Vec<(FaultKind, u32)>,
+    /// `focus`: the one thing that all faults meet.
+    pub focus: Option<Spanned<Focus>>,
     /// `swarm`: each seed leaves out each word with probability one half, and draws other weights and another mean
     /// interval.
     pub swarm: bool,

@@ -11,6 +11,7 @@ pub mod chaos;
 pub mod content;
 pub mod costs;
 pub mod extras;
+pub mod focus;
 pub mod handling;
 pub mod internal_topic;
 mod load;

@@ -103,6 +103,7 @@ impl Chaos {
             on_event,
             chains,
             follow_ups,
+            focus: origin.and_then(|origin| origin.focus.clone()),
             service,
             max_concurrent,
             heal_at_end,

@@ -3,6 +3,7 @@
 //! Most checks know a log by its partition. So the disks of a broker with several directories are shown as one: each
 //! log from the disk that has it, with the entries of that disk's checkpoints.
 
+pub(crate) mod fields;
 mod moved_damage;
 
 use std::collections::BTreeMap;

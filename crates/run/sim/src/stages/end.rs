@@ -19,7 +19,7 @@ use world::Stop;
 
 use crate::programs::judge::{await_caught_up, transaction_timeouts};
 use crate::stages::stage::Stage;
-use crate::{brokers, core, ending, stuck};
+use crate::{brokers, core, ending, final_leader, stuck};
 
 /// How everything was healed and read back.
 pub(super) struct SimulatedEnd {
@@ -118,7 +118,9 @@ impl Ending for Recovering<'_, '_> {
         let Stage { world, scenario, setup, driver, recorder, watch, .. } = &mut *self.stage;
         driver.heal_all().await;
         let bound = timers::progress_bound(scenario, recorder.written(world.now().0));
-        if self.had_core || scenario.needs_cluster() && scenario.faults.iter().any(|fault| fault.within_budget) {
+        if let Some(host) = scenario.final_leader() {
+            final_leader::take_over(world, scenario, watch, driver, setup, &bound, &host).await;
+        } else if self.had_core || scenario.needs_cluster() && scenario.faults.iter().any(|fault| fault.within_budget) {
             ending::replace_disks(world, watch, driver, setup, &bound).await;
         }
         lock(watch).processes.heal(world.now());

@@ -16,6 +16,7 @@ use world::{
     Refinement, ResetOf,
 };
 
+use crate::disks::fields;
 use crate::forced;
 use crate::timeline::driver::Driver;
 use crate::timeline::state::AppliedFault;
@@ -95,6 +96,9 @@ impl Driver<'_> {
         let mut refinement = Refinement::default();
         refinement.chooses = self.chooser(details);
         refinement.files = details.files.as_deref().map(Glob::new);
+        if let Some(field) = details.field {
+            refinement.places = Some(Box::new(move |file| fields::locate(field, file)));
+        }
         if matches!(line.action, Action::Directory(_)) {
             // Only a fault that names files also makes changes of their names fail.
             refinement.files = Some(Glob::new("*"));

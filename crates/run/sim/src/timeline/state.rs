@@ -165,6 +165,8 @@ pub(super) enum JobKind {
     Upgrade(i16),
     /// An unclean election in this partition.
     AcceptLoss(i32),
+    /// Puts the replicas of a partition into this order, and elects the first one.
+    PreferLeader(i32, Vec<NodeId>),
     AddVoter,
     RemoveVoter,
     Access(load::access::Change),

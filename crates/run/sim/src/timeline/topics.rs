@@ -16,6 +16,7 @@ use player::faults::TICK;
 use protocol::{NodeId, Str, TopicPartition};
 use rand::RngExt;
 use runtime::{Observation, lock};
+use scenario::node::topic_shape;
 use scenario::{BrokerConfig, ELR_FEATURE, FaultLine, TopicAction, TopicOrder, Upgrade};
 
 use crate::timeline::driver::Driver;
@@ -82,6 +83,12 @@ impl Driver<'_> {
         self.topics.undo.insert(index, (subject.clone(), JobKind::AlterBrokers(node, back)));
         let order = JobKind::AlterBrokers(node, set);
         self.topics.jobs.push(Job { index: Some(index), topic: subject, order, begun: None });
+    }
+
+    /// Lets the administrator put the replicas of a partition into this order, and elect the first one.
+    pub fn prefer_leader(&mut self, partition: &TopicPartition, replicas: Vec<NodeId>) {
+        let order = JobKind::PreferLeader(partition.partition, replicas);
+        self.topics.jobs.push(Job { index: None, topic: partition.topic.to_string(), order, begun: None });
     }
 
     /// Whether a topic is deleted for good, or will be when the faults are healed.
@@ -161,7 +168,7 @@ impl Driver<'_> {
     }
 
     /// Waits until every job is done, for at most this number of ticks.
-    pub(super) async fn await_topics(&mut self, ticks: u32) {
+    pub async fn await_topics(&mut self, ticks: u32) {
         for _ in 0..ticks {
             self.topics_go_on();
             if !self.topics.are_busy() && !self.timeline.reassignments.is_running() {
@@ -195,7 +202,8 @@ impl Driver<'_> {
             return refused(JobRefusal::GivenUp);
         }
         let admins = self.administrators(job, &env);
-        let count = self.timeline.current_plan.topic(&job.topic).map_or(0, |it| it.partitions.cast_signed());
+        let count =
+            topic_shape(&self.timeline.current_plan, &job.topic).map_or(0, |(partitions, _)| partitions.cast_signed());
         let partitions = || (0..count).collect();
         let delete = id.map(TopicRequest::Delete);
         let mut cancellation = Vec::new();
@@ -212,6 +220,10 @@ impl Driver<'_> {
             JobKind::AlterBrokers(node, changes) => vec![TopicRequest::AlterBrokers(*node, changes.clone())],
             JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
             JobKind::AcceptLoss(partition) => vec![TopicRequest::ElectUnclean(vec![*partition])],
+            JobKind::PreferLeader(partition, replicas) => vec![
+                TopicRequest::Reassign([(*partition, replicas.clone())].into()),
+                TopicRequest::Elect(vec![*partition]),
+            ],
             JobKind::Move(moves) => vec![TopicRequest::Move(moves.clone())],
             JobKind::Elect { unclean: false } => vec![TopicRequest::Elect(partitions())],
             JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],
@@ -303,13 +315,13 @@ impl Driver<'_> {
     /// Other replicas for the partitions of a topic, with at least one new one if a broker can take it. Partitions
     /// without enough suitable brokers are left out.
     fn elsewhere(&self, name: &str, count: Option<u32>) -> BTreeMap<i32, Vec<NodeId>> {
-        let topic = self.timeline.current_plan.topic(name).expect("checked when the scenario was read");
-        let count = count.unwrap_or(topic.replicas.value) as usize;
+        let (partitions, replicas) = topic_shape(&self.timeline.current_plan, name).unwrap_or_default();
+        let count = count.unwrap_or(replicas) as usize;
         let mut rng = self.world.rng(&format!("reassign/{name}/{}", self.now()));
         let brokers: Vec<NodeId> =
             self.timeline.reassignments.brokers_in_service().iter().map(|host| node_id(host)).collect();
         let mut found = BTreeMap::new();
-        for number in 0..topic.partitions.cast_signed() {
+        for number in 0..partitions.cast_signed() {
             let partition = TopicPartition::new(name, number);
             self.with_watch(|watch| {
                 let Some(state) = watch.cluster.partitions.get(&partition) else { return };

@@ -6,9 +6,9 @@ use rand_chacha::ChaCha8Rng;
 use runtime::cause::Cause;
 
 use crate::disk::device::Device;
-use crate::disk::glob::Glob;
 use crate::disk::profile::SlowDisk;
 use crate::fault::disk::{DiskFault, Drive};
+use crate::fault::refinement::Refinement;
 use crate::fault::registry::{AnyFault, FaultState, Faults};
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
@@ -74,8 +74,8 @@ impl Faults {
 }
 
 impl Inner {
-    pub(super) fn apply_disk(&mut self, id: FaultId, fault: DiskFault, files: Option<Glob>) {
-        self.faults.of_files.extend(files.map(|files| (id, files)));
+    pub(super) fn apply_disk(&mut self, id: FaultId, fault: DiskFault, refinement: Refinement) {
+        self.faults.of_files.extend(refinement.files.map(|files| (id, files)));
         let host = fault.disk().host;
         let streams = self.streams;
         let mut rotten = Vec::new();
@@ -89,7 +89,10 @@ impl Inner {
             }
             let mut rng = streams.get(&names[&**name]);
             if let DiskFault::BitRot { files, share, .. } = &fault {
-                rotten.extend(device.rot(files, *share, &mut rng));
+                rotten.extend(match &refinement.places {
+                    Some(locate) => device.rot_places(files, locate, *share, &mut rng),
+                    None => device.rot(files, *share, &mut rng),
+                });
             }
             device.begin(id, &fault, rng);
         }

@@ -75,7 +75,7 @@ impl Inner {
         match fault {
             AnyFault::Network(fault) => self.apply_network(id, fault, refinement),
             AnyFault::Process(fault) => self.apply_process(id, fault),
-            AnyFault::Disk(fault) => self.apply_disk(id, fault, refinement.files),
+            AnyFault::Disk(fault) => self.apply_disk(id, fault, refinement),
             AnyFault::Clock(fault) => self.apply_clock(id, fault),
             AnyFault::ForceError(fault) => self.aim(id, fault.requests(), refinement, Effect::Force(fault)),
         }

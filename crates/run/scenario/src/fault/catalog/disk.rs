@@ -14,6 +14,9 @@ const DISK: Traits = Traits { target: TargetKind::Host, details: &[Detail::Dir],
 const IO: Traits = Traits { needs_process: NeedsProcess::AtSomeTime, ..DISK };
 const IO_ERROR: Traits = Traits { stops_process: StopsProcess::Possibly, details: &[Detail::Dir, Detail::Files], ..IO };
 
+/// 0.01 %, the least that a scenario can express.
+const MIN_SHARE: u32 = 100;
+
 const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::SlowDisk,
@@ -168,12 +171,21 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::BitRot,
-        help: "One bit flips in this percentage of the stored sectors",
-        example: r#"bit_rot = "b1", files = "*.index", share = "10%", restart_after = "1s""#,
-        traits: Traits { has_duration: false, stops_process: StopsProcess::Possibly, ..DISK },
+        help: "One bit flips in this percentage of the stored sectors. With `field`, it flips in that \
+               [field](docs/reference/faults.md#corrupt-fields) of this percentage of the batches or index entries, \
+               and of at least one",
+        example: r#"bit_rot = "b1", files = "*.index", field = "index.position", share = "10%", restart_after = "1s""#,
+        traits: Traits {
+            has_duration: false,
+            stops_process: StopsProcess::Possibly,
+            details: &[Detail::Dir, Detail::Field],
+            ..DISK
+        },
         parse: |keys| {
             let files = keys.required("files", glob);
-            let share = keys.required("share", units::share);
+            let default_share = keys.fields.has("field").then_some(MIN_SHARE);
+            let share = keys.optional("share", units::share).or(default_share);
+            let share = keys.require("share", share);
             Some(DiskAction::BitRot { host: keys.spanned(keys.name, parse_disk)?, files: files?, share: share? }.into())
         },
         impact: |_, _| &[GreyFailure, Unreachable, Damages(Harm::Rot)],

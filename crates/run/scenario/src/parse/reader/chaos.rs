@@ -7,6 +7,7 @@ use crate::fault;
 use crate::fault::FaultKind;
 use crate::fault::catalog::spec::Random;
 use crate::model::chaos::Chaos;
+use crate::model::focus::Focus;
 use crate::parse::key::context::Context;
 use crate::parse::key::declaration::field;
 use crate::parse::key::format::{self, boolean, custom, integer, parsed, share, string};
@@ -30,8 +31,12 @@ keys! {
     /// The time between two faults: fixed (`"2s"`), random with a mean (`"exp(2s)"`), or random within limits
     /// (`"uniform(1s..3s)"`).
     "every": parsed("time", units::distribution, |every| every.to_string()) => field!(every), required, hint("mean");
+    /// The one thing that [all faults meet](docs/reference/random-faults.md#focus): `"log(orders/0)"`,
+    /// `"group(billing)"`, `"transaction(LOAD)"`, `"share-partition(workers, jobs/0)"` or `"metadata"`.
+    "focus": parsed("text", |text| text.parse::<Focus>(), |focus| focus.to_string()).spanned().optional()
+        => field!(focus), unset("the whole cluster");
     /// Each seed omits each fault of the menu with probability one half. It also scales `every` up or down by a factor
-    /// of up to three, and each weight by up to four.
+    /// of up to three, and each weight by up to four. With `focus`, each seed uses only three to six faults.
     "swarm": boolean() => field!(swarm), default(false), always;
     /// The percentage of faults that wait for a random [event](docs/reference/faults.md#faults-that-follow-an-event).
     /// With `swarm`, half of the seeds have no such faults.

@@ -6,7 +6,7 @@ use crate::model::shape::Pacing;
 use crate::model::{Phase, Scenario};
 use crate::parse::key::context::{Context, Store};
 use crate::parse::key::declaration::{Place, field};
-use crate::parse::key::format::{Format, KeyValue, boolean, custom, integer, list_of, parsed, words};
+use crate::parse::key::format::{Format, KeyValue, boolean, custom, integer, list_of, parsed, string, words};
 use crate::parse::key::table::keys;
 use crate::parse::reader::common::{folder_name, show_names};
 use crate::syntax::diagnostic::{Spanned, code};
@@ -26,6 +26,10 @@ keys! {
     "max_concurrent": integer(1..=99).optional() => field!(max_concurrent), unset("no limit");
     /// Whether the final recovery has [two steps](docs/reference/random-faults.md#chaos-random-faults).
     "core_first": boolean() => field!(core_first), default(false);
+    /// After the final recovery, this node becomes the leader of each partition that has it in the ISR, and the active
+    /// controller if it is a voter. The final read-back then [tests its disk](docs/reference/random-faults.md#focus).
+    /// Simulated clusters only.
+    "final_leader" as FINAL_LEADER<String>: string(), unset("none");
     /// Ends the final recovery as soon as every broker serves and all replicas are in sync. `progress` does not see a
     /// later relapse of the idle cluster. Whatever changes during the final read-back is
     /// [read again](docs/internals/checks.md#the-end-of-a-run). `simctl shrink` sets this key. Large runs always end
@@ -81,6 +85,20 @@ pub(super) fn read(mut fields: Fields<'_>, scenario: &mut Scenario, cx: &mut Con
 }
 
 impl Scenario {
+    /// The host of `timeline.final_leader`. `None` also after a tool has removed that node from the scenario.
+    pub fn final_leader(&self) -> Option<String> {
+        let host = self.stated_final_leader();
+        self.cluster.hosts().contains(&host).then_some(host)
+    }
+
+    pub(crate) fn stated_final_leader(&self) -> String {
+        self.extras.get(&FINAL_LEADER, "")
+    }
+
+    pub fn set_final_leader(&mut self, host: Option<&str>) {
+        self.extras.set(&FINAL_LEADER, "", host.unwrap_or_default().to_owned());
+    }
+
     /// The value of `timeline.faults`, in one line.
     pub fn resolved_faults(&self) -> String {
         list(self.faults.iter().map(fault::FaultLine::to_toml))
