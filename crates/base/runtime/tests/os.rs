@@ -9,11 +9,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rand::Rng;
-use runtime::{Address, Chunks, DiskOp, Env, OpenMode, os};
+use runtime::{Address, Chunks, DirEntry, Disk, DiskOp, Env, OpenMode, os};
 
 fn run<T>(main: impl AsyncFnOnce(Env) -> T) -> T {
     let root = tempfile::tempdir().expect("a temporary directory");
     os::run(root.path(), Some(1), |env| async move { main(env).await })
+}
+
+/// Makes `name` on `disk` a symbolic link to `target` on `target_disk`.
+fn link(disk: &Disk, name: &str, target_disk: &Disk, target: &str) {
+    let path = |disk: &Disk, name: &str| format!("{}/{name}", disk.0.root().expect("a real disk"));
+    std::os::unix::fs::symlink(path(target_disk, target), path(disk, name)).expect("a new link");
 }
 
 fn chunks(parts: &[&'static str]) -> Chunks {
@@ -223,6 +229,54 @@ fn no_path_leaves_its_disk() {
         for path in ["../out", "/etc/passwd", "a/../../b"] {
             assert_eq!(disk.open(path, OpenMode::Create).await.unwrap_err().kind(), ErrorKind::InvalidInput);
         }
+    });
+}
+
+#[test]
+fn links_to_files_and_folders_are_followed() {
+    run(async |env: Env| {
+        let (disk, other) = (env.disk("data"), env.disk("other"));
+        other.create_dir("folder").await.unwrap();
+        other.replace("folder/segment", chunks(&["records"])).await.unwrap();
+        link(&disk, "folder", &other, "folder");
+        link(&disk, "segment", &other, "folder/segment");
+
+        let folder = DirEntry { name: "folder".to_owned(), is_dir: true, len: 0 };
+        let segment = DirEntry { name: "segment".to_owned(), is_dir: false, len: 7 };
+        assert_eq!(disk.list("").await.unwrap(), [folder, segment.clone()]);
+        assert_eq!(disk.list("folder").await.unwrap(), std::slice::from_ref(&segment));
+
+        disk.remove_dir("folder").await.unwrap();
+        disk.remove("segment").await.unwrap();
+        assert_eq!(other.list("folder").await.unwrap(), [segment]);
+    });
+}
+
+#[test]
+fn a_broken_link_is_neither_absent_nor_empty() {
+    run(async |env: Env| {
+        let (disk, other) = (env.disk("data"), env.disk("other"));
+        link(&disk, "broken", &other, "unmounted");
+
+        let errors = [
+            disk.list("").await.unwrap_err(),
+            disk.list("broken").await.unwrap_err(),
+            disk.create_dir("broken").await.unwrap_err(),
+            disk.read_all("broken").await.unwrap_err(),
+            disk.read_all("broken/partition.metadata").await.unwrap_err(),
+            disk.open("broken", OpenMode::Create).await.unwrap_err(),
+            disk.open("broken", OpenMode::Truncate).await.unwrap_err(),
+        ];
+        for error in errors {
+            assert_eq!(error.kind(), ErrorKind::InvalidData, "{error}");
+            assert!(error.to_string().contains("other/unmounted"), "{error}");
+        }
+        assert_eq!(other.list("").await.unwrap(), []);
+        assert_eq!(disk.read_all("absent").await.unwrap_err().kind(), ErrorKind::NotFound);
+
+        disk.remove("broken").await.unwrap();
+        link(&disk, "loop", &disk, "loop");
+        assert_eq!(disk.list("").await.unwrap_err().kind(), ErrorKind::InvalidData);
     });
 }
 

@@ -4,6 +4,9 @@
 //! the order of their submission. Operations that do not block for long run at once on the submitter's thread: writes
 //! to the page cache, cuts, operations on names, and reads from the page cache. Fsyncs and other reads run on the
 //! runtime's pool of threads, and operations that are submitted to the same lane meanwhile wait behind them.
+//!
+//! Symbolic links are followed, as in Kafka. The target of a broken link may be on a disk that is not mounted, so such
+//! a link is an error, and never counts as absent or empty. Renaming or removing a link leaves its target alone.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice};
@@ -398,7 +401,29 @@ fn lacks_descriptor(error: &io::Error) -> bool {
 }
 
 fn names(root: &Path, op: &DiskOp) -> DiskResult {
-    let result = match op {
+    match try_names(root, op) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::AlreadyExists) => {
+            if let DiskOp::Open { path, .. }
+            | DiskOp::Rename { from: path, .. }
+            | DiskOp::Remove { path }
+            | DiskOp::CreateDir { path }
+            | DiskOp::RemoveDir { path }
+            | DiskOp::List { path }
+            | DiskOp::SyncDir { path } = op
+            {
+                // The link may also be a folder on the way, or the root.
+                for ancestor in place(root, path)?.components().as_path().ancestors() {
+                    refuse_broken_link(ancestor)?;
+                }
+            }
+            Err(error)
+        }
+        result => result.map_err(quota_as_full),
+    }
+}
+
+fn try_names(root: &Path, op: &DiskOp) -> DiskResult {
+    match op {
         DiskOp::Open { path, mode } => open(root, path, *mode),
         DiskOp::Rename { from, to } => std::fs::rename(place(root, from)?, place(root, to)?).map(|()| DiskOutput::Done),
         DiskOp::Remove { path } => std::fs::remove_file(place(root, path)?).map(|()| DiskOutput::Done),
@@ -408,8 +433,24 @@ fn names(root: &Path, op: &DiskOp) -> DiskResult {
         DiskOp::SyncDir { path } => sync_dir(&place(root, path)?).map(|()| DiskOutput::Done),
         DiskOp::Space => space(root).map(DiskOutput::Space),
         other => unreachable!("{other:?} is an operation on a file"),
-    };
-    result.map_err(quota_as_full)
+    }
+}
+
+/// Fails if `path` is a symbolic link that cannot be followed.
+fn refuse_broken_link(path: &Path) -> io::Result<()> {
+    let Ok(target) = std::fs::read_link(path) else { return Ok(()) };
+    let Err(error) = std::fs::metadata(path) else { return Ok(()) };
+    // The link itself was removed meanwhile.
+    if std::fs::symlink_metadata(path).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+        return Ok(());
+    }
+
+    let why = format!(
+        "{} is a symbolic link to {}, which cannot be read: {error}. Mount or restore the target, or remove the link",
+        path.display(),
+        target.display()
+    );
+    Err(io::Error::new(ErrorKind::InvalidData, why))
 }
 
 /// An exhausted quota has the same meaning for the caller as a full disk.
@@ -426,7 +467,12 @@ fn open(root: &Path, path: &str, mode: OpenMode) -> DiskResult {
         OpenMode::CreateNew => options.create_new(true),
         OpenMode::Truncate => options.create(true).truncate(true),
     };
-    let file = options.open(place(root, path)?)?;
+    let place = place(root, path)?;
+    if matches!(mode, OpenMode::Create | OpenMode::Truncate) {
+        // Otherwise an empty file would take the place of the link's target.
+        refuse_broken_link(&place)?;
+    }
+    let file = options.open(place)?;
     if file.metadata()?.is_dir() {
         return Err(ErrorKind::IsADirectory.into());
     }
@@ -440,10 +486,20 @@ fn list(dir: &Path) -> io::Result<Vec<DirEntry>> {
     let mut entries = Vec::new();
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
-        // The entry was removed after the directory was read.
-        let Ok(is) = entry.metadata() else { continue };
         // Brokers use names that are UTF-8 only.
         let Ok(name) = entry.file_name().into_string() else { continue };
+        let path = entry.path();
+        let is = match std::fs::metadata(&path) {
+            Ok(is) => is,
+            Err(error) => {
+                refuse_broken_link(&path)?;
+                if error.kind() == ErrorKind::NotFound {
+                    // The entry was removed after the directory was read.
+                    continue;
+                }
+                return Err(io::Error::new(error.kind(), format!("{}: {error}", path.display())));
+            }
+        };
         entries.push(DirEntry { name, is_dir: is.is_dir(), len: if is.is_dir() { 0 } else { is.len() } });
     }
     entries.sort();
