@@ -2,9 +2,9 @@
 //!
 //! | step | after a crash |
 //! |---|---|
-//! | the files are copied into `….<id>-future` while the log works | the original serves, and the move begins again |
+//! | the files are copied into `….<id>-future` and compared | the original serves, and the move begins again |
 //! | the controller learns the new directory | the same |
-//! | the log is held, the rest is copied, and the new checkpoints get its offsets | the same |
+//! | the log is held, the rest is copied and compared, and the new checkpoints get its offsets | the same |
 //! | the original is renamed to `….<id>-delete` | the copy serves: the equal ids prove that it is complete |
 //! | the copy gets the partition's name, and the log goes on with it | the copy serves |
 
@@ -101,9 +101,7 @@ impl Mover {
             return Ok(false);
         }
         self.catch_up(&mut copy).await?;
-        copy.hold().await;
-        copy.begin_pass().await?;
-        while copy.step(PIECE).await?.is_some() {}
+        copy.finish(PIECE).await?;
         Ok(self.ask(MoveStep::Complete).await)
     }
 
@@ -115,6 +113,10 @@ impl Mover {
             copy.begin_pass().await?;
             while let Some(bytes) = copy.step(piece()).await? {
                 copied += bytes;
+                self.env.sleep_until(self.directories.charge_move(self.env.mono(), bytes)).await;
+            }
+            // The comparison uses the disks as much as the copy, so it counts against the throttle, too.
+            while let Some(bytes) = copy.compare_step(piece()).await? {
                 self.env.sleep_until(self.directories.charge_move(self.env.mono(), bytes)).await;
             }
             if copied <= PIECE || self.env.mono().since(began) <= SHORT_PASS {

@@ -280,3 +280,35 @@ fn one_whole_copy_serves_after_a_crash_at_any_step_of_a_move() {
         assert_eq!(rig.failure(), None);
     });
 }
+
+#[test]
+fn a_move_never_switches_to_a_copy_that_differs() {
+    type Change = fn(&mut Vec<u8>);
+    let changes: [Change; 3] = [|bytes| bytes[0] ^= 1, |bytes| bytes.clear(), |bytes| bytes.extend([0; 1_000])];
+    for (number, change) in changes.into_iter().enumerate() {
+        run(1, TWO, async |rig| {
+            let topic = rig.create(&[2]).await;
+            let target = rig.restart(2, &[], false).disk("b");
+            rig.write_one(topic).await;
+            assert_eq!(rig.configure(2, BROKER, "2", RATE, Some("100")).await, ErrorCode::None);
+            rig.sleep(200).await;
+            assert_eq!(rig.move_to("b").await, ErrorCode::None);
+
+            // The throttle leaves time to change the copy of the segment once it has begun.
+            let segment = || {
+                let mut files = rig.world.files(rig.host(2), "b").into_iter();
+                files.find(|(path, bytes)| path.ends_with(".log") && !bytes.is_empty())
+            };
+            rig.until(async || segment().is_some()).await;
+            let (path, bytes) = segment().expect("waited for");
+            let mut bytes = bytes.to_vec();
+            change(&mut bytes);
+            target.replace(&path, bytes.into()).await.expect("a sound disk");
+
+            rig.until(async || !rig.copies().contains(&"b/future".to_owned())).await;
+            assert_eq!(rig.copies(), ["a/orders-0"], "change {number}");
+            rig.write_one(topic).await;
+            assert_eq!((rig.records(topic).await, rig.counts().await), (2, vec![Ok(1), Ok(0)]), "change {number}");
+        });
+    }
+}
