@@ -42,10 +42,10 @@ pub use fault::catalog::spec::FaultSpec;
 pub use fault::origin::FaultOrigin;
 pub use fault::{
     Action, At, Awaited, BrokerConfig, BudgetEffect, ClientAction, ClockAction, Content, Details, DirectoryFault,
-    DiskAction, ELR_FEATURE, FaultKind, FaultLine, FileFormat, ForcedError, Harm, Heal, Implementation, MessageTerm,
-    Mistake, NetworkAction, ProcessAction, Reassignment, ReassignmentGoal, SecurityFault, Slower, StoredField, Support,
-    Target, TargetKind, TopicAction, TopicOrder, Traits, Trigger, TriggerEvent, Until, Upgrade, VoterFault, VoterOrder,
-    can_retry, forced_errors, is_here as fault_is_here, words as fault_words,
+    DiskAction, ELR_FEATURE, FaultKind, FaultLine, FileFormat, ForcedError, Harm, Heal, Implementation, InterruptedBy,
+    Interruption, MessageTerm, Mistake, NetworkAction, ProcessAction, Reassignment, ReassignmentGoal, SecurityFault,
+    Slower, StoredField, Support, Target, TargetKind, TopicAction, TopicOrder, Traits, Trigger, TriggerEvent, Until,
+    Upgrade, VoterFault, VoterOrder, can_retry, forced_errors, is_here as fault_is_here, words as fault_words,
 };
 pub use generate::Plan;
 pub use metric::{Metric, Statistic};

@@ -16,6 +16,20 @@ pub struct DiskImage {
     damage: Vec<Damage>,
 }
 
+impl DiskImage {
+    /// Keeps only the files with these paths, and what is known of their corruption.
+    pub fn retain(&mut self, keeps: &dyn Fn(&str) -> bool) {
+        self.files.retain(|path, _| keeps(path));
+        self.damage.retain(|damage| keeps(&damage.path));
+    }
+
+    /// Adds the files of another image, which has none of the same paths.
+    pub fn merge(&mut self, other: Self) {
+        self.files.extend(other.files);
+        self.damage.extend(other.damage);
+    }
+}
+
 impl Device {
     pub fn image(&self) -> DiskImage {
         DiskImage { files: self.contents(|_| true), damage: self.damage() }

@@ -37,6 +37,10 @@ pub enum Mistake {
     /// It has the `node.id` of another node: disks were swapped, or the id was changed.
     OtherNode,
     OtherCluster,
+    /// The folders of partitions are gone, but the checkpoints still list them.
+    Removed,
+    /// All files except `meta.properties` are gone, so the empty directory has its former id.
+    Emptied,
 }
 
 impl Mistake {
@@ -47,6 +51,8 @@ impl Mistake {
         ("read_only", Self::ReadOnly),
         ("other_node", Self::OtherNode),
         ("other_cluster", Self::OtherCluster),
+        ("removed", Self::Removed),
+        ("emptied", Self::Emptied),
     ];
 
     pub fn word(self) -> &'static str {
@@ -55,7 +61,12 @@ impl Mistake {
 
     /// Whether a process finds other logs than its predecessor has left.
     pub const fn changes_data(self) -> bool {
-        matches!(self, Self::Unmounted | Self::Dropped | Self::OldCopy)
+        matches!(self, Self::Unmounted | Self::Dropped | Self::OldCopy | Self::Removed | Self::Emptied)
+    }
+
+    /// Whether it also changes the metadata log, if that is in the directory.
+    pub const fn changes_metadata_log(self) -> bool {
+        self.changes_data() && !matches!(self, Self::Removed)
     }
 
     /// Whether a node refuses to start with it.

@@ -1,5 +1,7 @@
 //! The optional keys that several faults share, or that a released family has no field for.
 
+use std::time::Duration;
+
 use protocol::ApiKey;
 
 use crate::fault::content::{Content, WITH_PARTITIONS};
@@ -25,6 +27,7 @@ pub(crate) enum Detail {
     RepeatAfter,
     Back,
     To,
+    Interrupt,
 }
 
 /// The keys that several faults take, and without which each is still the same fault. The default has none.
@@ -53,6 +56,45 @@ pub struct Details {
     pub back: bool,
     /// `to`: the broker with which a `roll` starts its nodes.
     pub to: Option<Implementation>,
+    /// `interrupt_after` and `interrupt`: the first process of a `bad_start` is ended, and another one is started.
+    pub interrupt: Option<Interruption>,
+}
+
+/// When and how the first start with a mistake is interrupted.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Interruption {
+    pub after: Duration,
+    pub by: InterruptedBy,
+}
+
+/// How a start is interrupted. Each way acts like the fault of the same name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum InterruptedBy {
+    Stop,
+    Kill,
+    PowerOff,
+}
+
+impl InterruptedBy {
+    pub(crate) const WORDS: &[(&str, Self)] =
+        &[("stop", Self::Stop), ("kill", Self::Kill), ("power_off", Self::PowerOff)];
+
+    pub fn word(self) -> &'static str {
+        Self::WORDS.iter().find(|(_, by)| *by == self).expect("every way has a word").0
+    }
+}
+
+impl Interruption {
+    fn parse(keys: &mut Keys<'_>) -> Option<Self> {
+        let by = keys.choice("interrupt", InterruptedBy::WORDS);
+        let mut after = keys.optional("interrupt_after", units::duration);
+        if by.is_some() {
+            after = keys.require("interrupt_after", after);
+        }
+        Some(Self { after: Duration::from_nanos(after?), by: by.unwrap_or(InterruptedBy::Kill) })
+    }
 }
 
 /// One of the two brokers of a mixed cluster.
@@ -93,6 +135,7 @@ impl Details {
                 Detail::RepeatAfter => details.repeat_after = keys.optional("repeat_after", units::duration),
                 Detail::Back => details.back = keys.flag("back"),
                 Detail::To => details.to = keys.choice("to", Implementation::WORDS),
+                Detail::Interrupt => details.interrupt = Interruption::parse(keys),
             }
         }
 
@@ -129,6 +172,10 @@ impl Details {
         out.optional_plain("for_good", self.for_good.then_some(true));
         out.optional_plain("back", self.back.then_some(true));
         out.optional_text("repeat_after", self.repeat_after.map(show_duration));
+        if let Some(Interruption { after, by }) = self.interrupt {
+            out.text("interrupt", by.word());
+            out.text("interrupt_after", show_duration(u64::try_from(after.as_nanos()).unwrap_or(u64::MAX)));
+        }
     }
 }
 

@@ -31,7 +31,7 @@ pub use arguments::{
 pub use content::Content;
 pub(crate) use content::WITH_PARTITIONS;
 pub(crate) use details::Detail;
-pub use details::{Details, Implementation};
+pub use details::{Details, Implementation, InterruptedBy, Interruption};
 pub(crate) use error_codes::Senders;
 pub use error_codes::{can_retry, forced_errors};
 pub use families::{

@@ -50,7 +50,7 @@ impl Lint<'_> {
                 )
             }
             Action::Directory(DirectoryFault::BadStart(_, mistake))
-                if mistake.changes_data() && self.hits_metadata_log(fault) =>
+                if mistake.changes_metadata_log() && self.hits_metadata_log(fault) =>
             {
                 (
                     "restart with an outdated metadata log",

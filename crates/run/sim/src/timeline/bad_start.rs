@@ -1,19 +1,22 @@
 //! The fault `bad_start`, and the operator who gives up the logs of a lost disk.
 
 use audit::DiskChange;
+use audit::disk::reader::checkpointed;
 use collections::SortedSet;
 use history::Keep;
 use history::hosts::{node_id, partition_of_file};
 use player::{SkipReason, faults};
+use protocol::{Offset, TopicPartition};
 use runtime::Observation;
 use scenario::node::layout;
-use scenario::{FaultLine, Mistake};
-use world::{AnyFault, DiskFault, DiskImage, Drive, Stop, Which};
+use scenario::{FaultLine, InterruptedBy, Mistake};
+use world::{AnyFault, DiskFault, DiskImage, Drive, HostId, Lose, ProcessFault, Refinement, Stop, Which};
 
 use crate::timeline::driver::Driver;
-use crate::timeline::state::{BadStart, Job, JobKind};
+use crate::timeline::state::{BadStart, Job, JobKind, PendingInterruption};
 
 const META_PROPERTIES: &str = "meta.properties";
+const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 
 impl Driver<'_> {
     /// A second mistake would save the disks of the first, and put them back after that one has ended.
@@ -45,6 +48,12 @@ impl Driver<'_> {
                 let image = self.world.copy_disk(id, device);
                 match mistake {
                     Mistake::Unmounted | Mistake::Dropped => self.world.restore_disk(id, device, DiskImage::default()),
+                    Mistake::Removed => self.world.restore_disk(id, device, without_listed_logs(image.clone())),
+                    Mistake::Emptied => {
+                        let mut emptied = image.clone();
+                        emptied.retain(&|path| path == META_PROPERTIES);
+                        self.world.restore_disk(id, device, emptied);
+                    }
                     Mistake::OtherNode => self.world.restore_disk(id, device, with_other(image.clone(), "node.id=")),
                     Mistake::OtherCluster => {
                         self.world.restore_disk(id, device, with_other(image.clone(), "cluster.id="))
@@ -64,8 +73,12 @@ impl Driver<'_> {
             if mistake.is_refused() {
                 self.with_watch(|watch| watch.processes.misconfigured.insert(node_id(host)));
             }
-            let bad = BadStart { index, host: host.clone(), mistake, saved };
-            self.announce_disk_change(&bad, mistake == Mistake::Unmounted);
+            let interruption = match line.details.interrupt {
+                Some(interruption) => PendingInterruption::Due(self.world.now() + interruption.after, interruption.by),
+                None => PendingInterruption::None,
+            };
+            let bad = BadStart { index, host: host.clone(), mistake, saved, interruption };
+            self.announce_disk_change(&bad, matches!(mistake, Mistake::Unmounted | Mistake::Emptied));
             self.processes.bad_starts.push(bad);
         }
         faults
@@ -79,6 +92,37 @@ impl Driver<'_> {
         faults::start_again(self, &hosts);
     }
 
+    /// Ends the first processes of bad starts whose time has come, and starts their hosts again with the same mistake.
+    pub(super) fn interrupt_bad_starts(&mut self) {
+        for position in 0..self.processes.bad_starts.len() {
+            let BadStart { index, host, interruption, .. } = &self.processes.bad_starts[position];
+            let (index, host) = (*index, host.clone());
+            let id = self.cluster.id(&host).expect("a host of the cluster");
+            match *interruption {
+                PendingInterruption::None => continue,
+                PendingInterruption::Due(at, _) if self.world.now() < at => continue,
+                // The start was refused, or another fault keeps the host down.
+                PendingInterruption::Due(..) if !self.cluster.is_up(&host) => {}
+                PendingInterruption::Due(_, InterruptedBy::Stop) => {
+                    self.cluster.ask_to_stop(&host);
+                    self.processes.bad_starts[position].interruption = PendingInterruption::Stopping;
+                    continue;
+                }
+                PendingInterruption::Stopping if !self.cluster.has_stopped(&host) => continue,
+                PendingInterruption::Stopping => self.world.stop(id, Stop::Exit),
+                PendingInterruption::Due(_, InterruptedBy::PowerOff) => {
+                    let label = self.timeline.faults[index].span.label.clone();
+                    let fault = ProcessFault::PowerOff { hosts: vec![id], lose: Lose::Unsynced, torn_write: None };
+                    self.applied[index].ids.push(self.world.begin_fault(label, fault.into(), Refinement::default()));
+                }
+                PendingInterruption::Due(..) => self.world.stop(id, Stop::Kill),
+            }
+
+            self.processes.bad_starts[position].interruption = PendingInterruption::None;
+            faults::start_again(self, &[host]);
+        }
+    }
+
     /// Kills the hosts of a fault that ends, and gives them their saved disks. The player starts them again.
     pub(super) fn undo_mistake(&mut self, index: usize) {
         let ended: Vec<BadStart> = self.processes.bad_starts.extract_if(.., |bad| bad.index == index).collect();
@@ -90,7 +134,9 @@ impl Driver<'_> {
             self.world.stop(id, Stop::Kill);
 
             for (device, image) in saved {
-                if mistake.changes_data() {
+                if deletes_logs(*mistake) {
+                    self.put_back_logs(host, id, device, image);
+                } else if mistake.changes_data() {
                     self.world.restore_disk(id, device, image.clone());
                 } else if mistake.is_refused()
                     && let Some(properties) = image.files.get(META_PROPERTIES)
@@ -104,6 +150,7 @@ impl Driver<'_> {
 
             if let [(device, _)] = &saved[..]
                 && mistake.changes_data()
+                && !deletes_logs(*mistake)
             {
                 self.remove_ambiguous_duplicates(host, device);
             }
@@ -112,6 +159,20 @@ impl Driver<'_> {
             self.announce_disk_change(&bad, false);
             self.timeline.faults[index].down.push(bad.host);
         }
+    }
+
+    /// Puts back the deleted logs that the broker has not created again. Overwriting a new log would be the mistake
+    /// `old_copy`, which no broker can detect.
+    fn put_back_logs(&self, host: &str, id: HostId, device: &str, saved: &DiskImage) {
+        let mut present = SortedSet::new();
+        for any in layout(self.scenario, host).all() {
+            present.extend(self.world.list_files(id, any).iter().filter_map(|file| partition_of_file(&file.path)));
+        }
+
+        let mut image = saved.clone();
+        image.retain(&|path| partition_of_file(path).is_some_and(|partition| !present.contains(&partition)));
+        image.merge(self.world.copy_disk(id, device));
+        self.world.restore_disk(id, device, image);
     }
 
     /// Deletes from a returning disk the logs that the broker is copying to another one, as Kafka's operator must.
@@ -139,10 +200,11 @@ impl Driver<'_> {
     fn announce_disk_change(&self, BadStart { host, mistake, saved, .. }: &BadStart, is_emptied: bool) {
         if mistake.changes_data() {
             let for_metadata = layout(self.scenario, host).for_metadata;
-            let keeps_metadata_log = saved.iter().all(|(device, _)| *device != for_metadata);
+            let is_unchanged = !mistake.changes_metadata_log() || deletes_logs(*mistake) && !is_emptied;
+            let keeps_metadata_log = is_unchanged || saved.iter().all(|(device, _)| *device != for_metadata);
             let change = match mistake {
                 Mistake::OldCopy => DiskChange::SameId,
-                _ if is_emptied => DiskChange::Emptied,
+                _ if is_emptied || deletes_logs(*mistake) => DiskChange::Emptied,
                 _ => DiskChange::OtherId,
             };
             self.with_watch(|watch| watch.before_disk_change(node_id(host), change, keeps_metadata_log));
@@ -163,6 +225,19 @@ impl Driver<'_> {
             self.topics_go_on();
         }
     }
+}
+
+/// Whether the mistake deletes logs from a disk that stays in its place.
+const fn deletes_logs(mistake: Mistake) -> bool {
+    matches!(mistake, Mistake::Removed | Mistake::Emptied)
+}
+
+/// The same disk without the logs for which its checkpoint has a high watermark. A broker cannot miss any other log.
+fn without_listed_logs(mut image: DiskImage) -> DiskImage {
+    let high_watermarks = checkpointed(&image.files, HIGH_WATERMARKS);
+    let is_listed = |partition: TopicPartition| high_watermarks.get(&partition).is_some_and(|it| *it > Offset::ZERO);
+    image.retain(&|path| !partition_of_file(path).is_some_and(is_listed));
+    image
 }
 
 /// The same disk with another value of this key in its `meta.properties`.

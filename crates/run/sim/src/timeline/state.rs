@@ -9,7 +9,7 @@ use collections::{SortedMap, SortedSet};
 use history::ClientId;
 use protocol::run_time::Time;
 use protocol::{NodeId, TopicPartition};
-use scenario::Mistake;
+use scenario::{InterruptedBy, Mistake};
 use world::{DiskImage, FaultId};
 
 use crate::watch::Resource;
@@ -42,7 +42,20 @@ pub(super) struct ProcessFaults {
 impl ProcessFaults {
     /// Whether any of them must be continued.
     pub(super) fn are_busy(&self) -> bool {
-        !self.rolls.is_empty() || !self.armed.is_empty()
+        !self.rolls.is_empty()
+            || !self.armed.is_empty()
+            || self.bad_starts.iter().any(|bad| bad.interruption == PendingInterruption::Stopping)
+    }
+
+    /// When the next bad start is interrupted.
+    pub(super) fn next_interruption(&self) -> Time {
+        let mut next = Time::NEVER;
+        for bad in &self.bad_starts {
+            if let PendingInterruption::Due(at, _) = bad.interruption {
+                next = next.min(at);
+            }
+        }
+        next
     }
 }
 
@@ -89,6 +102,16 @@ pub(super) struct BadStart {
     pub(super) mistake: Mistake,
     /// The directories that it concerns, each with its content at the beginning of the fault.
     pub(super) saved: Vec<(String, DiskImage)>,
+    pub(super) interruption: PendingInterruption,
+}
+
+/// What is left to do of the interruption of a bad start.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PendingInterruption {
+    None,
+    Due(Time, InterruptedBy),
+    /// The process has been asked to stop.
+    Stopping,
 }
 
 /// A second process with the id of a host.

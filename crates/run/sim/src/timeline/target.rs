@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use report::measure::Window;
 use report::meters::{LinkMeters, Meters, Utilization};
 use runtime::{Observation, lock};
-use scenario::{FaultKind, Phase};
+use scenario::{FaultKind, Harm, InterruptedBy, Phase};
 
 use crate::overload::Busy;
 use crate::timeline::driver::Driver;
@@ -29,7 +29,7 @@ impl<'a> Target<'a> for Driver<'a> {
     async fn wait(&mut self, until: Time) -> Result<(), Infallible> {
         // A command may have planned something for an earlier time.
         if !self.serve().await {
-            self.rest_until(until.0).await;
+            self.rest_until(until.min(self.processes.next_interruption()).0).await;
         }
         self.report_progress();
         Ok(())
@@ -53,9 +53,12 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
-        let impact = Impact::of_action(&line.action, hosts, sides, &self.scenario.cluster);
+        let mut impact = Impact::of_action(&line.action, hosts, sides, &self.scenario.cluster);
         if line.action.kind() == FaultKind::BadStart {
             self.admit_bad_start(hosts)?;
+        }
+        if line.details.interrupt.is_some_and(|interruption| interruption.by == InterruptedBy::PowerOff) {
+            impact.harm.extend(hosts.iter().map(|host| (node_id(host), Harm::DropsPages)));
         }
         if line.within_budget {
             self.admit(line, hosts, &impact)?;
@@ -135,6 +138,7 @@ impl<'a> Target<'a> for Driver<'a> {
     fn go_on(&mut self) {
         self.with_watch(|watch| watch.sampler.sample_if_due(&self.world));
         self.reap_stopped();
+        self.interrupt_bad_starts();
         for index in self.crashes_go_on() {
             faults::end(self, index);
         }

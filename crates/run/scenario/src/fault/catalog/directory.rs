@@ -35,10 +35,10 @@ const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::BadStart,
         help: "The node is killed and restarted with an operator `mistake` in the log directory `dir`, or by \
-               default in all directories. When the fault ends, the node is killed again and restarted with its \
-               original disks",
+               default in all directories. With `interrupt_after`, that start is interrupted and repeated. When the \
+               fault ends, the node is killed again and restarted with its original disks",
         example: r#"bad_start = "b3", mistake = "unmounted", dir = "/disk2", for = "4s""#,
-        traits: Traits { details: &[Detail::Dir], ..DIRECTORY },
+        traits: Traits { details: &[Detail::Dir, Detail::Interrupt], ..DIRECTORY },
         parse: |keys| {
             let host = keys.host();
             let mistake = keys.choice("mistake", Mistake::WORDS);

@@ -1,6 +1,6 @@
 //! Faults of one log directory among several.
 
-use super::support::with_config;
+use super::support::{traced, with_config};
 
 const DISKS: &str = r#", "log.dirs" = "/a,/b,/c", "metadata.log.dir" = "/m""#;
 const OF_FOLLOWER: &str = r#"at = "storm", fail_disk = "follower(orders/0)", of = "orders/0""#;
@@ -25,6 +25,21 @@ fn no_bad_start_of_one_broker_loses_a_record() {
         let run = with_config(DISKS, &[&fault], &[], 6, 1);
         assert_eq!(run.0.stops.len(), refusals, "{mistake}: {:?}", run.0.stops);
     }
+}
+
+#[test]
+fn an_interrupted_bad_start_is_repeated() {
+    for (mistake, how) in [("removed", "stop"), ("emptied", "kill"), ("unmounted", "power_off")] {
+        let fault = format!(
+            r#"at = "storm", bad_start = "b2", mistake = "{mistake}", interrupt = "{how}", interrupt_after = "5ms", for = "8s""#
+        );
+        let (run, _) = traced(&[&fault], &[], |text| text);
+        assert_eq!(run.0.verdict, report::Verdict::Pass, "{mistake}: {:?}", run.0.why);
+    }
+
+    // A node refuses each start with a foreign disk.
+    let fault = r#"at = "storm", bad_start = "b2", mistake = "other_node", interrupt_after = "1s", for = "4s""#;
+    assert_eq!(with_config(DISKS, &[fault], &[], 6, 1).0.stops.len(), 2);
 }
 
 #[test]
