@@ -18,6 +18,9 @@ pub const LOST: Uuid = Uuid::from_halves(0, 2);
 /// The first half of the ids that [`mark_missing`] returns.
 const MISSING: [u8; 8] = *b"\0missing";
 
+/// The mark of a missing replica that may have a partial copy of its leader's log. It names no directory.
+pub const COPYING: Uuid = Uuid(*b"\0missing\0copying");
+
 /// The id of a replica whose log is missing from `directory`. It keeps the second half of that id, so that a broker
 /// recognizes the directory when it returns. To Kafka it is an unknown directory, and therefore offline.
 pub fn mark_missing(mut directory: Uuid) -> Uuid {

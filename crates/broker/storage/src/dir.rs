@@ -3,6 +3,7 @@
 //! ```text
 //! meta.properties                    cluster, node and directory that it belongs to
 //! .kafka_cleanshutdown               written last and removed first: proves a clean shutdown
+//! .wavetank_found_empty              a start has found the directory empty, although its id was not new
 //! recovery-point-offset-checkpoint   replication-offset-checkpoint   log-start-offset-checkpoint
 //! cleaner-offset-checkpoint          the first dirty offsets of compacted logs
 //! <topic>-<partition>/               partition.metadata, leader-epoch-checkpoint, segments
@@ -138,6 +139,7 @@ pub struct LogDir {
     futures: Arc<Vec<FoundFuture>>,
     own_files: Arc<OwnFiles>,
     had_checkpoint: bool,
+    was_found_empty: bool,
 }
 
 /// Where the files are that Kafka does not have: in the directory of the metadata log, where Kafka removes them.
@@ -160,6 +162,7 @@ impl LogDir {
             futures: Arc::default(),
             own_files: Arc::new(own_files),
             had_checkpoint: false,
+            was_found_empty: false,
         };
         let clean = dir.take_clean().await?;
         let properties = Self::read_properties(&dir.disk).await?;
@@ -176,6 +179,7 @@ impl LogDir {
         let mut to_delete = Vec::new();
         for entry in dir.disk.list("").await.map_err(|error| DiskError::new("list", "", None, error))? {
             dir.had_checkpoint |= entry.name == Checkpoint::Replication.file();
+            dir.was_found_empty |= entry.name == FOUND_EMPTY;
             let kind = if entry.is_dir { DirKind::parse(&entry.name) } else { None };
             match kind {
                 Some(DirKind::Partition(partition)) => {
@@ -234,6 +238,20 @@ impl LogDir {
     /// Whether the directory had [`Checkpoint::Replication`] when it was opened.
     pub const fn had_checkpoint(&self) -> bool {
         self.had_checkpoint
+    }
+
+    /// Notes durably that the directory is empty, before a start creates the metadata log in it. Kafka ignores the note.
+    pub async fn note_found_empty(&mut self) -> Result<(), DiskError> {
+        if !self.was_found_empty {
+            self.replace(FOUND_EMPTY, String::new()).await?;
+            self.was_found_empty = true;
+        }
+        Ok(())
+    }
+
+    /// Whether this or an earlier process has called [`Self::note_found_empty`].
+    pub const fn was_found_empty(&self) -> bool {
+        self.was_found_empty
     }
 
     /// For a directory without the metadata log: keeps its own files beside those of `home`, under its `id`.
@@ -482,6 +500,7 @@ struct CleanShutdown {
 
 const META_PROPERTIES: &str = "meta.properties";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+const FOUND_EMPTY: &str = ".wavetank_found_empty";
 const CLEANER: &str = "cleaner-offset-checkpoint";
 const CLAIM: &str = "__cluster_metadata-0/no-cleaner-of-kafka.deleted";
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";

@@ -354,6 +354,39 @@ fn an_empty_leader_on_an_unmounted_disk_is_found() {
 }
 
 #[test]
+fn a_start_that_destroys_the_evidence_of_a_missing_log_is_found() {
+    const OLD_LEVEL: &[&str] = &[
+        "cluster.config.'wavetank.metadata.version'=14",
+        "cluster.config.'wavetank.eligible.leader.replicas.version'=0",
+    ];
+    // At the old level the first start is refused once the former session has expired. The second follows the refusal.
+    for (plant, mistake, after, settings) in [
+        ("start_forgets_missing_log", "removed", "200ms", &[][..]),
+        ("start_forgets_missing_log", "removed", "3s", OLD_LEVEL),
+        ("metadata_log_hides_empty_disk", "emptied", "200ms", &[]),
+    ] {
+        for (seed, how) in [("1", "stop"), ("2", "kill"), ("3", "power_off")] {
+            let faults = format!(
+                "timeline.faults=[{{ at = '1s', kill = ['b1', 'b2'], restart_after = '4s' }}, {{ at = '2s', bad_start = \
+                 'b3', mistake = '{mistake}', interrupt = '{how}', interrupt_after = '{after}', for = '6s' }}]"
+            );
+            let sets = [&[faults.as_str()], settings].concat();
+            let wrong = run_with("regressions/interrupted-start", seed, Some(plant), &sets);
+            assert!(broken(&wrong).iter().any(|line| line.starts_with("leader-complete")), "{plant}: {sets:?}");
+            let right = run_with("regressions/interrupted-start", seed, None, &sets);
+            assert_eq!(right.status.code(), Some(0), "{sets:?}: {}", String::from_utf8_lossy(&right.stdout));
+        }
+    }
+}
+
+#[test]
+fn an_unclean_election_of_an_empty_replica_is_found() {
+    for seed in ["1", "2", "3"] {
+        finds("empty_replica_unmarked", "regressions/empty-replica-elected", seed, "leader-complete");
+    }
+}
+
+#[test]
 fn a_dead_disk_that_stays_unreported_is_found() {
     let violation = "work-done/directory-unreported";
     finds_among_directories(

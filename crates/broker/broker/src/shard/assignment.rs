@@ -22,7 +22,7 @@ use crate::image::ImageChanged;
 
 impl Shard {
     pub fn image_changed(&mut self, changed: &ImageChanged) {
-        if self.stopping.is_some() || self.image.is_none() && self.refuse_missing_leader(&changed.image) {
+        if self.stopping.is_some() {
             return;
         }
         let image = Arc::clone(&changed.image);
@@ -446,6 +446,7 @@ impl Shard {
         let Some(slot) = self.slots.remove(&id) else { return };
         self.placement.offline.remove(&id);
         self.placement.missing.remove(&id);
+        self.placement.copying.remove(&id);
         self.placement.wishes.remove(&id);
         self.cancel_move(id);
         match slot {

@@ -7,7 +7,7 @@ use collections::SortedSet;
 use log::OffsetCheckpoint;
 use protocol::{Offset, TopicIdPartition, TopicPartition};
 use runtime::{Env, Fact, Inbox, Post, inbox};
-use storage::{Checkpoint, DiskError, IndexChecksums, SegmentChecksums, Startup, partition_dir};
+use storage::{Checkpoint, DiskError, IndexChecksums, SegmentChecksums, partition_dir};
 use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
@@ -77,17 +77,38 @@ pub fn start(env: &Env, directories: &Arc<Directories>, directory: usize) -> Pos
         directories: Arc::clone(directories),
         directory,
     };
-    if !instrument::planted!(stale_checkpoint_entry_kept) {
-        for name in writer.names_without_log(&startup) {
-            // Only a cleaning may claim the directory, since the recovery points must be written before.
-            if !writer.is_claimed {
-                writer.cleaned.remove(&name);
-            }
+    // Only a cleaning may claim the directory, since the recovery points must be written before. So forgetting a log
+    // must not cause a write of the cleaner's checkpoint.
+    if !writer.is_claimed {
+        for name in names_without_log(storage) {
+            writer.cleaned.remove(&name);
+        }
+    }
+    if instrument::planted!(start_forgets_missing_log) {
+        for name in names_without_log(storage) {
             post.post(Report::Gone(name, oneshot::channel().0));
         }
     }
     env.spawn_detached("checkpoints", writer.run(inbox));
     post
+}
+
+/// The logs that the checkpoints of a directory listed at the start, although the directory did not have them.
+pub fn names_without_log(storage: &Storage) -> SortedSet<TopicPartition> {
+    let startup = &storage.startup;
+    let checkpoints = [&startup.high_watermarks, &startup.recovery_points, &startup.log_starts];
+    let mut names = SortedSet::new();
+    for checkpoint in checkpoints.into_iter().chain(&startup.cleaned) {
+        names.extend(checkpoint.offsets.keys().cloned());
+    }
+
+    for found in &startup.partitions {
+        names.remove(&found.partition);
+    }
+    for future in storage.dir.futures() {
+        names.remove(&future.partition);
+    }
+    names
 }
 
 struct Writer {
@@ -110,19 +131,6 @@ struct Writer {
 }
 
 impl Writer {
-    /// The previous process may have removed a log although it could not write the checkpoints.
-    fn names_without_log(&self, startup: &Startup) -> SortedSet<TopicPartition> {
-        let all = [&self.high_watermarks, &self.recovery_points, &self.log_starts, &self.cleaned];
-        let mut names: SortedSet<TopicPartition> = all.into_iter().flat_map(BTreeMap::keys).cloned().collect();
-        for found in &startup.partitions {
-            names.remove(&found.partition);
-        }
-        for future in self.storage.dir.futures() {
-            names.remove(&future.partition);
-        }
-        names
-    }
-
     pub async fn run(mut self, mut inbox: Inbox<Report>) {
         let mut lowered = Vec::new();
         while let Some(first) = inbox.recv().await {

@@ -46,9 +46,11 @@ impl Directory {
         self.storage.startup.partitions.iter().any(|log| log.partition.topic != METADATA_TOPIC)
     }
 
-    /// Whether it had neither a checkpoint nor any log at the start, not even the metadata log.
+    /// Whether it is unused, and had no metadata log either, or only one that a start has created after it found the
+    /// directory empty.
     pub fn is_empty(&self) -> bool {
-        !self.storage.dir.had_checkpoint() && self.storage.startup.partitions.is_empty()
+        let has_metadata_log = self.storage.startup.partitions.iter().any(|log| log.topic_id.is_some());
+        self.is_unused() && (!has_metadata_log || self.storage.dir.was_found_empty())
     }
 
     /// Whether no broker has served with it yet, so that it may be the empty mount point of another disk.

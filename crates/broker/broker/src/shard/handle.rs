@@ -15,6 +15,7 @@ use super::checkpoint;
 use super::cleaning::cleaner::Cleaner;
 use super::context::Lifecycle;
 use super::directories::{Directories, Directory, FatalCallback, Storage};
+use super::gate::Gate;
 use super::mail::{Mail, ShardPost};
 use super::message::{ShardMessage, owner};
 use super::produce_order::ProduceOrder;
@@ -61,6 +62,8 @@ pub struct Shards {
 }
 
 struct Shared {
+    env: Env,
+    node: NodeId,
     posts: Arc<[ShardPost]>,
     checkpoints: Arc<[Post<checkpoint::Report>]>,
     directories: Arc<Directories>,
@@ -143,6 +146,8 @@ impl Shards {
         let requests = AtomicU64::new(0);
         let look_ups = Semaphore::new(LOOK_UPS_MAX);
         let shared = Shared {
+            env,
+            node,
             posts,
             checkpoints,
             directories,
@@ -155,10 +160,12 @@ impl Shards {
         Self { shared: Arc::new(shared), sessions }
     }
 
-    /// Passes every new image to all shards.
+    /// Passes every new image to all shards, once a controller has recorded which logs are missing.
     pub fn subscriber(&self) -> Subscriber {
         let posts = Arc::clone(&self.shared.posts);
+        let mut gate = Gate::new(self.shared.env.clone(), self.shared.node, Arc::clone(&self.shared.directories));
         Box::new(move |changed| {
+            let Some(changed) = gate.admit(changed) else { return };
             for post in posts.iter() {
                 post.post(ShardMessage::Image(changed.clone()));
             }

@@ -9,8 +9,8 @@
 //! | `handle` | [`Shards`], for the rest of the process |
 //! | `task` | the loop of a shard |
 //! | `assignment` | partitions that the metadata assigns to this broker or takes from it |
-//! | `directories`, `placement` | the log directories, their failures, and which one has a replica |
-//! | `missing` | replicas whose log is gone at startup |
+//! | `directories`, `found`, `placement` | the log directories, their failures, and which one has a replica |
+//! | `gate`, `missing` | replicas whose log is gone at startup: before and after a controller has recorded that |
 //! | `moves`, `mover` | replicas on their way to another log directory |
 //! | `admission`, `stopping`, `allowance` | when logs open and close: a few at a time, within the limit of open files |
 //! | `dispatch`, `describe` | requests on the way to their partition |
@@ -43,6 +43,8 @@ mod copying;
 mod describe;
 mod directories;
 mod dispatch;
+mod found;
+mod gate;
 mod handle;
 mod hold;
 mod keeping;

@@ -44,9 +44,10 @@ impl Shard {
         outcome
     }
 
-    /// Begins the move that a client has asked for, once the log is open and no other move of it is under way.
+    /// Begins the move that a client has asked for, once the log is open and no other move of it is under way. A
+    /// missing log is copied from its leader first, because a move would replace its mark.
     pub fn follow_wish(&mut self, id: TopicIdPartition) {
-        if self.stopping.is_some() || self.placement.moves.contains_key(&id) {
+        if self.stopping.is_some() || self.placement.moves.contains_key(&id) || self.placement.copying.contains(&id) {
             return;
         }
         let Some(Slot::Open(hosted, _)) = self.slots.get(&id) else { return };

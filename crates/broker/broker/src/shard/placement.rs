@@ -2,48 +2,27 @@
 
 use std::sync::Arc;
 
-use collections::{SortedMap, SortedSet};
-use log::copies::{CopyKind, ReplicaCopy, Unseen, choose};
+use log::copies::CopyKind;
 use metadata::Image;
-use metadata::directory::{LOST, MIGRATING, UNASSIGNED, mark_missing};
+use metadata::directory::{COPYING, LOST, MIGRATING, UNASSIGNED, is_missing};
 use protocol::{TopicIdPartition, TopicPartition, Uuid};
 use replication::Event;
 use runtime::Fact;
 use storage::{original_partition, partition_dir};
 use tokio::sync::oneshot;
 
-use super::checkpoint::Report;
+use super::checkpoint::{Report, names_without_log};
+use super::found::Found;
 use super::message::owner;
+use super::missing::wanted_mark;
 use super::opening::Disposal;
 use super::state::{MoveStage, ReplicaMove, Shard, Slot};
-use crate::quorum::METADATA_TOPIC;
-
-/// The directory of a log or of a future log, as the last process has left it.
-struct Found {
-    directory: usize,
-    dir: String,
-    topic_id: Option<Uuid>,
-    /// Whether it has records but no topic id.
-    is_nameless: bool,
-    kind: CopyKind,
-}
-
-/// What a start has found of a replica.
-enum Choice {
-    Log {
-        directory: usize,
-        kind: CopyKind,
-    },
-    NoLog,
-    /// The replica is offline, or has a log without a topic id, which the sweep examines.
-    Undecided,
-}
 
 impl Shard {
     /// Decides for each replica which of the directories that the last process has left is its log. Afterwards each
     /// name has at most one place.
     pub fn choose_copies(&mut self, image: &Image) {
-        let mut all = self.found_copies();
+        let mut all = self.ctx.directories.found_copies(&|name| self.owns(name));
         for topic in image.topics() {
             for (partition, registration) in &topic.partitions {
                 let Some(assigned) = registration.directory_of(self.ctx.node) else { continue };
@@ -51,15 +30,8 @@ impl Shard {
                     let name = TopicPartition::new(topic.name.clone(), *partition);
                     let copies = all.remove(&name).unwrap_or_default();
                     let id = TopicIdPartition { topic_id: topic.id, partition: *partition };
-                    let is_missing = match self.choose_copy(id, &name, assigned, copies) {
-                        Choice::NoLog => self.may_have_had_log(&name, assigned),
-                        Choice::Log { directory, kind } => self.may_be_outdated(directory, kind, assigned),
-                        Choice::Undecided => false,
-                    };
-                    if is_missing
-                        && self.ctx.directories.can_assign(image)
-                        && !instrument::planted!(unmounted_disk_leads)
-                    {
+                    let lacks_log = self.choose_copy(id, &name, assigned, copies);
+                    if lacks_log && self.ctx.directories.can_assign(image) {
                         self.placement.missing.insert(id);
                     }
                 }
@@ -68,36 +40,28 @@ impl Shard {
         for (name, copies) in all {
             self.dispose_of(&name, copies, Disposal::Now);
         }
+        self.forget_absent_logs();
     }
 
-    fn found_copies(&self) -> SortedMap<TopicPartition, Vec<Found>> {
-        let directories = &self.ctx.directories.all;
-        let retired: SortedSet<&String> = directories.iter().flat_map(|it| &it.storage.startup.to_delete).collect();
-        let mut all: SortedMap<TopicPartition, Vec<Found>> = SortedMap::new();
-        for (directory, opened) in directories.iter().enumerate() {
-            for log in &opened.storage.startup.partitions {
-                let found = Found {
-                    directory,
-                    dir: log.dir.clone(),
-                    topic_id: log.topic_id,
-                    is_nameless: log.is_nameless,
-                    kind: CopyKind::Current,
-                };
-                all.entry(log.partition.clone()).or_default().push(found);
-            }
-            for future in opened.storage.dir.futures() {
-                let kind =
-                    if retired.contains(&future.retired_original()) { CopyKind::Complete } else { CopyKind::Future };
-                let found =
-                    Found { directory, dir: future.dir.clone(), topic_id: future.topic_id, is_nameless: false, kind };
-                all.entry(future.partition.clone()).or_default().push(found);
+    fn owns(&self, name: &TopicPartition) -> bool {
+        owner(&name.topic, name.partition, self.count) == self.index
+    }
+
+    /// Takes the logs that a directory does not have out of its checkpoints, before a new log of the same name is
+    /// opened. Such a log is either marked as missing by now, or the previous process has removed it although it could
+    /// not write the checkpoints.
+    fn forget_absent_logs(&mut self) {
+        if instrument::planted!(stale_checkpoint_entry_kept) {
+            return;
+        }
+        for directory in 0..self.ctx.directories.all.len() {
+            for name in names_without_log(&self.ctx.directories.all[directory].storage) {
+                if self.owns(&name) {
+                    let dir = partition_dir(&name);
+                    self.discard(name, directory, dir, Disposal::Now);
+                }
             }
         }
-        // The metadata log of the quorum belongs to no shard.
-        all.retain(|name, _| {
-            name.topic != METADATA_TOPIC && owner(&name.topic, name.partition, self.count) == self.index
-        });
-        all
     }
 
     /// Whether a `-delete` directory may be the retired original of a copy on a disk that could not be opened. A later
@@ -121,39 +85,25 @@ impl Shard {
         registration.is_some_and(|registration| registration.replicas.contains(&self.ctx.node))
     }
 
-    fn choose_copy(
-        &mut self,
-        id: TopicIdPartition,
-        name: &TopicPartition,
-        assigned: Uuid,
-        copies: Vec<Found>,
-    ) -> Choice {
+    /// Chooses the log of a replica. Returns whether the replica is marked as missing, and its log has not returned.
+    fn choose_copy(&mut self, id: TopicIdPartition, name: &TopicPartition, assigned: Uuid, copies: Vec<Found>) -> bool {
         let directories = Arc::clone(&self.ctx.directories);
-        let index = directories.all.iter().position(|it| assigned == it.id || assigned == mark_missing(it.id));
-        let unseen = if directories.unopened == 0 {
-            Unseen::Nothing
-        } else if index.is_some() || [MIGRATING, UNASSIGNED, LOST].contains(&assigned) {
-            Unseen::SomeDirectory
-        } else {
-            Unseen::AssignedDirectory
-        };
+        let index = directories.named_by(assigned);
         let (mut own, mut rest): (Vec<_>, Vec<_>) = copies.into_iter().partition(|it| it.topic_id == Some(id.topic_id));
-        // The metadata forget the directory of a future log when its replica goes offline.
-        let is_assigned = |it: &Found| Some(it.directory) == index || assigned == LOST && it.kind == CopyKind::Future;
-        let candidates: Vec<_> = own.iter().map(|it| ReplicaCopy::new(it.kind, is_assigned(it))).collect();
-        let has_nameless = rest.iter().any(|it| it.is_nameless);
-        let mut choice = if has_nameless && index.is_some() { Choice::Undecided } else { Choice::NoLog };
-        let futures = match choose(&candidates, unseen) {
+        // The sweep examines a log without a topic id.
+        let has_nameless = index.is_some() && rest.iter().any(|it| it.is_nameless);
+        let mut lacks_log = is_missing(assigned) && !has_nameless;
+        let futures = match directories.choose_among(&own, assigned) {
             Err(why) => {
                 tracing::error!(partition = %name, "offline, the other partitions are served: {why}");
                 self.take_offline(id, name);
-                return Choice::Undecided;
+                return false;
             }
             // A part of a copy may be all that is left of the replica.
             Ok(None) => Disposal::Stray,
             Ok(Some(chosen)) => {
                 let chosen = own.remove(chosen);
-                choice = Choice::Log { directory: chosen.directory, kind: chosen.kind };
+                lacks_log = directories.may_be_outdated(&chosen, assigned);
                 self.place(name, chosen.directory);
                 if chosen.kind != CopyKind::Current {
                     self.placement.promotions.insert(name.clone(), chosen.dir);
@@ -171,7 +121,7 @@ impl Shard {
         };
         rest.append(&mut own);
         self.dispose_of(name, rest, futures);
-        choice
+        lacks_log
     }
 
     /// Takes copies out of service. If the name has no place, one log gets it, and the sweep examines that log.
@@ -234,7 +184,10 @@ impl Shard {
         let is_known = image.version().has_directories();
         let is_forgotten = instrument::planted!(failed_move_stays_assigned) && index.is_some();
         let wanted = match (self.slots.get(&id), self.placement.moves.get_mut(&id)) {
-            _ if self.placement.missing.contains(&id) => mark_missing(assigned),
+            _ if self.placement.missing.contains(&id) => {
+                image.partition(id).map_or(assigned, |partition| wanted_mark(partition, assigned))
+            }
+            _ if self.placement.copying.contains(&id) => COPYING,
             _ if self.placement.offline.contains(&id) => {
                 let passes_for_online = match index {
                     Some(index) => !directories.is_offline(index),

@@ -139,6 +139,8 @@ pub struct Placement {
     pub offline: SortedSet<TopicIdPartition>,
     /// The replicas whose log is missing, until they may be opened.
     pub missing: SortedSet<TopicIdPartition>,
+    /// The replicas whose missing log is being copied from the leader.
+    pub copying: SortedSet<TopicIdPartition>,
 }
 
 pub struct ReplicaMove {

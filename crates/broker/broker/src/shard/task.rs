@@ -260,6 +260,7 @@ impl Shard {
             let touched = self.ctx.touched.len();
             for index in 0..touched {
                 let id = self.ctx.touched[index];
+                self.unmark_if_copied(id);
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
                 self.tails.note(id, hosted.log.tail_memory());
@@ -327,8 +328,7 @@ impl Shard {
     fn maybe_ready(&mut self) {
         let opening = |slot: &Slot| matches!(slot, Slot::Opening { .. });
         let may_be = self.unready.is_some() && self.image.is_some() && self.admission.is_idle();
-        if !may_be || self.stopping.is_some() || self.slots.values().any(opening) || !self.are_missing_replicas_marked()
-        {
+        if !may_be || self.stopping.is_some() || self.slots.values().any(opening) {
             return;
         }
         if let Some(unready) = self.unready.take()

@@ -9,9 +9,10 @@ use runtime::{Disk, Env};
 use storage::{DiskError, LogDir, OpenError, Startup};
 
 use super::error::StartError;
-use super::identity::{Identity, IdentityError};
+use super::identity::{Identity, IdentityError, listed_directory};
 use super::ownership;
 use super::reserve::Reserves;
+use crate::quorum::METADATA_TOPIC;
 use crate::shard::{Directory, Shards, Storage, announce_offline};
 
 /// The directories of a node that starts.
@@ -29,8 +30,12 @@ pub async fn open(env: &Env, config: &Config, reserves: &mut Reserves) -> Result
     let layout = config.layout();
     let cluster_id = ownership::check(env, config).await?;
 
-    let (home, startup) = LogDir::open(reserves.open(env, config, &layout.for_metadata).await).await?;
+    let (mut home, startup) = LogDir::open(reserves.open(env, config, &layout.for_metadata).await).await?;
     log_findings(&layout.for_metadata, &startup);
+    if config.is_broker && layout.for_replicas.contains(&layout.for_metadata) && may_be_emptied(config, &home, &startup)
+    {
+        home.note_found_empty().await.map_err(OpenError::Disk)?;
+    }
     let identity = Identity::of(env, &Config { cluster_id, ..config.clone() }, &home, &startup).await?;
     let storage = Storage { dir: home.clone(), startup: Arc::new(startup) };
     let mut opened = Opened { home, identity, for_replicas: Vec::new() };
@@ -63,6 +68,24 @@ pub async fn open(env: &Env, config: &Config, reserves: &mut Reserves) -> Result
     match failure {
         Some(error) if opened.for_replicas.is_empty() => Err(OpenError::Disk(error).into()),
         _ => Ok(opened),
+    }
+}
+
+/// Whether the directory of the metadata log is empty although the cluster may know its id, because `meta.properties`
+/// or `wavetank.initial.controllers` names it. Emptiness is then the only evidence that logs are missing, and it ends
+/// when this start creates the metadata log. A new random id is evidence that lasts.
+fn may_be_emptied(config: &Config, home: &LogDir, startup: &Startup) -> bool {
+    if instrument::planted!(metadata_log_hides_empty_disk) {
+        return false;
+    }
+    if home.had_checkpoint() || startup.partitions.iter().any(|log| log.partition.topic != METADATA_TOPIC) {
+        return false;
+    }
+
+    match &startup.properties {
+        // `kafka-storage format` may have created the folder of the metadata log, but without a topic id.
+        Some(_) => startup.partitions.iter().all(|log| log.topic_id.is_none()),
+        None => listed_directory(config).is_some(),
     }
 }
 

@@ -60,8 +60,7 @@ impl Identity {
     pub async fn of(env: &Env, config: &Config, dir: &LogDir, startup: &Startup) -> Result<Self, IdentityError> {
         let mut rng = env.rng("identity");
         let fresh = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
-        let listed = config.initial_controllers().and_then(|initial| initial.directory_of(config.node_id));
-        Self::settle(config.node_id, config.cluster_id.as_ref(), listed, dir, startup, fresh).await
+        Self::settle(config.node_id, config.cluster_id.as_ref(), listed_directory(config), dir, startup, fresh).await
     }
 
     /// Like [`Self::of`], for the node `own` of this cluster. A new directory gets the id `listed`, if there is one.
@@ -96,4 +95,9 @@ impl Identity {
             directory_id: Some(self.directory_id),
         }
     }
+}
+
+/// The directory id that `wavetank.initial.controllers` lists for this node.
+pub(super) fn listed_directory(config: &Config) -> Option<Uuid> {
+    config.initial_controllers()?.directory_of(config.node_id)
 }

@@ -4,7 +4,7 @@
 //! the ISR when at most one member remained. With a `min.insync.replicas` above 1, nothing was committed without it.
 //! Unlike an eligible leader replica, a standby may have had an unclean shutdown, as may Kafka's last known leader.
 
-use protocol::{NodeId, TopicIdPartition};
+use protocol::NodeId;
 
 use super::Work;
 use crate::broker::BrokerRegistration;
@@ -26,7 +26,7 @@ impl Work<'_> {
         let mut replaced = Vec::new();
         for (id, partition) in self.state.partitions.iter() {
             let Some(assigned) = partition.directory_of(node) else { continue };
-            if assigned == LOST || is_missing(assigned) || !self.is_candidate(node, *id, partition) {
+            if assigned == LOST || is_missing(assigned) {
                 continue;
             }
             let directory = match previous.log_dirs[..] {
@@ -41,11 +41,6 @@ impl Work<'_> {
         for (id, directory) in replaced {
             self.assign_directory(node, id, directory);
         }
-    }
-
-    /// Whether a replica could be elected without catching up first.
-    fn is_candidate(&self, node: NodeId, id: TopicIdPartition, partition: &PartitionRegistration) -> bool {
-        partition.leader.is_none() || partition.elr.contains(&node) || self.state.standbys_of(id).contains(&node)
     }
 
     /// The index of the replica that restarts a partition when an operator accepts the loss of all its copies. `None`

@@ -14,6 +14,21 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a broker with an unmounted disk creates empty replicas, leads with them, and truncates its followers",
     },
     Plant {
+        name: "start_forgets_missing_log",
+        source: "this broker",
+        about: "startup removes a missing log from the checkpoints at once, so a second start leads with an empty log",
+    },
+    Plant {
+        name: "metadata_log_hides_empty_disk",
+        source: "this broker",
+        about: "a second start takes an emptied disk for a used one, because the first created a metadata log there",
+    },
+    Plant {
+        name: "empty_replica_unmarked",
+        source: "this broker",
+        about: "a missing replica loses its mark before it has copied the log, so an unclean election can pick it",
+    },
+    Plant {
         name: "failed_move_stays_assigned",
         source: "KAFKA-16297",
         about: "the controller keeps the new directory of a replica although its move has failed",

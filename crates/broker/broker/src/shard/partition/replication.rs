@@ -40,6 +40,7 @@ impl HostedPartition {
 
         let end = fetched.batches.last().map_or(fetched.offset, |batch| batch.last.plus(1));
         self.lags = fetched.diverging.is_none() && end < fetched.high_watermark;
+        self.leader_high_watermark = Some(fetched.high_watermark);
         // Only committed records are compacted.
         let may_have_gaps = self.log.config().compacted && fetched.offset < fetched.high_watermark;
         let gaps_end = if may_have_gaps { end_of_gaps(fetched.offset, &records) } else { Offset::ZERO };

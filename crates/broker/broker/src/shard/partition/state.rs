@@ -45,6 +45,8 @@ pub struct HostedPartition {
     pub append_error: Option<ErrorCode>,
     /// Whether the last fetch response left this follower below the leader's high watermark, or there was none yet.
     pub lags: bool,
+    /// The high watermark in the last fetch response. A fetch session repeats it only when it changes.
+    pub leader_high_watermark: Option<Offset>,
     /// Effects that wait until the log has been truncated.
     pub behind_cut: VecDeque<(Effect, Option<Incoming>)>,
     /// An epoch that the log could not store because the disk was full, or that waits for the cleaner's checkpoint.
@@ -127,6 +129,7 @@ impl HostedPartition {
             parked_sessions: Vec::new(),
             append_error: None,
             lags: true,
+            leader_high_watermark: None,
             behind_cut: VecDeque::new(),
             unassigned: None,
             has_warned_of_full_disk: false,

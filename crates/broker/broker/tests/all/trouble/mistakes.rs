@@ -37,18 +37,18 @@ impl Rig {
         self.leader().await.expect("waited for")
     }
 
-    async fn await_isr(&self, size: usize) {
+    pub async fn await_isr(&self, size: usize) {
         let isr = async || self.metadata(1).await.topics.first().map(|it| it.partitions[0].isr_nodes.len());
         self.until(async || isr().await == Some(size)).await;
     }
 
     /// Writes a record, and waits until followers and checkpoints have it.
-    async fn append(&self, topic: Uuid) {
+    pub async fn append(&self, topic: Uuid) {
         self.until(async || self.produce(self.await_leader().await, topic, 0, 1_000).await.error_code == 0).await;
         self.sleep(600).await;
     }
 
-    async fn count_committed(&self, topic: Uuid) -> usize {
+    pub async fn count_committed(&self, topic: Uuid) -> usize {
         let leader = self.await_leader().await;
         self.sleep(600).await;
         count(self.fetch(leader, topic, 0, "").await.records)
@@ -62,7 +62,7 @@ impl Rig {
         }
     }
 
-    async fn restart_and_settle(&self, id: i32, settings: Settings) {
+    pub async fn restart_and_settle(&self, id: i32, settings: Settings) {
         self.restart(id, settings, false);
         self.sleep(4_000).await;
     }

@@ -2,6 +2,7 @@
 
 mod coordinators;
 mod directories;
+mod interrupted_starts;
 mod metadata;
 mod mistakes;
 mod moving;

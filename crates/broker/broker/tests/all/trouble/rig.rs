@@ -12,7 +12,8 @@ use protocol::messages::update_features_request::FeatureUpdateKey;
 use protocol::messages::{CreateTopicsRequest, UpdateFeaturesRequest};
 use protocol::{Chunks, ErrorCode, Request};
 use runtime::observation::ProcessEnd;
-use runtime::{Env, Observation, OpenMode};
+use runtime::{Env, Observation, OpenMode, Task};
+use tokio::sync::Notify;
 use transport::client::Response;
 use world::{DiskFault, Drive, FaultId, Glob, HostId, Refinement, Stop, Which, World};
 
@@ -39,6 +40,8 @@ const USUAL: Settings = &[
     ("transaction.state.log.min.isr", "1"),
 ];
 
+const NAMES_VOTERS: [&str; 2] = ["controller.quorum.voters", "wavetank.initial.controllers"];
+
 /// A node reads these from [`Config::given`] when it starts.
 const OF_AUTHORIZER: [&str; 3] = ["authorizer.class.name", "allow.everyone.if.no.acl.found", "super.users"];
 
@@ -59,9 +62,7 @@ impl Deref for Rig {
 
 fn config(id: i32, settings: &[(&str, &str)]) -> Config {
     let is_voter = id == 1
-        || settings
-            .iter()
-            .any(|(name, voters)| *name == "controller.quorum.voters" && voters.contains(&format!("{id}@b{id}")));
+        || settings.iter().any(|(name, voters)| NAMES_VOTERS.contains(name) && voters.contains(&format!("{id}@b{id}")));
     let (roles, more) =
         if is_voter { ("broker,controller", format!(",CONTROLLER://b{id}:9093")) } else { ("broker", String::new()) };
     let node = id.to_string();
@@ -150,6 +151,17 @@ impl Rig {
             }
         });
         env
+    }
+
+    /// Starts a node, and stops it in good order once `stop` is notified.
+    pub fn start_until(&self, id: i32, stop: Arc<Notify>) -> Task<()> {
+        let env = self.world.start(self.host(id));
+        let config = config(id, self.settings);
+        env.clone().spawn("node", async move {
+            let broker = Broker::start(env, config, Release::current()).await.expect("a good start");
+            stop.notified().await;
+            broker.stop().await;
+        })
     }
 
     /// The reason of the first failure since the last call.

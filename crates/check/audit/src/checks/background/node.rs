@@ -107,15 +107,17 @@ impl<'a> Log<'a> {
 
 impl<'a> Node<'a> {
     /// Whether it may keep a replica offline because it has lost a disk or a damaged log. It must create the log once
-    /// the replica is marked as missing and the partition has a leader.
+    /// the partition has a leader, and the mark of the missing replica says that it is being copied.
     pub fn awaits_missing_log(&self, key: (Uuid, i32), state: &MetadataPartition) -> bool {
         let process = self.process;
-        let is_marked = self.model.metadata.state.brokers.get(&process.node.0).is_some_and(|it| it.has_lost(state));
+        let registration = self.model.metadata.state.brokers.get(&process.node.0);
+        let is_marked = registration.is_some_and(|it| it.has_lost(state));
+        let may_copy = state.leader >= 0 && registration.is_some_and(|it| it.is_copying(state));
         let has_lost_logs =
             self.model.replaced_disks.contains(&process.node) || self.model.hosts[self.name()].has_removed_damaged_log;
         has_lost_logs
             && process.disks.offline_replicas.contains(&key)
-            && if is_marked { state.leader < 0 } else { process.running.is_none() }
+            && if is_marked { !may_copy && state.leader != process.node.0 } else { process.running.is_none() }
     }
 
     /// Whether a `-future` or `-delete` directory belongs to a replica that the broker has taken offline.

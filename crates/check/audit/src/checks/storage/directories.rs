@@ -30,7 +30,7 @@ check::rules! {
     /// directory: the log of a replica that a reassignment took away, or that was copied while its disk was unmounted.
     SECOND_LOG = "work-done/second-log", "a broker has logs for the same replica in two log directories";
     /// Deadline: the reconnect time, plus `controller.socket.timeout.ms`, plus 1.2 s. Not checked: which directory a
-    /// new replica gets.
+    /// new replica gets, and a replica whose missing log is being copied from the leader.
     DIRECTORY_ASSIGNMENT = "work-done/directory-assignment",
         "a broker did not report a replica's log directory to the controller";
 }
@@ -198,7 +198,7 @@ impl Broker<'_> {
                     format_args!("{name} is in {} and in {}", one.name, other.name),
                 );
             }
-            [only] if only.id != assigned => {
+            [only] if only.id != assigned && !self.registration.is_copying(state) => {
                 let prefix = format!("{name}.");
                 let is_moving = node.directories.keys().any(|dir| dir.starts_with(&prefix) && dir.ends_with("-future"));
                 if let Some(asking) = asking

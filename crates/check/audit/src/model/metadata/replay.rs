@@ -410,6 +410,11 @@ impl MetadataBroker {
     pub fn has_lost(&self, partition: &MetadataPartition) -> bool {
         self.directory_of(partition).is_some_and(|id| id.0.starts_with(b"\0missing"))
     }
+
+    /// Whether that mark says that the broker copies the log from the leader.
+    pub fn is_copying(&self, partition: &MetadataPartition) -> bool {
+        self.directory_of(partition).is_some_and(|id| id.0 == *b"\0missing\0copying")
+    }
 }
 
 impl MetadataPartition {

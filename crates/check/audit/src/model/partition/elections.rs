@@ -96,6 +96,7 @@ impl Model {
         end: Offset,
         high_watermark: Offset,
     ) -> Option<LossyElection> {
+        let has_directory_ids = self.has_directory_ids(event.node);
         let Partition { name: partition, committed: known, replicas, .. } = &mut self.partitions[id];
         let replica = replicas.get(&event.node)?;
         let began = (replica.stored.last_epoch(), end);
@@ -105,8 +106,12 @@ impl Model {
 
         // A topic that a client has created has the brokers' default, like that of the groups.
         let inherits = name != TRANSACTIONS_TOPIC && !self.setup.topics.iter().any(|topic| topic.name == name);
-        let is_allowed =
-            self.unclean_topics.contains(if inherits { OFFSETS_TOPIC } else { name }) || known.unclean_asked > 0;
+        let is_enabled = self.unclean_topics.contains(if inherits { OFFSETS_TOPIC } else { name });
+        // Only an operator may elect a replica that has copied nothing since its broker could see that its log is gone.
+        let is_missing = has_directory_ids
+            && end == Offset::ZERO
+            && replica.stored.lost.is_some_and(|lost| lost.harm == Harm::OtherDirectory);
+        let is_allowed = is_enabled && !is_missing || known.unclean_asked > 0;
         // Without eligible leader replicas, the last member of the ISR stays in it although its log is missing.
         let is_loss_accepted =
             known.unclean_asked > 0 && replica.stored.lost.is_some_and(|lost| lost.harm == Harm::OtherDirectory);

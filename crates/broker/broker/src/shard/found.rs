@@ -1,0 +1,90 @@
+//! The copies of replicas that a broker has found in its log directories at startup.
+
+use collections::{SortedMap, SortedSet};
+use log::copies::{CopyKind, ReplicaCopy, Undecided, Unseen, choose};
+use metadata::directory::{LOST, MIGRATING, UNASSIGNED, is_missing, mark_missing};
+use protocol::{TopicPartition, Uuid};
+
+use super::directories::Directories;
+use crate::quorum::METADATA_TOPIC;
+
+/// The directory of a log or of a future log, as the last process has left it.
+#[derive(Clone)]
+pub struct Found {
+    pub directory: usize,
+    pub dir: String,
+    pub topic_id: Option<Uuid>,
+    /// Whether it has records but no topic id.
+    pub is_nameless: bool,
+    pub kind: CopyKind,
+}
+
+impl Directories {
+    /// The copies of the partitions whose names are `wanted`. The metadata log is not among them.
+    pub fn found_copies(&self, wanted: &dyn Fn(&TopicPartition) -> bool) -> SortedMap<TopicPartition, Vec<Found>> {
+        let retired: SortedSet<&String> = self.all.iter().flat_map(|it| &it.storage.startup.to_delete).collect();
+        let mut all: SortedMap<TopicPartition, Vec<Found>> = SortedMap::new();
+        for (directory, opened) in self.all.iter().enumerate() {
+            for log in &opened.storage.startup.partitions {
+                let found = Found {
+                    directory,
+                    dir: log.dir.clone(),
+                    topic_id: log.topic_id,
+                    is_nameless: log.is_nameless,
+                    kind: CopyKind::Current,
+                };
+                all.entry(log.partition.clone()).or_default().push(found);
+            }
+            for future in opened.storage.dir.futures() {
+                let kind =
+                    if retired.contains(&future.retired_original()) { CopyKind::Complete } else { CopyKind::Future };
+                let found =
+                    Found { directory, dir: future.dir.clone(), topic_id: future.topic_id, is_nameless: false, kind };
+                all.entry(future.partition.clone()).or_default().push(found);
+            }
+        }
+        all.retain(|name, _| name.topic != METADATA_TOPIC && wanted(name));
+        all
+    }
+
+    /// The index of the directory that the metadata name with this id, or with its mark of a missing log.
+    pub fn named_by(&self, assigned: Uuid) -> Option<usize> {
+        self.all.iter().position(|it| assigned == it.id || assigned == mark_missing(it.id))
+    }
+
+    /// Whether a replica that is assigned to this directory may have a log that the broker cannot see.
+    pub fn unseen(&self, assigned: Uuid) -> Unseen {
+        if self.unopened == 0 {
+            Unseen::Nothing
+        } else if self.named_by(assigned).is_some() || [MIGRATING, UNASSIGNED, LOST].contains(&assigned) {
+            Unseen::SomeDirectory
+        } else {
+            Unseen::AssignedDirectory
+        }
+    }
+
+    /// Whether a copy may be behind the log that its replica had last.
+    pub fn may_be_outdated(&self, copy: &Found, assigned: Uuid) -> bool {
+        let directory = &self.all[copy.directory];
+        // A directory with logs but without an id was copied or repaired by hand.
+        let is_expected = directory.has_new_id()
+            || [directory.id, LOST, UNASSIGNED, MIGRATING].into_iter().any(|id| mark_missing(id) == assigned);
+        is_missing(assigned) && (copy.kind == CopyKind::Future || !is_expected)
+    }
+
+    /// The index of the copy that is the log of a replica, or `None` if the replica has no log. All `copies` have the
+    /// replica's topic id.
+    pub fn choose_among(&self, copies: &[Found], assigned: Uuid) -> Result<Option<usize>, Undecided> {
+        let index = self.named_by(assigned);
+        // The metadata forget the directory of a future log when its replica goes offline.
+        let is_assigned = |it: &Found| Some(it.directory) == index || assigned == LOST && it.kind == CopyKind::Future;
+        let candidates: Vec<_> = copies.iter().map(|it| ReplicaCopy::new(it.kind, is_assigned(it))).collect();
+        match choose(&candidates, self.unseen(assigned)) {
+            // None of them may lead before it has caught up, so any will do. The others are kept as strays.
+            Err(Undecided::Several) if copies.iter().all(|copy| self.may_be_outdated(copy, assigned)) => {
+                Ok(copies.iter().position(|copy| copy.kind != CopyKind::Future))
+            }
+            chosen => chosen,
+        }
+    }
+}
