@@ -28,6 +28,8 @@ PARTITIONS = [Partition(topic, number) for topic in REPLICAS for number in range
 # Long enough for a fencing and the election after it.
 SETTLE_SECONDS = 2 * SESSION_SECONDS + 2
 RECOVER_SECONDS = 30
+# Long enough for all that a node does on its disks before it has a quorum.
+INTERRUPT_SECONDS = 2
 
 
 @dataclass
@@ -176,9 +178,21 @@ def prepare(nodes: Nodes) -> list[Batch]:
     return batches
 
 
+def interrupt_starts(nodes: Nodes, row: Row) -> None:
+    """Starts the affected nodes without the others and kills them, then starts them again and stops them."""
+    for interruption in (signal.SIGKILL, signal.SIGTERM):
+        for node in row.affected():
+            nodes.start(node, row.setup, "interrupted", has_new_disk=row.is_legitimate)
+        time.sleep(INTERRUPT_SECONDS)
+        for node in nodes.alive():
+            nodes.processes[node].child.send_signal(interruption)
+        # Like a supervisor, kills a node that takes too long to stop.
+        wait_for(lambda: not nodes.alive(), SETTLE_SECONDS)
+        nodes.kill()
+
+
 def start_with_mistake(nodes: Nodes, row: Row) -> str:
     """Returns what the affected nodes do."""
-    row.make(nodes.live)
     for node in row.affected():
         nodes.start(node, row.setup, "mistake", has_new_disk=row.is_legitimate)
     if row.starts_first:
@@ -203,8 +217,11 @@ def restart_without_mistake(nodes: Nodes, row: Row) -> None:
     nodes.wait_for_start()
 
 
-def try_row(nodes: Nodes, row: Row, old: list[Batch]) -> Outcome:
+def try_row(nodes: Nodes, row: Row, old: list[Batch], is_interrupted: bool) -> Outcome:
     copy(nodes.work / "prepared", nodes.live)
+    row.make(nodes.live)
+    if is_interrupted:
+        interrupt_starts(nodes, row)
     start = start_with_mistake(nodes, row)
     led = list(find_leaders(nodes))
     new = write(nodes, "during the mistake")

@@ -49,6 +49,12 @@ class Nodes(ABC):
         self.ports = dict(zip(NODES, range(first_port, first_port + len(NODES)), strict=True))
         self.processes: dict[int, Process] = {}
 
+    def __enter__(self) -> "Nodes":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.kill()
+
     @abstractmethod
     def command(self, config: Path, setup: Setup, has_new_disk: bool) -> Command:
         """Formats the new disks if the program needs that, and returns the command that starts the node."""
