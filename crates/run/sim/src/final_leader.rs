@@ -3,14 +3,15 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::StableSort;
 use history::Setup;
-use history::hosts::{host_of, node_id};
+use history::hosts::node_id;
 use player::ending::RECOVERY_MAX;
 use player::faults::TICK;
 use protocol::run_time::Time;
 use runtime::lock;
-use scenario::Scenario;
 use scenario::timers::Bound;
+use scenario::{Scenario, node};
 use world::World;
 
 use crate::ending::{await_whole, replace_disks};
@@ -49,7 +50,7 @@ pub(super) async fn take_over(
     }
 }
 
-/// Restarts the active controller until `host` has replaced it. Each election may take up to `patience`.
+/// If `host` is a voter, restarts the other voters until it is the active controller.
 async fn elect_controller(
     world: &World,
     scenario: &Scenario,
@@ -58,11 +59,11 @@ async fn elect_controller(
     host: &str,
     patience: Duration,
 ) {
-    let voters = scenario.cluster.controller_hosts();
-    // With two voters, the other one cannot win while the leader is down.
-    if voters.len() < 3 || !voters.iter().any(|voter| voter == host) {
-        return;
-    }
+    let mut rivals = scenario.cluster.controller_hosts();
+    let Some(position) = rivals.iter().position(|voter| voter == host) else { return };
+    rivals.remove(position);
+    let fetch_timeout = node::numbers(scenario, "controller.quorum.fetch.timeout.ms").max().unwrap_or(0);
+    let election_time = 3 * Duration::from_millis(fetch_timeout.unsigned_abs());
 
     for _ in 0..MAX_QUORUM_ELECTIONS {
         let Some((epoch, leader)) = lock(watch).cluster.controller else { return };
@@ -70,12 +71,19 @@ async fn elect_controller(
             return;
         }
 
-        driver.take_down(&host_of(leader));
+        // A leader resigns when it restarts, and names all other voters as successors. So they return one at a time,
+        // and only as many as are needed for a majority can compete.
+        rivals.stable_sort_by_key(|rival| node_id(rival) != leader);
+        for rival in &rivals {
+            driver.take_down(rival);
+        }
         let is_replaced = || lock(watch).cluster.controller.is_some_and(|(newer, _)| newer > epoch);
-        let has_successor = wait_for(world, driver, world.now() + patience, is_replaced).await;
-        driver.thaw(&host_of(leader));
-        await_whole(world, watch, driver, world.now() + patience).await;
-        if !has_successor {
+        for rival in &rivals {
+            driver.thaw(rival);
+            wait_for(world, driver, world.now() + election_time, is_replaced).await;
+        }
+
+        if !is_replaced() || !await_whole(world, watch, driver, world.now() + patience).await {
             return;
         }
     }
@@ -105,10 +113,9 @@ async fn elect_partition_leader(
     wait_for(world, driver, world.now() + patience, leads_all).await;
 }
 
-/// Returns whether the condition holds by `due`.
-async fn wait_for(world: &World, driver: &mut Driver<'_>, due: Time, condition: impl Fn() -> bool) -> bool {
+/// Waits until the condition holds, but not beyond `due`.
+async fn wait_for(world: &World, driver: &mut Driver<'_>, due: Time, condition: impl Fn() -> bool) {
     while !condition() && world.now() < due {
         driver.wait_until((world.now() + TICK).0).await;
     }
-    condition()
 }

@@ -316,6 +316,28 @@ fn bit_rot_changes_one_bit_of_a_sector() {
 }
 
 #[test]
+fn aimed_bit_rot_hits_a_share_of_the_durable_places_and_at_least_one() {
+    for (share, expected_hits) in [(1, 1), (250_000, 3), (1_000_000, 10)] {
+        on_a_disk(1, |world, host, disk| async move {
+            let file = log(&disk).await;
+            disk.append(&file, chunks(&[0; 1_000])).await.expect("an append");
+            disk.sync(&file).await.expect("a sync");
+            disk.append(&file, chunks(&[0; 1_000])).await.expect("not at rest");
+
+            let mut refinement = world::Refinement::default();
+            refinement.places = Some(Box::new(|file| (0..file.size()).step_by(100).map(|at| at..at + 4).collect()));
+            let rot = DiskFault::BitRot { disk: on(host), files: Glob::new("log"), share };
+            let fault = world.begin_fault("aimed".to_owned(), rot.into(), refinement);
+
+            let rotten = content(&disk, "log").await;
+            let changed: Vec<usize> = (0..rotten.len()).filter(|at| rotten[*at] != 0).collect();
+            assert_eq!((changed.len() as u64, hits(&world, fault)), (expected_hits, expected_hits));
+            assert!(changed.iter().all(|at| *at < 1_000 && at % 100 < 4), "{changed:?}");
+        });
+    }
+}
+
+#[test]
 fn a_misdirected_sector_goes_to_another_place() {
     on_a_disk(1, |world, host, disk| async move {
         let victim = disk.open("victim", OpenMode::Create).await.expect("a file");

@@ -91,3 +91,21 @@ impl StoredField {
         entry.start + self.start..entry.start.saturating_add(self.end).min(entry.end)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_fields_of_a_format_cover_its_entry_without_gaps() {
+        for fields in StoredField::ALL.chunk_by(|one, next| one.format == next.format) {
+            let entry = 1_000..1_000 + fields[0].format.entry_size().unwrap_or(200);
+            let mut end = entry.start;
+            for field in fields {
+                assert_eq!(field.within(&entry).start, end, "{}", field.name);
+                end = field.within(&entry).end;
+            }
+            assert_eq!(end, entry.end);
+        }
+    }
+}

@@ -106,7 +106,8 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
         weights.push(u64::from(*weight) * times);
     }
     if chaos.swarm {
-        plan.pace = dice("pace").log(333, 3_000);
+        // The window of a focused seed is short, and would often have no fault at the slowest pace.
+        plan.pace = dice("pace").log(333, if chaos.focus.is_some() { 1_500 } else { 3_000 });
     }
     let index = plan.scenario.phases.iter().position(|phase| phase.name.value == chaos.window.value);
     let Some(index) = index else { return };
@@ -167,6 +168,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         Some(_) => chaos.chains > 0 && plan.taken.contains(&word),
         None => chaos.chains > 0 && chaos.menu.iter().any(|(listed, _)| *listed == word),
     };
+    let in_first_half = |name: &str| dice(name).even(0, length / 2) / MS * MS;
     if has_chain_of(FaultKind::FailDisk) {
         // The first chain finds a sound cluster, and the second one the storm.
         let mut of_directories = dice("directories");
@@ -175,7 +177,11 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         }
     }
     if has_chain_of(FaultKind::BadStart) {
-        lines.add_steps(0, chains::of_bad_start(targets, &mut dice("bad-start")));
+        let at = if targets.aim.is_some() { in_first_half("bad-start/at") } else { 0 };
+        lines.add_steps(at, chains::of_bad_start(targets, &mut dice("bad-start")));
+    }
+    if targets.aim.is_some() && has_chain_of(FaultKind::BitRot) {
+        lines.add_steps(in_first_half("corruption/at"), chains::of_corruption(targets, &mut dice("corruption")));
     }
     let mut at = 0u64;
     // When the last fault so far begins, and the times at which there is room for a further chain.
@@ -184,6 +190,8 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     let pause = PAUSE.min(length / 6 / (6 * MS) * (6 * MS));
     while lines.drawn.len() < FAULTS_MAX {
         let interval = match chaos.every {
+            // In a focused seed, a fault often strikes before the cluster has dealt with the previous one.
+            _ if targets.aim.is_some() && at > 0 && when.one_in(4) => when.log(5 * MS, 100 * MS),
             Distribution::Fixed(nanos) => nanos,
             Distribution::Exp(mean) => when.exp(mean),
             Distribution::Uniform(from, to) => when.even(from, to),

@@ -151,6 +151,11 @@ pub(super) fn of_bad_start(targets: &Targets, dice: &mut Dice) -> Vec<Step> {
     draw_kind(directories::bad_start_after_outage, targets, dice).0
 }
 
+/// Draws corruption, followed by a restart or a truncation that reads the corrupt files.
+pub(super) fn of_corruption(targets: &Targets, dice: &mut Dice) -> Vec<Step> {
+    draw_kind(damaged_files, targets, dice).0
+}
+
 fn draw_kind(kind: Kind, targets: &Targets, dice: &mut Dice) -> (Vec<Step>, u64) {
     let chain = Chain::new(targets, dice).and_then(|mut chain| kind(&mut chain).map(|()| chain));
     let Some(Chain { mut steps, quiet, .. }) = chain else { return (Vec::new(), 0) };

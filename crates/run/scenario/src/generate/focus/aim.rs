@@ -5,7 +5,7 @@ use crate::model::focus::Focus;
 use crate::syntax::term::{LinkTerm, NodeTerm};
 
 /// The share of the faults that fall on the afflicted node, in parts per million.
-const AFFLICTED_SHARE: u32 = 650_000;
+const AFFLICTED_SHARE: u32 = 750_000;
 
 #[derive(Clone)]
 pub(crate) struct DrawnPartition {

@@ -34,8 +34,10 @@ pub(crate) fn narrow(fault: &mut DrawnFault, aim: &Aim, has_aborts: bool, dice: 
             let is_internal = log.as_ref().is_some_and(|log| InternalTopic::named(&log.topic).is_some());
             let (pattern, field) = choose_corruption(&aim.focus, has_aborts && !is_internal, dice);
             *files = format!("{directory}/{pattern}");
-            *share = match field {
-                Some(_) => *dice.pick(&[100, 100, 50_000, 200_000]),
+            *share = match field.map(StoredField::format) {
+                Some(FileFormat::Batches) => *dice.pick(&[100, 100, 50_000, 200_000]),
+                // An index has only a few entries.
+                Some(_) => *dice.pick(&[100, 300_000, 1_000_000]),
                 None => 1_000_000,
             };
             details.field = field;
@@ -57,6 +59,8 @@ pub(crate) fn narrow(fault: &mut DrawnFault, aim: &Aim, has_aborts: bool, dice: 
             TopicOrder::ReassignWith { cancel_after, .. } => *order = TopicOrder::reassign(None, *cancel_after),
             _ => topic.value.clone_from(&aim.data.as_ref().expect("only the metadata log has no clients").topic),
         },
+        // An empty log is the rarest state that a deletion leaves.
+        Action::Topic(TopicAction { order: TopicOrder::DeleteRecords { leave }, .. }) if dice.one_in(3) => *leave = 0,
         _ => {}
     }
 }
@@ -78,7 +82,8 @@ fn choose_corruption(focus: &Focus, has_aborts: bool, dice: &mut Dice) -> (&'sta
     // through a segment.
     let weight = |field: &StoredField| match field.name() {
         _ if field.format() != format => 0,
-        "base_offset" | "length" | "leader_epoch" | "last_offset_delta" | "records" => 3,
+        "base_offset" | "length" | "leader_epoch" => 5,
+        "last_offset_delta" | "records" => 3,
         _ => 1,
     };
     let weights: Vec<u64> = StoredField::ALL.iter().map(weight).collect();

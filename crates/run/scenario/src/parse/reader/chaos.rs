@@ -36,7 +36,7 @@ keys! {
     "focus": parsed("text", |text| text.parse::<Focus>(), |focus| focus.to_string()).spanned().optional()
         => field!(focus), unset("the whole cluster");
     /// Each seed omits each fault of the menu with probability one half. It also scales `every` up or down by a factor
-    /// of up to three, and each weight by up to four. With `focus`, each seed uses only three to six faults.
+    /// of up to three, and each weight by up to four. With `focus`, a seed uses only three to six kinds of fault.
     "swarm": boolean() => field!(swarm), default(false), always;
     /// The percentage of faults that wait for a random [event](docs/reference/faults.md#faults-that-follow-an-event).
     /// With `swarm`, half of the seeds have no such faults.

@@ -8,6 +8,7 @@ mod clock;
 mod directories;
 mod disk;
 mod events;
+mod focus;
 mod forced;
 mod held;
 mod limits;
