@@ -235,7 +235,8 @@ fn no_path_leaves_its_disk() {
 #[test]
 fn links_to_files_and_folders_are_followed() {
     run(async |env: Env| {
-        let (disk, other) = (env.disk("data"), env.disk("other"));
+        let disk = env.disk("data");
+        let other = env.disk("other");
         other.create_dir("folder").await.unwrap();
         other.replace("folder/segment", chunks(&["records"])).await.unwrap();
         link(&disk, "folder", &other, "folder");
@@ -255,7 +256,8 @@ fn links_to_files_and_folders_are_followed() {
 #[test]
 fn a_broken_link_is_neither_absent_nor_empty() {
     run(async |env: Env| {
-        let (disk, other) = (env.disk("data"), env.disk("other"));
+        let disk = env.disk("data");
+        let other = env.disk("other");
         link(&disk, "broken", &other, "unmounted");
 
         let errors = [

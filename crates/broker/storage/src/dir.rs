@@ -177,7 +177,9 @@ impl LogDir {
         let is_claimed = cleaned.is_some() && dir.is_claimed().await;
         let mut partitions = Vec::new();
         let mut to_delete = Vec::new();
-        for entry in dir.disk.list("").await.map_err(|error| DiskError::new("list", "", None, error))? {
+        for entry in
+            dir.disk.list("").await.map_err(|error| DiskError::new("list", "the log directory", None, error))?
+        {
             dir.had_checkpoint |= entry.name == Checkpoint::Replication.file();
             dir.was_found_empty |= entry.name == FOUND_EMPTY;
             let kind = if entry.is_dir { DirKind::parse(&entry.name) } else { None };
@@ -240,7 +242,7 @@ impl LogDir {
         self.had_checkpoint
     }
 
-    /// Notes durably that the directory is empty, before a start creates the metadata log in it. Kafka ignores the note.
+    /// Notes durably that the directory is empty, before a start creates the metadata log. Kafka ignores the note.
     pub async fn note_found_empty(&mut self) -> Result<(), DiskError> {
         if !self.was_found_empty {
             self.replace(FOUND_EMPTY, String::new()).await?;

@@ -96,7 +96,8 @@ impl Driver<'_> {
     pub(super) fn interrupt_bad_starts(&mut self) {
         for position in 0..self.processes.bad_starts.len() {
             let BadStart { index, host, interruption, .. } = &self.processes.bad_starts[position];
-            let (index, host) = (*index, host.clone());
+            let index = *index;
+            let host = host.clone();
             let id = self.cluster.id(&host).expect("a host of the cluster");
             match *interruption {
                 PendingInterruption::None => continue,
