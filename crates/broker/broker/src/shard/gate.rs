@@ -170,8 +170,8 @@ impl Gate {
         match assigned {
             // Only a broker with several directories gets these ids, so one was dropped from `log.dirs`.
             LOST | UNASSIGNED if !directories.are_several => true,
-            // The controller marks such a replica if a directory was replaced.
-            UNASSIGNED => false,
+            // The controller marks such a replica if a directory was replaced by one with another id.
+            UNASSIGNED => directories.all.iter().any(|it| it.is_unused() && it.storage.dir.was_found_empty()),
             LOST | MIGRATING => directories.all.iter().any(Directory::is_unused),
             _ => directories.with_id(assigned).is_none_or(|index| directories.all[index].is_empty()),
         }

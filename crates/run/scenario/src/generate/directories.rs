@@ -43,9 +43,14 @@ pub(crate) fn bad_start(targets: &Targets, dice: &mut Dice) -> DrawnFault {
         if spares_metadata || !dice.one_in(3) {
             dir = Some(placeless(dice.pick(&directories).clone()));
         }
-        // Nothing would be left of a replica whose directory the broker has not reported yet.
+        // Only the directory of the metadata log notes that it was found empty. In any other one, nothing would be left
+        // of a replica whose directory the broker has not reported yet.
         if mistake == Mistake::Emptied {
-            mistake = Mistake::Removed;
+            if directories.contains(&broker.for_metadata) {
+                dir = Some(placeless(broker.for_metadata.clone()));
+            } else {
+                mistake = Mistake::Removed;
+            }
         }
     } else if spares_metadata {
         mistake = Mistake::Removed;
@@ -53,7 +58,7 @@ pub(crate) fn bad_start(targets: &Targets, dice: &mut Dice) -> DrawnFault {
 
     let mut fault = lasting(Action::Directory(DirectoryFault::BadStart(placeless(host), mistake)), dice.log(S, 8 * S));
     fault.details.dir = dir;
-    if dice.one_in(2) {
+    if !dice.one_in(3) {
         // The steps of a start take from milliseconds on the disk to seconds while the former session expires.
         let after = Duration::from_nanos(dice.log(MS, 3 * S));
         fault.details.interrupt = Some(Interruption { after, by: dice.pick(InterruptedBy::WORDS).1 });
