@@ -89,6 +89,8 @@ pub struct StoredLog {
     pub opened_after: Option<Harm>,
     /// Until the log has grown to that end again.
     pub lost: Option<LostEnd>,
+    /// Whether `lost` is only inferred from a change of disks, and no opening has shown the log since.
+    is_loss_inferred: bool,
 }
 
 impl Default for StoredLog {
@@ -110,6 +112,7 @@ impl Default for StoredLog {
             harm: None,
             opened_after: None,
             lost: None,
+            is_loss_inferred: false,
         }
     }
 }
@@ -193,6 +196,12 @@ impl StoredLog {
         if self.exists {
             self.harm = self.harm.max(Some(harm));
         }
+        // The change of disks may have left this log alone, and then this harm is what takes its end.
+        if self.is_loss_inferred
+            && let Some(lost) = &mut self.lost
+        {
+            lost.harm = lost.harm.max(harm);
+        }
     }
 
     /// The node's disk is copied for a duplicate broker.
@@ -211,6 +220,7 @@ impl StoredLog {
         if let Some(base) = first {
             unseen = self.batches.len() - self.before(base);
             self.recover_to(base);
+            self.is_loss_inferred = true;
         }
         self.differs_from = first;
         unseen
@@ -238,6 +248,7 @@ impl StoredLog {
                 self.forget_cleaned();
                 self.is_resetting = false;
                 self.opened_after = self.harm.take();
+                self.is_loss_inferred = false;
                 self.known_from = start;
             }
             // A log that is set aside because of harm counts as lost.
@@ -361,6 +372,30 @@ mod tests {
         assert_eq!(replica.held(Offset(5)), Held::Nothing);
         assert_eq!(replica.held(Offset(0)), Held::Batch(mark(4)));
         assert_eq!(replica.end, Offset(7));
+    }
+
+    #[test]
+    fn a_power_failure_explains_the_loss_after_a_change_of_disks_only_until_the_log_is_opened() {
+        for (is_opened, expected) in [(false, Harm::Crash), (true, Harm::OtherDirectory)] {
+            let mut log = StoredLog::default();
+            log.append_on_other_disk(Offset(0), HeldBatch { epoch: LeaderEpoch(0), ..mark(4) });
+            log.append(Offset(0), mark(4));
+            log.add_harm(Harm::OtherDirectory);
+            log.switch_disk();
+            if is_opened {
+                let opened = Observation::LogOpened {
+                    partition: protocol::TopicPartition::new("orders", 0),
+                    start: Offset::ZERO,
+                    end: Offset::ZERO,
+                    clean: false,
+                    producers: Vec::new(),
+                };
+                log.observe(&opened, Offset::ZERO, &BatchSizes::default());
+            }
+
+            log.add_harm(Harm::Crash);
+            assert_eq!(log.lost, Some(LostEnd { to: Offset(5), harm: expected }));
+        }
     }
 
     #[test]

@@ -37,7 +37,7 @@ const FAULTS: &[FaultSpec] = &[
         help: "The node is killed and restarted with an operator `mistake` in the log directory `dir`, or by \
                default in all directories. With `interrupt_after`, that start is interrupted and repeated. When the \
                fault ends, the node is killed again and restarted with its original disks",
-        example: r#"bad_start = "b3", mistake = "unmounted", dir = "/disk2", interrupt = "stop", interrupt_after = "1s", for = "4s""#,
+        example: r#"bad_start = "b3", mistake = "unmounted", dir = "/disk2", for = "4s""#,
         traits: Traits { details: &[Detail::Dir, Detail::Interrupt], ..DIRECTORY },
         parse: |keys| {
             let host = keys.host();
