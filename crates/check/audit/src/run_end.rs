@@ -67,7 +67,7 @@ impl RunEnd {
     }
 
     /// What the black-box checks may read, without the facts about groups.
-    pub(crate) fn black_box(&self) -> Run<'_> {
+    pub fn black_box(&self) -> Run<'_> {
         let mut run = Run::default();
         run.setup.clone_from(&self.setup);
         run.history = Cow::Borrowed(&self.history);

@@ -1,12 +1,11 @@
 //! C-ACK: a record that was acknowledged with acks=all is at the offset that the client was given: at the end, or until
 //! it was due to be deleted. [`fate`](crate::fate) finds out what became of it.
 
-use history::topics::name_of;
 use history::{Run, Seconds, SendOutcome, SendRef, Value};
 use protocol::Offset;
 use protocol::run_time::Time;
 
-use crate::fate::{RecordOutcome, RecordOutcomes};
+use crate::fate::{RecordOutcome, RecordOutcomes, retention_of};
 use crate::judgement::{Judgement, Violation};
 use crate::rule::rules;
 use crate::tally::Tally;
@@ -70,7 +69,7 @@ fn gone(run: &Run<'_>, send: SendRef<'_>, offset: Offset, found: Option<Value>) 
 }
 
 fn deleted_early(run: &Run<'_>, send: SendRef<'_>, offset: Offset, at: Time) -> Violation {
-    let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
+    let kept = retention_of(run, send, offset);
     let limits = [("retention.ms", kept.ms), ("retention.bytes", kept.bytes)].into_iter();
     let limits: Vec<String> = limits.filter_map(|(name, limit)| Some(format!("{name}={}", limit?))).collect();
     let mut violation = Violation::of(DELETED_EARLY)

@@ -29,6 +29,7 @@ pub const REASONS: &[&[DocumentedReason]] = &[
     crate::compaction::REASONS,
     crate::fate::REASONS,
     crate::forgotten::REASONS,
+    crate::groups::advances::REASONS,
     crate::groups::expiry::REASONS,
     crate::groups::fencing::REASONS,
     crate::groups::members::REASONS,

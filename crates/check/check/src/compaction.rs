@@ -27,7 +27,8 @@ rules! {
 }
 
 reasons! {
-    /// Used by `tombstones`. Covers the old value of one deleted key. Tested by `abort_outlives_marker`.
+    /// Used by `tombstones`. Covers the old value of one deleted key. It must be in the log of that replica, or that
+    /// replica must have led since. Tested by `abort_outlives_marker`.
     MISSED: Exemption = "tombstone-missed-by-replica",
         "a replica fetched the tombstone's offset only after delete.retention.ms had passed";
 }
@@ -110,7 +111,8 @@ impl<'a> Judge<'a> {
             if there.is_some_and(|(at, _)| at >= offset) {
                 continue;
             }
-            let replaced = keyed.may_be_replaced_by_program(partition, offset).then_some(REPLACED_BY_PROGRAM);
+            let replaced =
+                keyed.may_be_replaced_by_program(partition, offset, send.sent_ns).then_some(REPLACED_BY_PROGRAM);
             let lost = keyed.lost(send, offset).or(replaced);
             let (rule, exemption) = match keyed.deleted(send, offset, Time(run.ended_ns)) {
                 None if send.is_tombstone => (GONE_EARLY, lost),

@@ -5,16 +5,17 @@
 //! (C-ACK evaluates whether an acknowledged record is there at all.) Topics that had one name after each other are
 //! checked separately.
 //!
-//! Two places are legal if an election took one of them, or a leader had [forgotten](crate::forgotten) the producer
-//! between them.
+//! Two places are legal if an election took one of them and no log had both, or if a leader had
+//! [forgotten](crate::forgotten) the producer between them.
 
 use collections::{SortedMap, SortedSet};
 use history::{Run, Seconds, SendRef, Value};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::forgotten::Forgotten;
 use crate::judgement::{Judgement, Violation};
-use crate::lost::taken;
+use crate::lost::{losses_between, taken};
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -41,6 +42,10 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let is_gone = |offset: &Offset| read.and_then(|read| read.at(*offset)) != Some(Value::Of(send.id));
         let lost =
             [first, second].into_iter().filter(is_gone).find_map(|at| taken(run, partition, at..=at, send.sent_ns));
+        // The logs before and after an election share all offsets below the lost ones. So if the first copy is there,
+        // the log with the second copy had both.
+        let mut losses = losses_between(run, partition, Time(send.sent_ns), Time::NEVER);
+        let lost = lost.filter(|_| losses.any(|lost| lost.offsets.start <= first));
         if lost.is_some() || send.acks == 0 {
             return lost;
         }

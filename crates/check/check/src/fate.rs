@@ -1,14 +1,14 @@
 //! What became of an acknowledged record.
 //!
 //! A record below the log's start must have been due when the start passed it: by age or size (`Setup::kept`), or by a
-//! request (`History::deletions`). It counts as found if it was seen at its offset before. In a compacted topic a
-//! record may be gone if a later one may have its key; C-CMP-KEY checks whether that one is there.
+//! DeleteRecords request that can have found it in the log. It counts as found if it was seen at its offset before. In
+//! a compacted topic a record may be gone if a later one may have its key; C-CMP-KEY checks whether that one is there.
 
 use std::cell::OnceCell;
 
 use collections::SortedSet;
 use history::topics::{name_of, named};
-use history::{PartitionRead, Premise, Run, SendOutcome, SendRef, Value};
+use history::{LogStart, PartitionRead, Premise, Retention, Run, SendOutcome, SendRef, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -47,7 +47,7 @@ pub enum RecordOutcome {
 
 pub struct RecordOutcomes<'a> {
     run: &'a Run<'a>,
-    keyed: Keyed<'a>,
+    pub(crate) keyed: Keyed<'a>,
     sizes: OnceCell<Sizes<'a>>,
     /// By send: whether a consumer got it at the offset of its acknowledgement.
     consumed: OnceCell<Vec<bool>>,
@@ -99,21 +99,19 @@ impl<'a> RecordOutcomes<'a> {
         if is_deleted { self.of_deleted(send, offset, found.is_some()) } else { RecordOutcome::There }
     }
 
-    fn of_deleted(&self, send: SendRef<'_>, offset: Offset, is_seen: bool) -> RecordOutcome {
+    /// What became of a record whose offset is below the log's start. `is_seen` is whether the log was seen to hold it.
+    pub(crate) fn of_deleted(&self, send: SendRef<'_>, offset: Offset, is_seen: bool) -> RecordOutcome {
         let run = self.run;
-        let start = run.log_facts.of(send.partition).deletion_of(offset).filter(|start| start.at_ns >= send.sent_ns);
+        let start = passing_start(run, send, offset);
         let at = Time(start.map_or(run.ended_ns, |start| start.at_ns));
-        let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
+        let kept = retention_of(run, send, offset);
         let node = start.map(|start| start.node);
         let due = kept.ms.and_then(|ms| is_due(run, node, send.intended_ns..=send.done_ns, at.0, ms));
-        let is_wanted = || {
-            let named_so = named(send.partition);
-            run.history.deletions.iter().any(|deletion| deletion.partition == named_so && offset < deletion.below)
-        };
         let log_end = start.and_then(|start| start.end);
         let is_full =
             |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, send.partition, offset, at, log_end) >= bytes;
-        if due == Some(ExpiryReason::ByAge) || is_wanted() || kept.bytes.is_some_and(is_full) {
+        if due == Some(ExpiryReason::ByAge) || is_requested(run, send, offset, start) || kept.bytes.is_some_and(is_full)
+        {
             if is_seen || self.was_consumed(send) { RecordOutcome::There } else { RecordOutcome::Exempted(UNSEEN) }
         } else if due.is_some() {
             RecordOutcome::Exempted(WRONG_CLOCK)
@@ -137,6 +135,42 @@ impl<'a> RecordOutcomes<'a> {
         });
         history.index_of(Value::Of(send.id)).is_some_and(|index| consumed[index])
     }
+}
+
+/// The move of a log start that deleted a record, if it is known.
+fn passing_start(run: &Run<'_>, send: SendRef<'_>, offset: Offset) -> Option<LogStart> {
+    run.log_facts.of(send.partition).deletion_of(offset).filter(|start| start.at_ns >= send.sent_ns)
+}
+
+/// The lowest limits that can have applied when a record was deleted. The topic may have got lower ones later.
+pub(crate) fn retention_of(run: &Run<'_>, send: SendRef<'_>, offset: Offset) -> Retention {
+    let lowest = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
+    let Some(then) = passing_start(run, send, offset).and_then(|start| start.retention) else { return lowest };
+    let higher = |one: Option<u64>, other: Option<u64>| Some(one?.max(other?));
+    Retention { ms: higher(lowest.ms, then.ms), bytes: higher(lowest.bytes, then.bytes) }
+}
+
+/// Whether DeleteRecords can have deleted this record. `start` is when the log's start passed it, if that is known.
+///
+/// A request names an offset, but deletes only the records that the log has then. After an election that loses
+/// records, and in a recreated topic, other records get the same offsets.
+fn is_requested(run: &Run<'_>, send: SendRef<'_>, offset: Offset, start: Option<LogStart>) -> bool {
+    if let Some(below) = start.and_then(|start| start.requested_below) {
+        if offset < below {
+            return true;
+        }
+        // A second election may bring back the log that the first one lost, with the log start that it had.
+        if taken_acknowledged(run, send, offset).is_none() {
+            return false;
+        }
+    }
+
+    let partition = named(send.partition);
+    run.history.deletions.iter().any(|deletion| {
+        // A request without a response may have arrived at any time.
+        let was_sent = deletion.answered_ns.is_none_or(|answered_ns| send.sent_ns <= answered_ns);
+        deletion.partition == partition && offset < deletion.below && was_sent
+    })
 }
 
 /// Whether the reading stopped before this offset.

@@ -98,7 +98,8 @@ impl<'a> Forgotten<'a> {
     /// Why a record at `offset` may lie behind one that its producer sent later.
     pub(crate) fn before(&self, send: SendRef<'_>, partition: &TopicPartition, offset: Offset) -> Option<Reason> {
         let seen = self.seen(send, partition, offset).next().map(|it| it.cause);
-        let is_lost = copies(self.run, partition, Time::ZERO).any(|lost| lost.offsets.start <= offset);
+        let is_lost = copies(self.run, partition, Time::ZERO)
+            .any(|lost| lost.offsets.start <= offset && lost.since <= Time(self.stored_by(partition, offset)));
         let is_new = !is_first_of_its_name(&partition.topic);
         let other = is_lost.then_some(Forgetting::Loss).or(is_new.then_some(Forgetting::NewTopic));
         seen.or_else(|| self.possible(send, partition, offset, other)).map(reason)

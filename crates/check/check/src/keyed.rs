@@ -110,9 +110,9 @@ impl<'a> Keyed<'a> {
 
     /// Whether compaction may have removed the record of `send` at this offset by a time.
     pub fn may_be_gone(&self, send: SendRef<'_>, offset: Offset, by: Time) -> bool {
-        self.cleaned_at(send.partition, offset, by).is_some_and(|at| {
+        self.cleaned_since(send.partition, offset, send.sent_ns, by).is_some_and(|at| {
             self.may_be_aborted(send)
-                || self.may_be_replaced_by_program(send.partition, offset)
+                || self.may_be_replaced_by_program(send.partition, offset, send.sent_ns)
                 || self
                     .of_key(send)
                     .any(|other| Time(other.sent_ns) < at && self.may_follow(other, send.partition, offset))
@@ -128,10 +128,17 @@ impl<'a> Keyed<'a> {
         later.iter().take(COPY_WITHIN).any(|(_, value)| *value == Value::Of(send.id))
     }
 
-    /// Whether compaction has passed this offset, and a program has written there or behind it. Its keys are not known.
-    pub(crate) fn may_be_replaced_by_program(&self, partition: &TopicPartition, offset: Offset) -> bool {
+    /// Whether compaction has passed this offset since a record was sent, and a program has written there or behind it.
+    /// The program's keys are not known.
+    pub(crate) fn may_be_replaced_by_program(&self, partition: &TopicPartition, offset: Offset, sent_ns: u64) -> bool {
         self.run.log_facts.of(partition).of_programs.last().is_some_and(|offsets| offset < offsets.end)
-            && self.cleaned_at(partition, offset, Time(self.run.ended_ns)).is_some()
+            && self.cleaned_since(partition, offset, sent_ns, Time(self.run.ended_ns)).is_some()
+    }
+
+    /// Like [`Self::cleaned_at`], for a record that was sent at `sent_ns`. An earlier compaction has passed another
+    /// record at that offset, which an election has lost since, or which was in an earlier topic of the same name.
+    fn cleaned_since(&self, partition: &TopicPartition, offset: Offset, sent_ns: u64, by: Time) -> Option<Time> {
+        self.cleaned_at(partition, offset, by).filter(|at| Time(sent_ns) <= *at)
     }
 
     /// The last time up to `by` at which a compaction may have passed this offset.
@@ -150,14 +157,18 @@ impl<'a> Keyed<'a> {
     pub(crate) fn lost(&self, send: SendRef<'_>, offset: Offset) -> Option<Reason> {
         let partition = send.partition;
         taken(self.run, partition, offset..=offset, send.sent_ns).or_else(|| {
-            self.cleaned_at(partition, offset, Time(self.run.ended_ns))?;
-            self.of_key(send).filter(|other| self.may_follow(*other, partition, offset)).find_map(|other| {
+            let cleaned_at = self.cleaned_since(partition, offset, send.sent_ns, Time(self.run.ended_ns))?;
+            let may_replace =
+                |other: &SendRef<'_>| Time(other.sent_ns) <= cleaned_at && self.may_follow(*other, partition, offset);
+            self.of_key(send).filter(may_replace).find_map(|other| {
                 let offsets = match other.outcome {
                     SendOutcome::Ok(at) if at > offset => at..=at,
                     _ => offset..=Offset(i64::MAX),
                 };
                 let from = *offsets.start();
-                taken(self.run, partition, offsets, other.sent_ns).or_else(|| self.commit_lost(other, partition, from))
+                // Both records were in the log before the loss.
+                let sent_ns = other.sent_ns.max(send.sent_ns);
+                taken(self.run, partition, offsets, sent_ns).or_else(|| self.commit_lost(other, partition, from))
             })
         })
     }
@@ -186,7 +197,7 @@ impl<'a> Keyed<'a> {
     /// Why a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.
     pub(crate) fn deleted(&self, send: SendRef<'_>, offset: Offset, by: Time) -> Option<ExpiryReason> {
         let kept_ms = self.run.setup.compacted(send.partition)?;
-        let at = self.cleaned_at(send.partition, offset, by)?;
+        let at = self.cleaned_since(send.partition, offset, send.sent_ns, by)?;
         let follows = |other: &SendRef<'_>| other.id == send.id || self.may_follow(*other, send.partition, offset);
         let tombstones =
             self.of_key(send).filter(|other| other.is_tombstone && Time(other.sent_ns) <= at).filter(follows);
@@ -214,7 +225,9 @@ impl<'a> Keyed<'a> {
         let between = self.acknowledged.get(partition).map(|known| known.range(before.plus(1)..next));
         between.into_iter().flatten().all(|(offset, index)| {
             let send = self.run.history.sends.at(*index);
-            self.may_be_gone(send, *offset, by) || taken(self.run, partition, *offset..=*offset, send.sent_ns).is_some()
+            // After a later loss, the offset has another record than the one that the consumer passed.
+            let since_ns = send.sent_ns.min(by.0);
+            self.may_be_gone(send, *offset, by) || taken(self.run, partition, *offset..=*offset, since_ns).is_some()
         })
     }
 }

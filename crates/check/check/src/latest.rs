@@ -49,7 +49,10 @@ pub fn judge_with<'a>(
             // The last election that took the offset of the response exempts the ends of the epochs before it.
             let took = |lost: &Range<Offset>| lost.start <= response.offset && response.offset < lost.end.min(end);
             let election = elections(run, partition).filter(|it| it.leader_epoch <= now && took(&it.offsets)).last();
-            let copy = || copies(run, partition, Time::ZERO).find(|lost| lost.offsets.start < end && at <= lost.at);
+            let copy = || {
+                let mut losses = copies(run, partition, Time::ZERO);
+                losses.find(|lost| lost.offsets.start < end && at <= lost.at && lost.since <= Time(response.at_ns))
+            };
             election.filter(|it| above(it.leader_epoch).is_none()).map(reason).or_else(|| Some(copy()?.why))
         });
         returned.note(now, response.at_ns, response.offset);

@@ -56,6 +56,8 @@ pub use table::{CHECKS, Check, Input, NAMES};
 pub use tally::{ExemptionCounts, Tally, in_report_order};
 
 #[cfg(test)]
+mod causality_tests;
+#[cfg(test)]
 mod exemption_tests;
 #[cfg(test)]
 mod premise_tests;

@@ -5,6 +5,8 @@
 //! losses of copies instead. With eligible leader replicas (KIP-966) one guarantee remains even then: a committed
 //! record survives as long as fewer than `min.insync.replicas` of its replicas have crashed since it was sent.
 //!
+//! A loss explains only what it can have caused: it takes records that were sent before it, and shows only after it.
+//!
 //! A real cluster may not have shown that it forbids such elections. What one may have taken is not checked.
 
 use std::ops::{Range, RangeInclusive};
@@ -22,7 +24,7 @@ reasons! {
     /// `log-matching`, `leader-complete`. Covers the committed offsets that a new leader lacked, for records that were
     /// sent by then. This includes offsets that a replaced leader is seen to commit afterwards, also a leader whose
     /// duplicate broker has taken over. For `timestamps` it covers the timestamp of one record at such an offset, which
-    /// may be the timestamp of an earlier copy.
+    /// may be the timestamp of an earlier copy. It covers no gap and no reused offset that clients saw before it.
     ///
     /// The topic must allow the election, or a client must have asked for it. `isr-sound` checks that no complete
     /// replica could lead. For `high-watermark-safe` this reason covers a member of the ISR that lacks committed
@@ -91,7 +93,17 @@ pub(crate) fn taken_acknowledged(run: &Run<'_>, send: SendRef<'_>, offset: Offse
 
 /// Whether this offset may have had two records, of which one was sent at `sent_ns`.
 pub fn legally_lost(run: &Run<'_>, partition: &TopicPartition, offset: Offset, sent_ns: u64) -> bool {
-    losses(run, partition, Time(sent_ns)).any(|lost| lost.offsets.contains(&offset))
+    taken(run, partition, offset..=offset, sent_ns).is_some()
+}
+
+/// The losses that can have taken a record that was sent at `sent_at`, and can have shown by `seen_at`.
+pub(crate) fn losses_between<'a>(
+    run: &'a Run<'_>,
+    partition: &'a TopicPartition,
+    sent_at: Time,
+    seen_at: Time,
+) -> impl Iterator<Item = LegalLoss> {
+    losses(run, partition, sent_at).filter(move |lost| sent_at <= lost.at && lost.since <= seen_at)
 }
 
 /// The elections that may lose records in this run.
@@ -102,8 +114,18 @@ pub(crate) fn elections<'a>(run: &'a Run<'_>, partition: &TopicPartition) -> imp
 /// Offsets that a log was allowed to lose.
 pub(crate) struct LegalLoss {
     pub offsets: Range<Offset>,
+    /// Clients can have noticed it from this time on.
+    pub since: Time,
+    /// The lost records were sent by this time.
     pub at: Time,
     pub why: Reason,
+}
+
+impl LegalLoss {
+    /// Whether one of these offsets is lost.
+    pub(crate) fn meets(&self, offsets: &RangeInclusive<Offset>) -> bool {
+        self.offsets.start.max(*offsets.start()) < self.offsets.end && self.offsets.start <= *offsets.end()
+    }
 }
 
 /// The losses of copies that stand for elections, for a record that was sent at `sent_at`, and then the offsets that
@@ -118,10 +140,16 @@ pub(crate) fn copies<'a>(
     };
     let stand_for_elections = !run.log_facts.are_complete && run.setup.keep == Keep::Nothing;
     let losses = if stand_for_elections { &run.losses[..] } else { &[] };
-    let of_copy = |loss: &Loss| LegalLoss { offsets: loss.from..loss.to, at: Time(loss.at_ns), why: COPY };
+    let of_copy = |loss: &Loss| LegalLoss {
+        offsets: loss.from..loss.to,
+        since: Time(loss.at_ns),
+        at: Time(loss.at_ns),
+        why: COPY,
+    };
     let unguarded = run.log_facts.of(partition).missing_premises.iter().filter(|it| guards_records(it.premise));
     losses.iter().filter(counts).map(of_copy).chain(unguarded.map(|it| LegalLoss {
         offsets: it.offsets.clone(),
+        since: Time::ZERO,
         at: Time::NEVER,
         why: Reason::without(it.premise),
     }))
@@ -130,7 +158,12 @@ pub(crate) fn copies<'a>(
 /// The losses by elections, and then those of copies.
 fn losses<'a>(run: &'a Run<'_>, partition: &'a TopicPartition, sent_at: Time) -> impl Iterator<Item = LegalLoss> {
     elections(run, partition)
-        .map(|it| LegalLoss { offsets: it.offsets.clone(), at: Time(it.at_ns), why: reason(it) })
+        .map(|it| LegalLoss {
+            offsets: it.offsets.clone(),
+            since: Time(it.elected_ns()),
+            at: Time(it.at_ns),
+            why: reason(it),
+        })
         .chain(copies(run, partition, sent_at))
 }
 
@@ -139,9 +172,5 @@ fn first(
     offsets: &RangeInclusive<Offset>,
     sent_at: Time,
 ) -> Option<Reason> {
-    losses.find(|lost| sent_at <= lost.at && meets(&lost.offsets, offsets)).map(|lost| lost.why)
-}
-
-fn meets(lost: &Range<Offset>, offsets: &RangeInclusive<Offset>) -> bool {
-    lost.start.max(*offsets.start()) < lost.end && lost.start <= *offsets.end()
+    losses.find(|lost| sent_at <= lost.at && lost.meets(offsets)).map(|lost| lost.why)
 }

@@ -8,7 +8,7 @@ use protocol::{Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
-use crate::lost::{ID_CROSSED, taken};
+use crate::lost::{ID_CROSSED, LegalLoss, losses_between};
 use crate::mistaken;
 use crate::reason::reasons;
 use crate::rule::rules;
@@ -39,7 +39,7 @@ const NOTHING_SEEN: &str = "nothing was acknowledged or read";
 /// Where a value was seen at an offset.
 #[derive(Clone, Copy)]
 enum Sighting {
-    Acknowledged,
+    Acknowledged { at: Time },
     Read { at: Time },
     ReadBack,
 }
@@ -48,13 +48,21 @@ impl Sighting {
     const fn read_ns(self) -> Option<u64> {
         match self {
             Self::Read { at } => Some(at.0),
-            Self::Acknowledged | Self::ReadBack => None,
+            Self::Acknowledged { .. } | Self::ReadBack => None,
+        }
+    }
+
+    /// The time by which the value was at the offset.
+    const fn at(self) -> Time {
+        match self {
+            Self::Acknowledged { at } | Self::Read { at } => at,
+            Self::ReadBack => Time::NEVER,
         }
     }
 
     fn shown(self) -> String {
         match self {
-            Self::Acknowledged => "an acknowledgement".to_owned(),
+            Self::Acknowledged { .. } => "an acknowledgement".to_owned(),
             Self::Read { at } => format!("a read at {}", Seconds(at.0)),
             Self::ReadBack => "a read of the log".to_owned(),
         }
@@ -73,7 +81,7 @@ fn sightings<'a>(run: &'a Run<'_>, mut visit: impl FnMut(&'a TopicPartition, Off
             && offset >= Offset::ZERO
             && send.acks == -1
         {
-            visit(send.partition, offset, Value::Of(send.id), Sighting::Acknowledged);
+            visit(send.partition, offset, Value::Of(send.id), Sighting::Acknowledged { at: Time(send.done_ns) });
         }
     }
     for read in run.history.reads.iter() {
@@ -106,14 +114,18 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         return tally.verdict(NOTHING_SEEN);
     }
     sightings(run, |partition, offset, value, source| {
-        if matches!((source, value), (Sighting::Acknowledged, Value::Of(id)) if mistaken.contains(&id)) {
+        if matches!((source, value), (Sighting::Acknowledged { .. }, Value::Of(id)) if mistaken.contains(&id)) {
             return tally.exempt_checked(ID_CROSSED);
         }
         let Some(first) = doubtful.get_mut(&(offset, partition)) else { return };
         let first = first.get_or_insert((value, source));
         let (known, where_from) = *first;
         if known != value {
-            let lost = |value| taken(run, partition, offset..=offset, run.history.sent_ns(value));
+            let seen_at = where_from.at().max(source.at());
+            let lost = |value| {
+                let mut losses = losses_between(run, partition, Time(run.history.sent_ns(value)), seen_at);
+                losses.find(|lost| lost.offsets.contains(&offset)).map(|lost| lost.why)
+            };
             // Later sightings are compared with the record that cannot have been lost.
             if lost(value).is_none() && lost(known).is_some() {
                 *first = (value, source);
@@ -179,10 +191,17 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             tally.judged -= 1;
             continue;
         }
-        // An election that lost records may move a reader back to the cut, or past it.
+        let read_at = Time(read.at_ns);
+        let compacted = keyed.may_skip(partition, before, read.offset, read_at).then_some(COMPACTED);
+
+        // An election that lost records may move a reader back to the cut, or past it. It explains no gap below it.
         let around = before.min(read.offset)..=before.max(read.offset).plus(1);
-        let compacted = keyed.may_skip(partition, before, read.offset, Time(read.at_ns)).then_some(COMPACTED);
-        let exemption = compacted.or_else(|| taken(run, partition, around, run.history.sent_ns(value)));
+        let has_moved_reader = |lost: &LegalLoss| {
+            let cut = lost.offsets.start;
+            lost.meets(&around) && (cut <= before.plus(1) || keyed.may_skip(partition, before, cut, read_at))
+        };
+        let mut losses = losses_between(run, partition, Time(run.history.sent_ns(value)), read_at);
+        let exemption = compacted.or_else(|| losses.find(has_moved_reader).map(|lost| lost.why));
         tally.violation_unless(exemption, || {
             let rule = if read.offset <= before { STEP_BACK } else { GAP };
             let mut violation = Violation::of(rule)

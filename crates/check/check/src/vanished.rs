@@ -1,11 +1,12 @@
 //! C-READ-HW: a record that a consumer has read is still there at the end.
 
-use history::{Run, Seconds};
+use history::{Read, Run, Seconds};
 
-use crate::fate::{TOPIC_DELETED, UNREAD, UNSEEN, is_beyond};
+use crate::fate::{RecordOutcome, RecordOutcomes, TOPIC_DELETED, UNREAD, UNSEEN, is_beyond};
 use crate::judgement::{Judgement, Violation};
-use crate::keyed::{COMPACTED, Keyed, REPLACED_BY_PROGRAM};
+use crate::keyed::{COMPACTED, REPLACED_BY_PROGRAM};
 use crate::lost::taken;
+use crate::reason::Reason;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -19,7 +20,8 @@ rules! {
 /// whether it is the same record.)
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
-    let keyed = Keyed::new(run);
+    let outcomes = RecordOutcomes::new(run);
+    let keyed = &outcomes.keyed;
     let finals: Vec<_> = history.partitions.iter().map(|partition| run.read_back.partitions.get(partition)).collect();
     let read_back_ns = run.read_back.began_ns.unwrap_or(u64::MAX);
     for read in history.reads.iter().filter(|read| read.at_ns <= read_back_ns) {
@@ -37,8 +39,11 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 .or_else(|| {
                     (read.offset < end && keyed.may_be_gone_elsewhere(read.value, read.offset)).then_some(COMPACTED)
                 })
-                .or_else(|| keyed.may_be_replaced_by_program(partition, read.offset).then_some(REPLACED_BY_PROGRAM))
-                .or((read.offset < last.start).then_some(UNSEEN));
+                .or_else(|| {
+                    let sent_ns = history.sent_ns(read.value);
+                    keyed.may_be_replaced_by_program(partition, read.offset, sent_ns).then_some(REPLACED_BY_PROGRAM)
+                })
+                .or_else(|| if read.offset < last.start { why_deleted(run, &outcomes, read) } else { None });
             tally.violation_unless(exemption, || {
                 let client = history.client(read.load, read.client);
                 let mut violation = Violation::of(READ_RECORD_GONE)
@@ -54,4 +59,16 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
     }
     tally.verdict("no consumer received a record")
+}
+
+/// Why the log's start may have passed a record that a consumer has read. `None` if the record was not due.
+fn why_deleted(run: &Run<'_>, outcomes: &RecordOutcomes<'_>, read: Read) -> Option<Reason> {
+    // Only the send tells the age of a record.
+    let send = run.history.send_of(read.value).filter(|send| send.partition == run.history.partition_of(read));
+    let Some(send) = send else { return Some(UNSEEN) };
+    match outcomes.of_deleted(send, read.offset, true) {
+        RecordOutcome::There => Some(UNSEEN),
+        RecordOutcome::Exempted(why) => Some(why),
+        RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => None,
+    }
 }

@@ -9,6 +9,7 @@ use crate::coordinators::Upset;
 use crate::ids::ClientId;
 use crate::premises::MissingPremise;
 use crate::sends::Value;
+use crate::setup::Retention;
 
 /// The facts of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -65,6 +66,11 @@ pub struct LossyElection {
 impl LossyElection {
     pub const fn new(leader_epoch: LeaderEpoch, offsets: Range<Offset>, at_ns: u64, is_unclean: bool) -> Self {
         Self { leader_epoch, offsets, at_ns, is_unclean, commits: Vec::new() }
+    }
+
+    /// When the leader began to lead.
+    pub fn elected_ns(&self) -> u64 {
+        self.commits.first().map_or(self.at_ns, |(_, at_ns)| *at_ns)
     }
 
     /// A former leader commits these offsets, and with them all before.
@@ -133,11 +139,16 @@ pub struct LogStart {
     pub at_ns: u64,
     /// The end of that log then, with what was not committed.
     pub end: Option<Offset>,
+    /// Below this offset a leader that had these records had deleted them for DeleteRecords by then. `None` if that was
+    /// not observed.
+    pub requested_below: Option<Offset>,
+    /// No lower limits had applied to the topic by then. `None` if that was not observed.
+    pub retention: Option<Retention>,
 }
 
 impl LogStart {
     pub const fn new(node: NodeId, offset: Offset, at_ns: u64) -> Self {
-        Self { node, offset, at_ns, end: None }
+        Self { node, offset, at_ns, end: None, requested_below: None, retention: None }
     }
 }
 

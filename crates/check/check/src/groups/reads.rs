@@ -1,19 +1,18 @@
 //! C-GRP-LOSS: a group reads every record at least once, and commits no offset beyond the end of a log.
 
-use std::cell::LazyCell;
-
 use collections::{SortedMap, StableSort};
 use history::topics::{is_first_of_its_name, named};
-use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds, SendOutcome};
+use history::{GroupStep, Run, Seconds, SendOutcome};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::fate::TOPIC_DELETED;
+use crate::groups::advances::{Advances, Position, commits};
 use crate::groups::steps::{NO_GROUP, by_group};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
-use crate::lost::{legally_lost, upset_reason};
-use crate::reason::{Reason, reasons};
+use crate::lost::upset_reason;
+use crate::reason::reasons;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -24,44 +23,11 @@ rules! {
 }
 
 reasons! {
-    /// Used by `at-least-once`, `exactly-once`. Covers a record that no consumer received or no pipeline processed, and
-    /// a commit beyond the end of a log. An election must have lost that offset. `read-committed` prints the reason of
-    /// that election instead. Tested by the injected bugs of `unclean-election` and `elected-after-disk-loss`.
-    pub(crate) REPLACED: Exemption = "offset-reused-after-loss",
-        "a leader election had lost the records at this offset";
-    /// Used by `at-least-once`. Covers an unread record between the position that was out of range, or 0 after any
-    /// other reset, and the end of the log at which a member resumed. The member must have reported that reset. This
-    /// check does not check whether the broker was right to cause it. Tested by
-    /// `a_reset_covers_only_the_offsets_that_it_passed`.
-    RESET: ByDesign = "offset-reset-to-latest", "auto.offset.reset=latest had moved the group past the record";
-    /// Used by `at-least-once`, `exactly-once`. Covers a record of the read-back that no consumer received or no
-    /// pipeline processed. A replica must have deleted the record before the group's first read or commit after it.
-    DELETED_BEFORE_CONSUMED: ByDesign = "deleted-before-consumed", "the record was deleted before the group reached it";
     /// Used by `at-least-once`. Covers an unread record of a topic that was recreated. The record must be below the
     /// group's first read in the new topic, or below its position in the previous topic. The run must have shown those
     /// reads. Tested by `offsets_ahead_after_deletion`.
     OFFSET_FROM_EARLIER_TOPIC: ByDesign = "offset-from-earlier-topic",
         "the topic was recreated, and the group resumed at its offset from the old topic";
-}
-
-/// An offset that a member has committed or read.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Position {
-    /// When the commit was sent, or the record returned.
-    at: Time,
-    partition: u32,
-    offset: Offset,
-}
-
-/// The commits that succeeded, for each partition.
-fn commits<'a>(steps: &'a [&GroupStep]) -> impl Iterator<Item = Position> + 'a {
-    let done = steps.iter().filter_map(|step| match &step.what {
-        GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => Some((Time(*sent_ns), offsets)),
-        _ => None,
-    });
-    done.flat_map(|(at, offsets)| {
-        offsets.iter().map(move |(partition, offset)| Position { at, partition: *partition, offset: *offset })
-    })
 }
 
 /// What a group has done in a partition.
@@ -123,31 +89,6 @@ fn unread_of_deleted(run: &Run<'_>, all: &SortedMap<u32, Progress>) -> usize {
     unread
 }
 
-/// Exempts an offset that a log's start passed while the group had neither read nor committed anything behind it.
-pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl Fn(Offset) -> Option<Reason> {
-    let history = &*run.history;
-    let facts = run.log_facts.of(&history.partitions[partition as usize]);
-    // Each time at which the group came further, and how far.
-    let advances = LazyCell::new(move || {
-        let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
-        let steps = Vec::from_iter(history.groups.iter().filter(|step| is_of_group(step.load)));
-        let reads = history.reads.iter().filter(|it| is_of_group(it.load)).map(|it| Position {
-            at: Time(it.at_ns),
-            partition: it.partition,
-            offset: it.offset,
-        });
-        let mut places = Vec::from_iter(commits(&steps).chain(reads).filter(|it| it.partition == partition));
-        places.stable_sort();
-        places.dedup_by(|later, before| later.offset <= before.offset);
-        places
-    });
-    move |offset| {
-        let start = facts.deletion_of(offset)?;
-        let passed = advances.get(advances.partition_point(|it| it.offset <= offset));
-        passed.is_none_or(|it| it.at >= Time(start.at_ns)).then_some(DELETED_BEFORE_CONSUMED)
-    }
-}
-
 /// C-GRP-LOSS: below the offsets that a group has committed, and below those that it has read, some member got every
 /// record. What the group read twice does not matter.
 pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -172,9 +113,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 &run.read_back.partitions
             };
             let inherited = inherited(run, &all, partition, progress);
-            let deleted_first = deleted_first(run, group, index);
-            let resets = history.resets.iter().filter(|it| it.partition == index && is_of_group(it.member.load));
-            let resets = Vec::from_iter(resets);
+            let advances = Advances::new(run, group, index);
             let records = view.get(partition).into_iter().flat_map(|back| &back.records);
             for (offset, value) in records.take_while(|(offset, _)| *offset < progress.end.max(inherited)) {
                 if progress.read.binary_search(offset).is_ok() {
@@ -188,11 +127,11 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 };
                 let exemption = (*offset < inherited)
                     .then_some(OFFSET_FROM_EARLIER_TOPIC)
-                    .or_else(|| resets.iter().any(|reset| reset.passed.contains(offset)).then_some(RESET))
+                    .or_else(|| advances.reset(*offset))
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
-                    .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
+                    .or_else(|| advances.replaced(*offset))
                     .or(upset.map(upset_reason))
-                    .or_else(|| deleted_first(*offset));
+                    .or_else(|| advances.deleted_first(*offset, *value));
                 tally.count_violation(exemption, || {
                     let end = progress.end.0;
                     let mut violation = Violation::of(PASSED_OVER)
@@ -212,13 +151,15 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 /// A group with an offset beyond the end of a log would pass over the next records.
 fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tally) {
     let read_back_at = run.read_back.began_ns.map_or(Time::NEVER, Time);
-    for Position { at: sent_at, partition: index, offset } in commits(steps).filter(|it| it.at <= read_back_at) {
+    let mut advances = SortedMap::new();
+    for Position { at: sent_at, partition: index, offset, .. } in commits(steps).filter(|it| it.at <= read_back_at) {
         let partition = &run.history.partitions[index as usize];
         let Some(back) = run.read_back.partitions.get(partition) else { continue };
         if run.history.gone[index as usize] || back.incomplete.is_some() || offset <= back.end {
             continue;
         }
-        tally.count_violation(legally_lost(run, partition, offset.plus(-1), 0).then_some(REPLACED), || {
+        let advances = advances.entry(index).or_insert_with(|| Advances::new(run, group, index));
+        tally.count_violation(advances.replaced(offset.plus(-1)), || {
             let violation = Violation::of(COMMIT_BEYOND_END)
                 .about_times([sent_at.0])
                 .with_place("committed", (partition, offset))

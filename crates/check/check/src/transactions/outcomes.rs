@@ -5,6 +5,7 @@ use collections::SortedMap;
 use history::topics::named;
 use history::{Seconds, SendOutcome, Takeover, Transaction, UpsetBy};
 use protocol::Offset;
+use protocol::run_time::Time;
 
 use super::facts::{Check, Facts, Tallies, Visibility};
 use crate::groups::steps::facts_of;
@@ -49,11 +50,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     for takeover in &history.takeovers {
         takeovers.entry(takeover.producer).or_insert(takeover);
     }
-    // By producer: the highest epoch of which a log has lost something. It may be given again.
-    let mut forgotten: SortedMap<i64, i16> = SortedMap::new();
-    for (id, epoch) in facts.run.log_facts.upsets.iter().filter(|it| it.by == UpsetBy::Loss).map(|it| it.producer) {
-        forgotten.insert(id, forgotten.get(&id).map_or(epoch, |known| epoch.max(*known)));
-    }
+    let lost_epochs = lost_epochs(facts);
     for (index, transaction) in history.transactions.iter().enumerate() {
         tallies.of(Check::Hole).judged += u64::from(transaction.shares_epoch);
         let is_committed = facts.is_committed(index);
@@ -62,7 +59,10 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
         let (id, epoch) = transaction.producer;
         let next = takeovers.range((id, epoch)..=(id, i16::MAX)).find(|((_, later), _)| *later > epoch);
         let fenced = fence(facts, transaction, is_committed, next.map(|(_, takeover)| *takeover));
-        let fenced = fenced.map(|(violation, by)| (violation, (forgotten.get(&id) >= Some(&by)).then_some(ID_CROSSED)));
+        let fenced = fenced.map(|Unfenced { violation, epoch, at }| {
+            let is_lost = lost_epochs.get(&id).is_some_and(|lost| epoch <= lost.highest && lost.since <= at);
+            (violation, is_lost.then_some(ID_CROSSED))
+        });
         for (check, wrong) in [(Check::Atomic, atomic), (Check::Fence, fenced)] {
             match wrong {
                 None if facts.upsets[index] == Some(UpsetBy::Loss) => tallies.of(check).exempt(1, ID_CROSSED),
@@ -72,6 +72,34 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
             }
         }
     }
+}
+
+/// The epochs of a producer of which a log has lost something. They may be given again.
+struct LostEpochs {
+    highest: i16,
+    /// No loss came before this time.
+    since: Time,
+}
+
+/// By producer id.
+fn lost_epochs(facts: &Facts<'_>) -> SortedMap<i64, LostEpochs> {
+    let mut all: SortedMap<i64, LostEpochs> = SortedMap::new();
+    let mut add = |(id, epoch): (i64, i16), at: Time| {
+        let lost = all.entry(id).or_insert(LostEpochs { highest: epoch, since: at });
+        lost.highest = lost.highest.max(epoch);
+        lost.since = lost.since.min(at);
+    };
+
+    for upset in facts.run.log_facts.upsets.iter().filter(|upset| upset.by == UpsetBy::Loss) {
+        add(upset.producer, Time(upset.at_ns));
+    }
+    // The time of an upset only names a transaction, which may have lost something from its beginning on.
+    for (transaction, upset) in facts.run.history.transactions.iter().zip(&facts.upsets) {
+        if *upset == Some(UpsetBy::Loss) {
+            add(transaction.producer, Time(transaction.began_ns));
+        }
+    }
+    all
 }
 
 pub(crate) fn check_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
@@ -136,32 +164,48 @@ fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> O
         let mut partitions = history.partitions.iter().zip(&history.gone);
         let is_deleted = found.is_none() && partitions.any(|(it, gone)| *gone && *it == bookmark.partition);
         let exemption = is_deleted.then_some(OFFSET_DELETED_WITH_TOPIC);
-        (violation, exemption.or((!group.rollbacks.is_empty()).then_some(GROUP_CROSSED)))
+        let is_rolled_back = group.rollbacks.iter().any(|it| it.took(transaction.began_ns, Time::NEVER.0));
+        (violation, exemption.or(is_rolled_back.then_some(GROUP_CROSSED)))
     })
 }
 
-/// `next` is the first producer with a later epoch. Returns a violation with the epoch that should have prevented it.
+/// Something that a fenced producer was allowed to do.
+struct Unfenced {
+    violation: Violation,
+    /// The epoch that should have prevented it.
+    epoch: i16,
+    /// It had happened by this time.
+    at: Time,
+}
+
+/// `next` is the first producer with a later epoch.
 fn fence(
     facts: &Facts<'_>,
     transaction: &Transaction,
     is_committed: Option<bool>,
     next: Option<&Takeover>,
-) -> Option<(Violation, i16)> {
+) -> Option<Unfenced> {
     if transaction.has_own_epoch && transaction.shares_epoch {
-        return Some((Violation::of(NO_NEW_EPOCH), transaction.producer.1));
+        let violation = Violation::of(NO_NEW_EPOCH);
+        return Some(Unfenced { violation, epoch: transaction.producer.1, at: Time(transaction.began_ns) });
     }
     let next = next?;
     let mut sends = transaction.sends.iter().map(|id| facts.run.history.sends.at(*id as usize));
     let late = sends.find_map(|send| match send.outcome {
-        SendOutcome::Ok(offset) if send.sent_ns > next.at_ns => Some((send.partition, offset)),
+        SendOutcome::Ok(offset) if send.sent_ns > next.at_ns => Some((send, offset)),
         _ => None,
     });
-    let violation = match late {
-        Some(place) => Violation::of(RECORD_TAKEN).with_place("record", place),
-        None if is_committed? && transaction.asked_ns? > next.at_ns => Violation::of(COMMITTED),
+    let (violation, at) = match late {
+        Some((send, offset)) => {
+            (Violation::of(RECORD_TAKEN).with_place("record", (send.partition, offset)), Time(send.done_ns))
+        }
+        None if is_committed? && transaction.asked_ns? > next.at_ns => {
+            (Violation::of(COMMITTED), transaction.committed_ns.map_or(Time::NEVER, Time))
+        }
         None => return None,
     };
     let epoch = next.producer.1;
     let violation = violation.about_times([next.at_ns]);
-    Some((violation.with("fenced", format!("by epoch {epoch} at {}", Seconds(next.at_ns))), epoch))
+    let violation = violation.with("fenced", format!("by epoch {epoch} at {}", Seconds(next.at_ns)));
+    Some(Unfenced { violation, epoch, at })
 }

@@ -9,8 +9,8 @@ use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use super::facts::{Check, Facts, Tallies};
+use crate::groups::advances::{Advances, REPLACED};
 use crate::groups::expiry::{EXPIRED, has_expired};
-use crate::groups::reads::{REPLACED, deleted_first};
 use crate::groups::steps::facts_of;
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
@@ -95,15 +95,24 @@ impl Pipeline<'_> {
         copied
     }
 
-    /// Why the offset behind a record may have been gone by `until`, although a transaction committed it.
-    fn exemption(&self, place: (&TopicPartition, Offset), by: usize, until: Time) -> Option<Reason> {
+    /// When the record was sent that a transaction has copied from this place.
+    fn input_sent_ns(&self, by: usize, (partition, offset): (&TopicPartition, Offset)) -> u64 {
+        let history = &self.facts.run.history;
+        let mut inputs = history.transactions[by].inputs.iter();
+        let input = inputs.find(|it| it.offset == offset && history.partitions[it.partition as usize] == *partition);
+        input.map_or(0, |input| history.sent_ns(input.value))
+    }
+
+    /// Why the offset behind a record may have been gone by `until`, although a transaction committed it. `sent_ns` is
+    /// when the oldest record was sent that has been copied from this place.
+    fn exemption(&self, place: (&TopicPartition, Offset), sent_ns: u64, by: usize, until: Time) -> Option<Reason> {
         let run = self.facts.run;
         let by = &run.history.transactions[by];
         let name = self.group;
         // A coordinator that went back does not fence the members that it has forgotten.
         let mut rollbacks = facts_of(run, name).rollbacks.iter();
         (has_expired(run, name, place.0, &(Time(by.began_ns)..=until)).then_some(EXPIRED))
-            .or_else(|| legally_lost(run, place.0, place.1, 0).then_some(REPLACED))
+            .or_else(|| legally_lost(run, place.0, place.1, sent_ns).then_some(REPLACED))
             .or_else(|| {
                 rollbacks.any(|it| it.took(by.began_ns, by.committed_ns.unwrap_or(until.0))).then_some(GROUP_CROSSED)
             })
@@ -117,7 +126,8 @@ impl Pipeline<'_> {
         // Offsets are deleted with their topic, and a coordinator may do that after the next topic has begun.
         let is_deleted =
             history.gone[index] && self.named_until[index] < again.began_ns || !is_first_of_its_name(&place.0.topic);
-        let exemption = self.exemption(place, first, Time(again.began_ns));
+        let sent_ns = self.input_sent_ns(first, place).min(history.sent_ns(input.value));
+        let exemption = self.exemption(place, sent_ns, first, Time(again.began_ns));
         if let Some(why) = exemption.or(is_deleted.then_some(INPUT_TOPIC_RECREATED)) {
             return tallies.of(Check::Once).exempt(1, why);
         }
@@ -142,7 +152,8 @@ impl Pipeline<'_> {
         let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
         let place = format!("{} is at offset {end}", self.group);
         for (offset, by) in copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?))) {
-            if let Some(why) = self.exemption((partition, offset), by, Time::NEVER) {
+            let sent_ns = self.input_sent_ns(by, (partition, offset));
+            if let Some(why) = self.exemption((partition, offset), sent_ns, by, Time::NEVER) {
                 tallies.of(Check::Once).exempt(1, why);
             } else {
                 let violation = Violation::of(COPY_WITHOUT_OFFSET).with_place("record", (partition, offset));
@@ -151,13 +162,13 @@ impl Pipeline<'_> {
         }
         let views =
             if run.setup.is_transacted(partition) { &run.read_back.committed } else { &run.read_back.partitions };
-        let deleted_first = deleted_first(run, self.group, index as u32);
+        let advances = Advances::new(run, self.group, index as u32);
         let records = views.get(partition).into_iter().flat_map(|view| &view.records);
         for (offset, value) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
             let exemption = (facts.keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
-                .or_else(|| legally_lost(run, partition, *offset, run.history.sent_ns(*value)).then_some(REPLACED))
+                .or_else(|| advances.replaced(*offset))
                 .or_else(|| facts.upsets[facts.writer(*value)?.0].map(upset_reason))
-                .or_else(|| deleted_first(*offset));
+                .or_else(|| advances.deleted_first(*offset, *value));
             tallies.of(Check::Once).count_violation(exemption, || {
                 Violation::of(OFFSET_WITHOUT_COPY)
                     .with_place("record", (partition, *offset))

@@ -10,7 +10,7 @@ use protocol::Offset;
 use protocol::run_time::Time;
 
 use super::facts::{Check, Facts, Tallies};
-use crate::groups::reads::REPLACED;
+use crate::groups::advances::REPLACED;
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
 use crate::lost::{ID_CROSSED, legally_lost};
@@ -38,7 +38,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     for (index, read) in reads.filter(|(_, read)| facts.run.setup.is_transacted(history.partition_of(*read))) {
         let before = positions.insert(read.reader(), (read.offset, read.value));
         let before = if facts.run.seeks.contains(&index) { None } else { before };
-        let wrong = too_early(facts, read).or_else(|| skipped(facts, before?.0, read));
+        let wrong = too_early(facts, read).or_else(|| skipped(facts, before?, read));
         let Some((blame, violation)) = wrong else {
             tallies.of(Check::Isolation).judged += 1;
             continue;
@@ -102,10 +102,12 @@ fn too_early(facts: &Facts<'_>, read: Read) -> Option<(Blame, Violation)> {
 
 /// A record between two reads that the consumer had to get. A consumer that passes the last stable offset either skips
 /// one, or reads it too early.
-fn skipped(facts: &Facts<'_>, before: Offset, read: Read) -> Option<(Blame, Violation)> {
+fn skipped(facts: &Facts<'_>, (before, value): (Offset, Value), read: Read) -> Option<(Blame, Violation)> {
     let history = &facts.run.history;
     let partition = history.partition_of(read);
     let reads_committed = history.reading_committed.contains(&read.load);
+    // An election explains the gap only if the consumer was reading the log that it lost.
+    let sent_ns = history.sent_ns(value).min(history.sent_ns(read.value));
     let between = facts.acknowledged.get(partition)?.range(before.plus(1).min(read.offset)..read.offset);
     let owed = between.filter_map(|(offset, send)| {
         let writer = if reads_committed { facts.writer(Value::Of(send.id)).map(|(index, _)| index) } else { None };
@@ -113,7 +115,7 @@ fn skipped(facts: &Facts<'_>, before: Offset, read: Read) -> Option<(Blame, Viol
         is_owed.then(|| {
             let exemption = (facts.keyed.may_be_gone(*send, *offset, Time(read.at_ns)).then_some(COMPACTED))
                 .or_else(|| facts.keyed.lost(*send, *offset))
-                .or_else(|| legally_lost(facts.run, partition, *offset, send.sent_ns).then_some(REPLACED));
+                .or_else(|| legally_lost(facts.run, partition, *offset, sent_ns).then_some(REPLACED));
             match writer {
                 Some(index) if exemption.is_none() => (*offset, Blame::Transaction(index)),
                 _ => (*offset, Blame::Log(exemption)),

@@ -2,8 +2,8 @@
 
 use history::sample::orders;
 use history::{
-    Bookmark, GroupAnswer, GroupEnd, GroupFacts, GroupInfo, Input, Keep, Loss, Retention, Takeover, Transaction, Upset,
-    UpsetBy, Value,
+    Bookmark, GroupAnswer, GroupEnd, GroupFacts, GroupInfo, Input, Keep, Loss, LossyElection, Retention, Rollback,
+    Takeover, Transaction, Upset, UpsetBy, Value,
 };
 use protocol::run_time::MILLISECOND as MS;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -226,15 +226,18 @@ fn a_transaction_hangs_only_for_its_own_loss_or_partitions() {
 
 #[test]
 fn a_replaced_producer_commits_only_if_the_next_epoch_was_lost() {
-    let judge = |lost: i16| {
+    let judge = |lost: i16, at_ns: u64| {
         let mut fixture = fixture(ALL);
         let history = fixture.run.history.to_mut();
         history.takeovers.push(Takeover { producer: (7, 3), at_ns: 50 });
         history.transactions[1].asked_ns = Some(51);
-        fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, lost), 49, UpsetBy::Loss));
+        history.transactions[1].committed_ns = Some(52);
+        fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, lost), at_ns, UpsetBy::Loss));
         fixture.exempted("C-TXN-FENCE")
     };
-    assert_eq!((judge(3), judge(2)), (Some(1), None));
+    assert_eq!(judge(3, 52), Some(1));
+    assert_eq!(judge(2, 52), None, "the epoch of the new producer was kept");
+    assert_eq!(judge(3, 53), None, "the loss came after the commit");
 }
 
 #[test]
@@ -258,4 +261,49 @@ fn an_offset_that_expired_is_evaluated_by_what_it_was() {
     };
     assert_eq!((judge(Some(1), false), judge(Some(2), false), judge(None, false)), (Some(0), None, None));
     assert_eq!(judge(None, true), Some(1));
+}
+
+#[test]
+fn a_rollback_exempts_no_offset_of_a_later_transaction() {
+    let exempted = |lost_ns: u64| {
+        let mut fixture = fixture(ALL);
+        let facts = fixture.run.group_facts.entry("marks".to_owned()).or_default();
+        facts.rollbacks.push(Rollback::new(lost_ns, lost_ns, lost_ns));
+
+        let transaction = &mut fixture.run.history.to_mut().transactions[1];
+        transaction.began_ns = 50;
+        transaction.bookmark = Some(Bookmark {
+            group: "marks".into(),
+            partition: orders(),
+            written: Offset(1),
+            overwritten: None,
+            found: Some(None),
+        });
+        fixture.exempted("C-TXN-ATOM")
+    };
+    assert_eq!(exempted(50), Some(1));
+    assert_eq!(exempted(49), None);
+}
+
+#[test]
+fn an_election_exempts_no_copy_of_a_record_that_was_sent_after_it() {
+    // Every record is sent at 1. The first transaction copies offset 0.
+    let violated_rule = |second_input: u64, elected_ns: u64| {
+        let mut fixture = fixture(ALL);
+        let run = &mut fixture.run;
+        let name = "copiers".to_owned();
+        run.history.to_mut().loads[0].group = Some(GroupInfo { name: name.clone(), is_modern: false, session_ns: 1 });
+        let offsets = Some([(orders(), (Offset(1), LeaderEpoch::NONE))].into());
+        run.groups.push(GroupEnd { name, asked_ns: 0, offsets, answer: GroupAnswer::None });
+        run.history.to_mut().transactions[0].inputs = vec![input(0)];
+        run.history.to_mut().transactions[1].inputs = vec![input(second_input)];
+
+        let election = LossyElection::new(LeaderEpoch(2), Offset(0)..Offset(4), elected_ns, true);
+        run.log_facts.to_mut().of_mut(&orders()).elections.push(election);
+        fixture.violated_rule("C-EOS")
+    };
+    assert_eq!(violated_rule(0, 1), None);
+    assert_eq!(violated_rule(0, 0).as_deref(), Some("exactly-once/copied-twice"));
+    assert_eq!(violated_rule(1, 1), None);
+    assert_eq!(violated_rule(1, 0).as_deref(), Some("exactly-once/copy-without-offset"));
 }

@@ -315,7 +315,9 @@ impl Writer<'_> {
             for start in &facts.starts {
                 self.begin("log_start").field("node", start.node.0).partition(partition);
                 self.field("offset", start.offset.0).field("at_ns", start.at_ns);
-                self.maybe("end", start.end.map(|end| end.0)).done()?;
+                self.maybe("end", start.end.map(|end| end.0));
+                self.maybe("requested_below", start.requested_below.map(|below| below.0));
+                self.maybe("retention", start.retention.map(|limits| [limits.ms, limits.bytes])).done()?;
             }
             for (at_ns, below) in &facts.cleanings {
                 self.begin("compaction").partition(partition).field("below", below.0).field("at_ns", *at_ns).done()?;

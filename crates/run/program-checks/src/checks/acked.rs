@@ -36,7 +36,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     for send in view.own_sends().filter(|send| send.acked_at().is_some()) {
         let Some((write, outcome)) = view.write_of(send) else { continue };
         let log = &view.traffic.logs[send.log];
-        let setting = match log.why_unsafe() {
+        let setting = match log.why_unsafe(write.epoch) {
             None if view.ending.keep == Keep::Nothing => Some("keep = \"nothing\""),
             setting => setting,
         };

@@ -81,7 +81,8 @@ pub(crate) struct Log {
     pub is_deleted: bool,
     /// The last partition epoch, with the replicas that had all committed records then.
     pub eligible: Option<(i32, Vec<NodeId>)>,
-    pub had_unclean_election: bool,
+    /// The last leader epoch that began with an unclean election.
+    pub unclean_epoch: Option<LeaderEpoch>,
     pub replicas: usize,
     pub min_isr: u32,
 }
@@ -97,7 +98,7 @@ impl Log {
             cleaned: 0,
             is_deleted: false,
             eligible: None,
-            had_unclean_election: false,
+            unclean_epoch: None,
             replicas: 0,
             min_isr: 0,
         }
@@ -205,10 +206,16 @@ impl Log {
         self.starts[..self.starts.partition_point(|(moved_at, _)| *moved_at <= at)].last().map_or(0, |it| it.1)
     }
 
-    /// The setting that lets it lose committed records.
-    pub const fn why_unsafe(&self) -> Option<&'static str> {
+    pub const fn had_unclean_election(&self) -> bool {
+        self.unclean_epoch.is_some()
+    }
+
+    /// The setting that lets it lose committed records that were written in this epoch.
+    pub fn why_unsafe(&self, written_in: LeaderEpoch) -> Option<&'static str> {
         match self {
-            Self { had_unclean_election: true, .. } => Some("unclean.leader.election.enable = true"),
+            Self { unclean_epoch: Some(epoch), .. } if written_in < *epoch => {
+                Some("unclean.leader.election.enable = true")
+            }
             Self { replicas: 1, .. } => Some("a single replica"),
             Self { min_isr: 1, .. } => Some("min.insync.replicas = 1"),
             _ => None,

@@ -75,6 +75,7 @@ impl Logs {
                 partition,
                 topic_id,
                 leader,
+                leader_epoch,
                 partition_epoch,
                 isr,
                 elr,
@@ -89,7 +90,9 @@ impl Logs {
                 let log = self.log(partition);
                 if log.eligible.as_ref().is_none_or(|(known, _)| *known < partition_epoch.0) {
                     let before = log.eligible.replace((partition_epoch.0, [&isr[..], elr, last_known_elr].concat()));
-                    log.had_unclean_election |= before.is_some_and(|it| !leader.is_none() && !it.1.contains(leader));
+                    if before.is_some_and(|it| !leader.is_none() && !it.1.contains(leader)) {
+                        log.unclean_epoch = Some(*leader_epoch);
+                    }
                     log.replicas = replicas.len();
                 }
             }

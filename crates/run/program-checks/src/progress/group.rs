@@ -174,7 +174,7 @@ fn partitions_to_read(view: ProgramView<'_>, group: &Group) -> Vec<LogId> {
     let mut partitions = Vec::new();
     for (id, log) in view.logs.all.iter().enumerate() {
         // After an unclean election a consumer may wait above the end of the log.
-        if log.is_deleted || log.had_unclean_election {
+        if log.is_deleted || log.had_unclean_election() {
             continue;
         }
         let is_subscribed = group.subscription.as_ref().map(|topics| topics.contains(log.topic()));

@@ -30,7 +30,7 @@ pub(super) fn state(watched: Watched<'_>, name: &str, queue: &Queue) -> Option<S
     let mut is_blocked = false;
     for (id, partition) in &queue.partitions {
         let log = &view.logs[*id];
-        if log.is_deleted || log.had_unclean_election || !membership.subscription.contains(log.topic()) {
+        if log.is_deleted || log.had_unclean_election() || !membership.subscription.contains(log.topic()) {
             continue;
         }
         let start = partition.start.max(log.start_at(wait.now)).max(log.cleaned);

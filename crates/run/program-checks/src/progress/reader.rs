@@ -28,7 +28,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
         fetched_at = fetched_at.max(Some(fetched.farthest.0)).max(fetched.stretches.last().map(|it| it.at));
         for (index, outcome) in log.tail(position.max(log.start_at(wait.now))) {
             is_blocked |= outcome == BatchOutcome::Open;
-            if outcome.is_visible() && log.writes[index].at < wait.since && !log.had_unclean_election {
+            if outcome.is_visible() && log.writes[index].at < wait.since && !log.had_unclean_election() {
                 unread += log.writes[index].records.len();
                 first.get_or_insert((log, position));
             }

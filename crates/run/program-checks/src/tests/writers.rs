@@ -81,6 +81,16 @@ fn the_loss_of_a_committed_record_is_that_of_a_setting_or_of_the_cluster() {
 }
 
 #[test]
+fn an_unclean_election_allows_no_loss_of_later_records() {
+    let mut lab = Lab::new(ACCEPTED);
+    lab.elect("orders", 0, false);
+    lab.send("orders", "a", Acked);
+    lab.say("accepted a");
+    lab.elect("orders", 0, true);
+    lab.assert_broken("acked-lost/by-cluster", "the cluster lost 1 committed record");
+}
+
+#[test]
 fn no_program_is_accused_beside_a_broken_cluster() {
     let mut lab = alone("");
     lab.elect("orders", 1, true);

@@ -1,11 +1,13 @@
 //! The checker of replication: its state, and which rule gets which event.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use check::{Judgement, Tally, shown};
 use collections::{SortedMap, SortedSet};
+use history::PartitionFacts;
 use history::hosts::{node_id, original_of};
-use history::{LogStart, PartitionFacts};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::observation::{ProcessEnd, ReplicaRole};
@@ -13,6 +15,7 @@ use runtime::{Fact, Observation};
 
 use crate::by_partition::ByPartition;
 use crate::checker::{Checker, Collected, Inspection, Visit};
+use crate::checks::replication::delete_requests::DeleteRequests;
 use crate::checks::replication::starts;
 use crate::event::{Stamped, StampedFact};
 use crate::known::Offset0;
@@ -72,6 +75,8 @@ pub(super) struct PartitionMemory {
     pub(super) forgotten: Vec<i64>,
     /// Below it the deleted batches were read. What compaction had taken from them, retention did not delete.
     pub(super) read_end: Offset0,
+    /// Below it a leader has deleted the records of the committed log for DeleteRecords.
+    pub(super) requested_below: Offset0,
     pub(super) expiries: Vec<Expiry>,
 }
 
@@ -79,11 +84,16 @@ impl PartitionMemory {
     /// An election has taken the offsets from this one on.
     fn forget_from(&mut self, from: Offset) {
         self.read_end = self.read_end.min(Offset0(from));
+        self.requested_below = self.requested_below.min(Offset0(from));
         let facts = &mut self.facts;
         facts.deleted.truncate(facts.deleted.partition_point(|(offset, _)| *offset < from));
         let passed = facts.deletion_of(from.plus(-1));
         facts.starts.retain(|start| start.offset < from);
-        facts.starts.extend(passed.map(|start| LogStart::new(start.node, from, start.at_ns)));
+        if let Some(mut start) = passed {
+            start.offset = from;
+            start.end = None;
+            facts.starts.push(start);
+        }
     }
 }
 
@@ -93,6 +103,9 @@ pub struct Replication {
     /// Deleted topics. Their replicas remove their logs at different times.
     pub(super) deleted: SortedSet<Str>,
     pub(super) starts: starts::Starts,
+    pub(super) delete_requests: DeleteRequests,
+    /// The properties file of each node that a state snapshot has shown.
+    pub(super) properties: SortedMap<NodeId, Arc<BTreeMap<String, String>>>,
     /// The time of the last event.
     pub(super) now: Time,
     /// The partition and the offsets that the last event has deleted, until they are read.
@@ -165,6 +178,11 @@ impl Replication {
             Observation::LogCleaned { end, .. } => self.partition(name).facts.cleanings.push((event.at_ns, end)),
             Observation::LogStart { from, to, .. } => {
                 self.check_moved_start(event, partition, from, to);
+                if let Some(replica) = partition.replica(event.node)
+                    && replica.current_role() == ReplicaRole::Leader
+                {
+                    self.note_requested_start(event, partition, replica.stored.leader_epoch, to);
+                }
                 self.note_deletion(model, event, partition, from..to);
             }
             Observation::Truncating { to, .. } | Observation::Truncated { to, .. } => self.starts.cut(event, name, to),
@@ -237,16 +255,25 @@ impl Checker for Replication {
             Observation::TopicDeleted { topic, .. } => {
                 self.deleted.insert(topic.clone());
             }
-            Observation::ProcessEnded { how, .. } => self.starts.ended(event.node, *how == ProcessEnd::Exited),
+            Observation::ProcessEnded { how, .. } => {
+                self.starts.ended(event.node, *how == ProcessEnd::Exited);
+                self.delete_requests.process_ended(&event.host);
+            }
             _ => {}
         }
     }
 
-    fn observe_superseded(&mut self, _: &Model, event: &Stamped) {
+    fn observe_superseded(&mut self, model: &Model, event: &Stamped) {
         match &event.what {
             Observation::Appended { partition, last, leader_epoch, .. } => {
                 let node = node_id(original_of(&event.host).unwrap_or(&*event.host));
                 self.partition(partition).superseded_ends.insert((node, *leader_epoch), last.plus(1));
+            }
+            // It may still lead and have followers. Its epoch is not known, so no election limits the deletion.
+            Observation::LogStart { partition, to, .. } => {
+                if let Some(partition) = model.partitions.get(partition) {
+                    self.note_requested_start(event, partition, LeaderEpoch(i32::MAX), *to);
+                }
             }
             // Its disk may become that of the node again.
             Observation::LogCleaned { partition, end } => {
@@ -258,6 +285,7 @@ impl Checker for Replication {
     }
 
     fn observe_fact(&mut self, model: &Model, fact: &StampedFact) {
+        self.delete_requests.observe(fact);
         match &fact.what {
             Fact::ProducerExpired { partition, id, .. } => {
                 if let Some(partition) = model.partitions.get(partition) {
@@ -273,7 +301,13 @@ impl Checker for Replication {
         match inspection {
             Inspection::BeforeStart(disk) => self.before_start(disk),
             Inspection::BeforeDeletion(disk) => self.read_deleted(model, disk),
-            _ => {}
+            Inspection::Snapshot(snapshot) => {
+                for host in &snapshot.hosts {
+                    let node = node_id(original_of(&host.host).unwrap_or(&*host.host));
+                    self.properties.insert(node, Arc::clone(&host.properties));
+                }
+            }
+            Inspection::BeforeTrim(_) => {}
         }
     }
 

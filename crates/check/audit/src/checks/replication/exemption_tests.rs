@@ -5,10 +5,12 @@ use std::sync::Arc;
 use check::Judgement;
 use check::lost::{FROM_DISK, UNCLEAN};
 use history::{Keep, Setup};
+use protocol::messages::DeleteRecordsRequest;
+use protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use protocol::run_time::SECOND;
-use protocol::{LeaderEpoch, NodeId, Offset};
+use protocol::{ApiKey, LeaderEpoch, Message, NodeId, Offset};
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
-use runtime::{Fact, Observation};
+use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
 use crate::checks::replication::checker::{OTHER_DISK, Replication};
 use crate::event::{Stamped, StampedFact};
@@ -381,4 +383,79 @@ fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_e
     assert_eq!(committed_up_to(3, 1, ReplicaRole::Leader), None);
     assert_eq!(committed_up_to(4, 3, ReplicaRole::Leader), None);
     assert_eq!(committed_up_to(4, 1, ReplicaRole::Follower), None);
+}
+
+fn observe_message(fixture: &mut StreamFixture, node: i32, what: Fact) {
+    let host = Arc::from(format!("b{node}"));
+    fixture.auditor.observe_fact(StampedFact::new(fixture.next, fixture.next, host, NodeId(node), what));
+}
+
+/// A DeleteRecords request for `orders/0`. In a response, only the request that it answers matters.
+fn deletion_message(offset: i64, answers: Option<Arc<WireMessage>>) -> Arc<WireMessage> {
+    let partitions = vec![DeleteRecordsPartition { offset, ..Default::default() }];
+    let topics = vec![DeleteRecordsTopic { name: orders().topic, partitions, ..Default::default() }];
+    let body = DeleteRecordsRequest { topics, ..Default::default() }.to_chunks(0).expect("a valid request");
+    let frame = Frame { api: ApiKey::DeleteRecords, is_answer: answers.is_some(), bytes: body.len() };
+    let mut message = WireMessage::new(&Outgoing::new(frame, 0, 1, &body), Route::default(), 0);
+    message.request = answers;
+    Arc::new(message)
+}
+
+fn read_deletion(fixture: &mut StreamFixture, node: i32, offset: i64) -> Arc<WireMessage> {
+    let request = deletion_message(offset, None);
+    observe_message(fixture, node, Fact::MessageRead(Arc::clone(&request)));
+    request
+}
+
+fn raise_start(fixture: &mut StreamFixture, node: i32) {
+    fixture.emit(node, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(2) });
+}
+
+/// Below which offset the last move of a log start counts as requested.
+fn requested_below(mut fixture: StreamFixture) -> Option<i64> {
+    fixture.auditor.gather_facts(&mut fixture.run);
+    let start = fixture.run.crashes.log_facts.of(&orders()).deletion_of(Offset(1))?;
+    Some(start.requested_below?.0)
+}
+
+#[test]
+fn a_log_start_is_requested_only_while_its_leader_handles_that_request() {
+    let requested = |reader, offset, is_answered, raiser| {
+        let mut fixture = two_records(Setup::default(), false);
+        let request = read_deletion(&mut fixture, reader, offset);
+        if is_answered {
+            observe_message(&mut fixture, reader, Fact::MessageWritten(deletion_message(offset, Some(request))));
+        }
+        raise_start(&mut fixture, raiser);
+        requested_below(fixture)
+    };
+    assert_eq!(requested(1, 2, false, 1), Some(2));
+    assert_eq!(requested(1, -1, false, 1), Some(2), "-1 stands for the high watermark");
+    assert_eq!(requested(1, 1, false, 1), Some(0), "it asked for less");
+    assert_eq!(requested(1, 2, true, 1), Some(0), "it was answered before");
+    assert_eq!(requested(2, 2, false, 1), Some(0), "another node has read it");
+    assert_eq!(requested(2, 2, false, 2), Some(0), "a follower does not delete on request");
+}
+
+#[test]
+fn a_deletion_does_not_reach_the_records_that_a_later_leader_has_at_its_offsets() {
+    for is_before_election in [true, false] {
+        let mut fixture = two_records(Setup::default(), true);
+        read_deletion(&mut fixture, 1, 2);
+        if is_before_election {
+            raise_start(&mut fixture, 1);
+        }
+
+        // Node 3 lacks offset 1, and writes another record there.
+        fixture.commit(3, 2, &[3]);
+        fixture.role(3, ReplicaRole::Leader, 3, 1);
+        fixture.append(3, 1, 3, 0xcc);
+        fixture.high_watermark(3, ReplicaRole::Leader, 3, 2, &[3]);
+        if !is_before_election {
+            raise_start(&mut fixture, 1);
+        }
+
+        raise_start(&mut fixture, 3);
+        assert_eq!(requested_below(fixture), Some(1), "before the election: {is_before_election}");
+    }
 }

@@ -8,16 +8,35 @@ use std::ops::Range;
 use collections::{SortedMap, SortedSet, StableSort};
 use history::topics::{name_of, named};
 use history::{ClientId, LogFacts, LogStart, SendOutcome, Value};
-use protocol::{Offset, TopicPartition};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::checks::replication::checker::Replication;
 use crate::disk::{reader, records};
 use crate::event::Stamped;
 use crate::model::Model;
+use crate::model::metadata::settings::Settings;
 use crate::model::partition::Partition;
 use crate::run_end::{HostDisk, RunEnd};
 
 impl Replication {
+    /// The leader of an epoch has raised its log start. Records that as a deletion if a request has asked for it.
+    pub(super) fn note_requested_start(
+        &mut self,
+        event: &Stamped,
+        partition: &Partition,
+        epoch: LeaderEpoch,
+        start: Offset,
+    ) {
+        if !self.delete_requests.ask_for(&event.host, &partition.name, start) {
+            return;
+        }
+
+        // A replaced leader deletes its own records, and not those that its successors have at the same offsets.
+        let shared_end = partition.committed.losses_after(epoch).fold(start, |end, loss| end.min(loss.offsets.start));
+        let below = &mut self.partitions.of(&partition.name).requested_below.0;
+        *below = shared_end.max(*below);
+    }
+
     /// A replica's log start has passed these offsets.
     pub(super) fn note_deletion(
         &mut self,
@@ -39,6 +58,11 @@ impl Replication {
         if known.facts.starts.last().is_none_or(|last| last.offset < offsets.end) {
             let mut start = LogStart::new(event.node, offsets.end, event.at_ns);
             start.end = Some(replica.stored.end);
+            start.requested_below = Some(known.requested_below.0);
+            if let Some(file) = self.properties.get(&event.node).filter(|_| !model.metadata.is_unknown) {
+                let settings = Settings::new(&model.metadata, event.node, file);
+                start.retention = Some(settings.of_topic(name_of(&partition.name.topic)).lowest_retention());
+            }
             known.facts.starts.push(start);
         }
         let offsets = offsets.start.max(known.read_end.0)..offsets.end.min(log.committed_end.0);

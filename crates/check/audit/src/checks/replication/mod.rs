@@ -10,13 +10,14 @@
 //! | `start`, `starts` | C-START |
 //! | `isr` | a leader expands and shrinks its ISR at the right time |
 //! | `assignments`, `catch_up` | replicas take their roles, and followers catch up |
-//! | `facts` | nothing: it collects facts about logs for the black-box checks |
+//! | `facts`, `delete_requests` | nothing: they collect facts about logs for the black-box checks |
 
 pub(crate) mod acks_one;
 pub(crate) mod assignments;
 pub(crate) mod catch_up;
 pub(crate) mod checker;
 pub(crate) mod complete;
+mod delete_requests;
 pub(crate) mod duplicate;
 #[cfg(test)]
 mod exemption_tests;

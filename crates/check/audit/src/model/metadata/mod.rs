@@ -27,6 +27,8 @@ pub struct Configs {
     pub values: BTreeMap<Str, Str>,
     /// The largest number that each key has had.
     pub largest: SortedMap<Str, i64>,
+    /// The smallest number that each key has had. Negative ones do not count, since they stand for no limit.
+    pub smallest: SortedMap<Str, u64>,
     pub changed: i64,
 }
 
@@ -127,6 +129,10 @@ impl Metadata {
                         if let Ok(number) = value.trim().parse::<i64>() {
                             let largest = configs.largest.entry(it.name.clone()).or_insert(number);
                             *largest = number.max(*largest);
+                        }
+                        if let Ok(number) = value.trim().parse::<u64>() {
+                            let smallest = configs.smallest.entry(it.name.clone()).or_insert(number);
+                            *smallest = number.min(*smallest);
                         }
                     }
                 }

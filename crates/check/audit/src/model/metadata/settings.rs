@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use history::Retention;
 use protocol::NodeId;
 
 use crate::model::metadata::{Configs, Metadata};
@@ -10,7 +11,13 @@ use crate::model::metadata::{Configs, Metadata};
 /// A longer time never ends in a run. With this limit sums do not overflow.
 const LONGEST_MS: i64 = 365 * 24 * 3_600_000;
 
+/// No log reaches a higher limit of its age or size, and a history file cannot hold much more.
+const HIGHEST_LIMIT: u64 = 1 << 53;
+
 const WEEK_MS: i64 = 7 * 24 * 3_600_000;
+
+/// The properties that stand in for `log.retention.ms`, each with its unit in ms.
+const RETENTION_UNITS: &[(&str, i64)] = &[("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)];
 
 pub fn millis(ms: i64) -> Duration {
     Duration::from_millis(ms.clamp(0, LONGEST_MS).unsigned_abs())
@@ -83,6 +90,21 @@ impl<'a> Settings<'a> {
         millis(of_brokers.chain(of_topic).fold(of_file, |longest, ms| longest.max(*ms)))
     }
 
+    /// The lowest retention limits that the topic can have had so far. A node may not have applied the last change.
+    pub fn lowest_retention(&self) -> Retention {
+        let lowest = |key: &str, name: &str, default: i64| {
+            let of_file = self.file.get(name).and_then(|text| text.trim().parse().ok()).unwrap_or(default);
+            let of_topic = self.topic.and_then(|configs| configs.smallest.get(key));
+            let of_brokers = self.brokers.iter().flatten().filter_map(|configs| configs.smallest.get(name));
+            let all = of_brokers.chain(of_topic).copied().chain(u64::try_from(of_file).ok());
+            all.min().filter(|limit| *limit <= HIGHEST_LIMIT)
+        };
+        Retention {
+            ms: lowest("retention.ms", "log.retention.ms", self.in_units(RETENTION_UNITS)),
+            bytes: lowest("retention.bytes", "log.retention.bytes", -1),
+        }
+    }
+
     /// After this time a node gives up a request to another broker.
     pub fn request_timeout(&self) -> Duration {
         self.time("request.timeout.ms", 30_000).max(2 * self.fetch_wait())
@@ -101,7 +123,7 @@ impl<'a> Settings<'a> {
     pub fn log(&self) -> LogSettings {
         let policy = self.inherited_text("cleanup.policy", "log.cleanup.policy").unwrap_or("delete");
         let is_compacted = policy.contains("compact");
-        let retention_ms = self.in_units(&[("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)]);
+        let retention_ms = self.in_units(RETENTION_UNITS);
         let segment_ms = self.inherited("segment.ms", "log.roll.ms", self.in_units(&[("log.roll.hours", 3_600_000)]));
         let segment_bytes = self.inherited("segment.bytes", "log.segment.bytes", 1 << 30);
         let max_lag_ms = self.inherited("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms", i64::MAX);
@@ -152,4 +174,22 @@ pub struct LogSettings {
     pub delete_delay: Duration,
     pub min_isr: usize,
     pub is_throttled: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lowest_retention_counts_the_file_and_every_value_so_far() {
+        let file = [("log.retention.minutes".to_owned(), "2".to_owned())].into();
+        let lowest = |metadata: &Metadata| Settings::new(metadata, NodeId(1), &file).of_topic("t").lowest_retention();
+        let mut metadata = Metadata::default();
+        assert_eq!(lowest(&metadata), Retention { ms: Some(120_000), bytes: None });
+
+        metadata.of_topics.entry("t".into()).or_default().smallest.insert("retention.ms".into(), 500);
+        metadata.of_topics.entry("other".into()).or_default().smallest.insert("retention.ms".into(), 1);
+        metadata.of_brokers.entry("".into()).or_default().smallest.insert("log.retention.bytes".into(), 9);
+        assert_eq!(lowest(&metadata), Retention { ms: Some(500), bytes: Some(9) });
+    }
 }

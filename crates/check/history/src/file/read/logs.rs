@@ -8,6 +8,7 @@ use crate::file::fields::{Field, Fields, Read};
 use crate::file::words::{FORGETTINGS, PREMISES};
 use crate::log_facts::{ForgottenProducer, LogFacts, LogStart, LossyElection, PartitionFacts, WrongClock};
 use crate::premises::MissingPremise;
+use crate::setup::Retention;
 
 /// The facts of the line's partition.
 fn facts<'r>(reader: &'r mut Reader, fields: &Fields<'_>) -> Read<&'r mut PartitionFacts> {
@@ -49,9 +50,17 @@ pub fn start(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         offset: fields.need("offset")?.offset()?,
         at_ns: reader.time(fields.need("at_ns")?)?,
         end: fields.maybe("end", Field::offset)?,
+        requested_below: fields.maybe("requested_below", Field::offset)?,
+        retention: fields.maybe("retention", retention)?,
     };
     facts(reader, fields)?.starts.push(start);
     Ok(())
+}
+
+fn retention(field: Field<'_>) -> Read<Retention> {
+    let limits = field.tuple("`[retention.ms, retention.bytes]`")?;
+    let [ms, bytes] = limits.map(|limit| limit.unless_negative().map(Field::amount).transpose());
+    Ok(Retention { ms: ms?, bytes: bytes? })
 }
 
 pub fn compaction(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {

@@ -12,13 +12,15 @@
 //! and [`markers`] those that have begun to expire too early.
 //!
 //! Kafka violates the last guarantee for a replica that fetches the offset of a tombstone only after its time: it may
-//! keep the old value. Such a fetch exempts that key.
+//! keep the old value. Such a fetch exempts that key in the replica's log, and in all logs once the replica has led.
 
 pub(crate) mod cleanings;
 pub(crate) mod leftovers;
 pub(crate) mod markers;
 #[cfg(test)]
 mod tests;
+
+use std::cell::Cell;
 
 use check::age::is_due;
 use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
@@ -41,6 +43,7 @@ use crate::disk::records;
 use crate::event::{self, Stamped};
 use crate::known::{self, Offset0};
 use crate::model::Model;
+use crate::model::partition::committed::CommittedState;
 use crate::run_end::{HostDisk, RunEnd};
 
 check::rules! {
@@ -83,6 +86,12 @@ impl Append {
     /// Whether a node may have got this offset from a log that compaction had passed.
     fn is_late_copy(&self, node: NodeId, offset: Offset) -> bool {
         self.node == node && (self.from..self.to.min(self.cleaned)).contains(&offset)
+    }
+
+    /// Whether a node's log may stem from the log with this append. `states` are those of the partition.
+    fn may_have_reached(&self, node: NodeId, states: &[CommittedState]) -> bool {
+        let current = states.partition_point(|state| state.at <= self.at).saturating_sub(1);
+        self.node == node || states[current..].iter().any(|state| state.leader == self.node)
     }
 }
 
@@ -138,11 +147,17 @@ impl Compaction {
         }
         let disks = || run.disks.iter().filter(|disk| !model.is_down(disk.node));
         let black_box = run.black_box();
-        let may_have_missed =
-            |tombstone: SendRef<'_>, offset| may_have_missed(&self.got, &black_box, tombstone, offset);
+        // The node whose disk is being checked.
+        let holder = Cell::new(NodeId::NONE);
+        let may_have_missed = |tombstone: SendRef<'_>, offset| {
+            let states = model.committed_log(tombstone.partition).map_or(&[][..], |log| &log.states);
+            let mut late = late_fetches(&self.got, &black_box, tombstone, offset);
+            late.any(|append| append.may_have_reached(holder.get(), states))
+        };
         let mut judge = Judge::new(&black_box, &mut self.keeps_last, &mut self.tombstones, &may_have_missed);
         judge.read_back();
         for disk in disks() {
+            holder.set(disk.node);
             for log in compacted(&model.parsed_disks.get(disk, &run.setup), &run.setup) {
                 // A replica that lags may not have the later record of a key yet.
                 let read = run.read_back.partitions.get(&log.partition).filter(|read| log.end >= read.end);
@@ -209,12 +224,17 @@ impl Compaction {
     }
 }
 
-/// Whether a replica may have got no tombstone at this offset, because its time was over.
-fn may_have_missed(got: &Appends, run: &Run<'_>, tombstone: SendRef<'_>, offset: Offset) -> bool {
+/// The appends in which a replica may have got no tombstone at this offset, because its time was over.
+fn late_fetches<'a>(
+    got: &'a Appends,
+    run: &Run<'_>,
+    tombstone: SendRef<'_>,
+    offset: Offset,
+) -> impl Iterator<Item = &'a Append> {
     let kept_ms = run.setup.compacted(tombstone.partition).unwrap_or(0);
-    let is_over = |at: Time| is_due(run, None, tombstone.sent_ns..=at.0, at.0, kept_ms).is_some();
-    let mut got = got.get(tombstone.partition).into_iter().flatten();
-    got.any(|it| (it.from..it.to).contains(&offset) && is_over(it.at))
+    let is_over = move |at: Time| is_due(run, None, tombstone.sent_ns..=at.0, at.0, kept_ms).is_some();
+    let got = got.get(tombstone.partition).into_iter().flatten();
+    got.filter(move |it| (it.from..it.to).contains(&offset) && is_over(it.at))
 }
 
 /// The sound logs of compacted topics.

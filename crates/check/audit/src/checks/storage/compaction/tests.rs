@@ -72,18 +72,23 @@ fn tombstones_stay_for_their_time() {
 
 #[test]
 fn a_replica_may_miss_a_tombstone_that_is_gone() {
-    let story = |at: u64| {
+    // Node 3 leads first, and fetches the tombstone's offset later. The final read has the old value.
+    let story = |at: u64, last_leader: i32| {
         let mut fixture = run(&[(1, 0, false, 1), (1, 1, true, 20), (2, 2, false, 3)], &[0, 2]);
+        fixture.commit(3, 1, &[1, 2, 3]);
+        fixture.commit(1, 2, &[1, 2]);
         fixture.next = at * SECOND;
         let base = Offset(1);
         let last = Offset(2);
         let leader_epoch = LeaderEpoch(1);
         fixture
             .emit(3, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer: None });
+        fixture.commit(last_leader, 3, &[1, 2, 3]);
         fixture.violated_rule("C-CMP-TOMB")
     };
-    assert_eq!(story(25).as_deref(), Some("tombstones/old-value-back"));
-    assert_eq!(story(31), None);
+    assert_eq!(story(31, 3), None);
+    assert_eq!(story(25, 3).as_deref(), Some("tombstones/old-value-back"));
+    assert_eq!(story(31, 2).as_deref(), Some("tombstones/old-value-back"), "nobody has read from node 3 since");
 }
 
 #[test]
