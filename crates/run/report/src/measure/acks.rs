@@ -55,7 +55,7 @@ fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(SendRef
         let may_await_commit = send.acks != -1 && logs.stuck.contains(send.partition);
         match back.partitions.get(send.partition) {
             _ if there => row.there += 1,
-            Some(read) if offset.is_some_and(|offset| offset < read.start) => row.deleted += 1,
+            Some(read) if offset.is_some_and(|offset| logs.is_deleted(send, offset, read.start)) => row.deleted += 1,
             Some(read) if may_await_commit && offset.is_some_and(|offset| offset >= read.end) => row.unread += 1,
             Some(read) if read.incomplete.is_none() => {}
             _ => row.unread += 1,
@@ -66,7 +66,9 @@ fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(SendRef
 
 #[cfg(test)]
 mod tests {
-    use history::PartitionRead;
+    use std::borrow::Cow;
+
+    use history::{Deletion, PartitionRead, Run, sample};
     use protocol::Offset;
 
     use super::*;
@@ -92,6 +94,36 @@ mod tests {
             send.acks = -1;
         });
         assert!(count(&history, &back, &Logs::of(&history, &back)).is_empty());
+    }
+
+    /// The lost records of a run whose only record is sent at 10, and is below the log's start at 30.
+    fn lost_records(deletion_answered_ns: u64, election_ns: Option<u64>, final_start: i64) -> u64 {
+        let mut history = sample::history();
+        history.sends.push(history::Send { sent_ns: 10, ..sample::send(0, 1, SendOutcome::Ok(Offset(0))) });
+        let answered_ns = Some(deletion_answered_ns);
+        history.deletions.push(Deletion { partition: sample::orders(), below: Offset(1), answered_ns });
+        let mut run = Run::default();
+        run.history = Cow::Owned(history);
+        let read = PartitionRead::new(Offset(final_start), Offset(final_start));
+        run.read_back.to_mut().partitions.insert(sample::orders(), read);
+
+        let mut logs = Logs::of(&run.history, &run.read_back);
+        logs.removed[0].start.raise(30, Offset(1));
+        if let Some(at_ns) = election_ns {
+            logs.removed[0].lost.add(11, Offset(0), Offset(0), at_ns);
+        }
+        logs.find_lost_below_start(&run);
+        count(&run.history, &run.read_back, &logs)[0].gone()
+    }
+
+    #[test]
+    fn a_missing_record_is_lost_unless_a_deletion_took_it_first() {
+        assert_eq!(lost_records(30, None, 1), 0);
+        assert_eq!(lost_records(9, None, 1), 1, "the deletion had ended before the record was sent");
+        for final_start in [0, 1] {
+            assert_eq!(lost_records(30, Some(30), final_start), 0);
+            assert_eq!(lost_records(30, Some(29), final_start), 1, "an election had lost the record before");
+        }
     }
 
     #[test]

@@ -1,10 +1,12 @@
 //! What happened to the logs of a run. It explains why a consumer never got a record.
 
+use std::cell::LazyCell;
 use std::ops::Range;
 
+use check::fate::{RecordOutcome, RecordOutcomes};
 use collections::{SortedMap, SortedSet};
 use history::topics::is_first_of_its_name;
-use history::{History, PartitionRead, ReadBack, SendOutcome, SendRef};
+use history::{History, PartitionRead, ReadBack, Run, SendOutcome, SendRef};
 use protocol::{Offset, TopicPartition};
 
 const NO_PLACE: u32 = u32::MAX;
@@ -72,6 +74,12 @@ pub(crate) struct Removed {
 }
 
 impl Removed {
+    /// Whether the log's start had passed a record when an election lost it. `None` if no election lost it.
+    fn was_deleted_before_loss(&self, send: SendRef<'_>, offset: Offset) -> Option<bool> {
+        let lost_ns = self.lost.lost_ns(send, offset)?;
+        Some(self.start.passed(offset).is_some_and(|passed_ns| (send.sent_ns..=lost_ns).contains(&passed_ns)))
+    }
+
     /// Whether a replica had compacted the log beyond this offset by then.
     pub(crate) fn has_compacted(&self, offset: Offset, at_ns: u64) -> bool {
         self.compacted.passed(offset).is_some_and(|cleaned| cleaned <= at_ns)
@@ -89,6 +97,8 @@ pub struct Logs {
     kept_from: Vec<Offset>,
     /// By partition.
     pub(crate) removed: Vec<Removed>,
+    /// The sends whose offsets are below the final log start, although neither retention nor DeleteRecords took them.
+    lost_below_start: SortedSet<u64>,
     /// The partitions that had not recovered at the end. Their leaders may hold records above the high watermark.
     pub(crate) stuck: SortedSet<TopicPartition>,
     /// When the end of the run made consumers drop their work. What they read from then on was not processed.
@@ -114,6 +124,7 @@ impl Logs {
         Self {
             places: history.sends.iter().map(|send| indexes.get(send.partition).copied().unwrap_or(NO_PLACE)).collect(),
             kept,
+            lost_below_start: SortedSet::new(),
             stuck: SortedSet::new(),
             kept_from: finals.iter().map(|read| read.map_or(Offset(0), |read| read.start)).collect(),
             removed: removed.collect(),
@@ -143,6 +154,39 @@ impl Logs {
                 self.removed[place as usize].lost.add(send.done_ns, offset, offset, *at_ns);
             }
         }
+    }
+
+    /// Finds the acknowledged records that were lost although the log's start has passed their offsets: they were
+    /// deleted before they were due, or an election had lost them by then. Call it after everything else was added.
+    pub fn find_lost_below_start(&mut self, run: &Run<'_>) {
+        let outcomes = LazyCell::new(|| RecordOutcomes::new(run));
+        for (id, send) in run.history.sends.iter().enumerate() {
+            let (SendOutcome::Ok(offset), Some(place)) = (send.outcome, self.place(id)) else { continue };
+            if offset.is_none() || offset >= self.kept_from[place as usize] {
+                continue;
+            }
+
+            let is_lost = match outcomes.of(send, offset) {
+                RecordOutcome::There => false,
+                RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => true,
+                RecordOutcome::Exempted(_) => {
+                    self.removed[place as usize].was_deleted_before_loss(send, offset) == Some(false)
+                }
+            };
+            if is_lost {
+                self.lost_below_start.insert(send.id);
+            }
+        }
+    }
+
+    /// Whether retention or DeleteRecords has removed a record. `final_start` is the start of its log in the end, which
+    /// an unclean election may have moved back.
+    pub(crate) fn is_deleted(&self, send: SendRef<'_>, offset: Offset, final_start: Offset) -> bool {
+        if offset < final_start {
+            return !self.lost_below_start.contains(&send.id);
+        }
+        let Some(place) = self.place(send.id as usize) else { return false };
+        self.removed[place as usize].was_deleted_before_loss(send, offset) == Some(true)
     }
 
     /// The index of a send's partition.

@@ -312,6 +312,7 @@ fn logs(run: &Run<'_>, view: &ClusterView, deleted_ns: &[Option<u64>]) -> Logs {
         }
     }
     logs.add_elections(&run.history, &elections);
+    logs.find_lost_below_start(run);
     logs
 }
 
