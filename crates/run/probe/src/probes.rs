@@ -87,6 +87,7 @@ pub const PROBES: &[Probe] = &[
     probe("follower_diverged", "a follower learned that its log diverges from its leader's"),
     probe("follower_truncated", "a follower truncated its log"),
     probe("follower_restarted", "a follower discarded its log and resumed at the leader's log start offset"),
+    probe("follower_restarted_below_own_start", "a follower resumed at a lower log start offset than its own"),
     probe("follower_high_watermark_fell", "a follower lowered its high watermark to match its leader's"),
     probe("fetch_session_evicted", "a broker evicted a fetch session to make room for another"),
     probe("fetch_session_refused", "a broker had no room for a fetch session"),

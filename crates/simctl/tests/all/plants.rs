@@ -283,6 +283,13 @@ fn a_reassignment_must_wait_for_its_replicas() {
 }
 
 #[test]
+fn a_follower_must_copy_new_records_below_its_own_log_start() {
+    for seed in ["1", "2", "3"] {
+        finds("empty_follower_keeps_start", "regressions/follower-starts-above-leader", seed, "acked-durable");
+    }
+}
+
+#[test]
 fn the_swarm_finds_bugs_of_each_part() {
     let out = tempfile::tempdir().expect("a folder");
     let mut command = crate::program::with_full_output();

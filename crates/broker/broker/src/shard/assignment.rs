@@ -189,6 +189,7 @@ impl Shard {
                         hosted.machine.note_offline(*node);
                     }
                 }
+                hosted.machine.note_elr(&registration.elr);
                 hosted.run(&mut self.ctx, Event::Metadata(state(registration)));
             }
             Some(Slot::Opening { .. } | Slot::Failed) => {}
@@ -310,6 +311,7 @@ impl Shard {
         if hosted.log.config().compacted {
             self.cleaner.configure(&image);
         }
+        hosted.machine.note_elr(image.partition(id).map_or(&[], |registration| &registration.elr));
         self.slots.insert(id, Slot::Open(Box::new(hosted), waiting));
         if let Some(stopping) = &mut self.stopping {
             return stopping.close(id);

@@ -5,7 +5,7 @@
 //! | busy | its log has completed the last append. No Fetch is sent while a partition is busy, because the leader might delay the response without this partition |
 //! | ready | it is fetched, in turn |
 //! | resting after an error or a failed request | `replica.fetch.backoff.ms` has passed |
-//! | out of range | the range of the leader's log is known |
+//! | out of range, or without a fetch offset | the range of the leader's log is known |
 //! | failed because it is fenced, its storage failed, or the leader's responses are invalid | it has a new leader epoch |
 //!
 //! Only one Fetch is in flight at a time. Partitions that returned data move to the end of the order, so that every
@@ -81,8 +81,7 @@ pub enum FetcherEvent<K> {
     Refused(ErrorCode),
     /// The Fetch failed: no connection, a timeout.
     Failed,
-    /// The log now fits the leader's range, which was requested after OFFSET_OUT_OF_RANGE, or the request for the range
-    /// failed.
+    /// The log now fits the leader's range, or the request for the range failed.
     Ranged {
         partition: K,
         /// Whether the range is known.
@@ -443,6 +442,19 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         self.next_rank
     }
 
+    /// Asks for the range of the leader's log for each partition that has no fetch offset, instead of fetching it.
+    fn ask_for_ranges(&mut self, out: &mut Vec<FetcherEffect<K>>) {
+        let without_offset = |partition: &K| {
+            let position = self.partitions[partition].wanted().filter(|position| position.offset.is_none())?;
+            Some(FetchPart { partition: *partition, position })
+        };
+        let parts: Vec<FetchPart<K>> = self.listed.values().filter_map(without_offset).collect();
+        for part in parts {
+            self.change(part.partition, |followed| followed.state = State::OutOfRange);
+            out.push(FetcherEffect::AskRange(part));
+        }
+    }
+
     fn maybe_send(&mut self, now: Now, out: &mut Vec<FetcherEffect<K>>) {
         if self.in_flight {
             return;
@@ -452,6 +464,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         {
             self.change(partition, |followed| followed.state = State::Fetching);
         }
+        self.ask_for_ranges(out);
         // Every partition that is ready is listed or in the session.
         if self.busy > 0 || self.listed.is_empty() && self.session.len() == 0 {
             return;

@@ -246,3 +246,20 @@ fn a_mistrusted_partition_waits_for_the_next_epoch() {
     source.follow(0, 2, Some(0));
     assert_eq!(source.sent(), Some(vec![0]));
 }
+
+#[test]
+fn a_partition_without_a_fetch_offset_asks_for_the_leaders_range_until_it_gets_it() {
+    let asks = [FetcherEffect::AskRange(FetchPart { partition: 0, position: position(1, Offset::NONE.0) })];
+    let mut source = Source::new(0);
+    source.follow(0, 1, Some(Offset::NONE.0));
+    assert_eq!(std::mem::take(&mut source.out), asks);
+
+    source.step(0, FetcherEvent::Ranged { partition: 0, known: false });
+    assert_eq!(source.out, []);
+    source.step(1000, FetcherEvent::Tick);
+    assert_eq!(std::mem::take(&mut source.out), asks);
+
+    source.follow(0, 1, Some(10));
+    source.step(1000, FetcherEvent::Ranged { partition: 0, known: true });
+    assert_eq!(source.sent(), Some(vec![0]));
+}

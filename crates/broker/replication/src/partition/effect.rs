@@ -100,7 +100,7 @@ pub enum Role {
 pub struct FetchPosition {
     pub leader: NodeId,
     pub leader_epoch: LeaderEpoch,
-    /// The end of the follower's log.
+    /// The end of the follower's log; [`Offset::NONE`] if the follower first needs the range of the leader's log.
     pub offset: Offset,
     /// The epoch of the last batch in the follower's log; [`LeaderEpoch::NONE`] if the log is empty.
     pub last_fetched_epoch: LeaderEpoch,

@@ -5,8 +5,16 @@
 //! nothing else of it.
 //!
 //! A leader has no epochs below its log start, so it cannot compare a log that ends there. Such a log is emptied. Its
-//! records are deleted in any case, but the producers and open transactions that follow from them may be wrong. The
-//! same holds for a log that ends at its own start, and has no epoch left to compare.
+//! records are deleted in any case, but the producers and open transactions that follow from them may be wrong.
+//!
+//! A follower has no epochs below its own log start either. It may keep a higher log start than its leader only if both
+//! had the same records there, and one matching epoch proves that. **If nothing is left to compare, the log begins
+//! again at the leader's log start.** Otherwise records are lost like this:
+//!
+//! 1. Replica A deletes the offsets below 80, and fails.
+//! 2. Replica B wins an unclean election with a log that ends at 21, and acknowledges new records from there on.
+//! 3. A returns, copies from 80 on, and joins the ISR without the offsets 21 to 79.
+//! 4. A is elected, and B applies its log start.
 
 use protocol::{LeaderEpoch, Offset};
 
@@ -45,13 +53,14 @@ impl Follower {
         follower
     }
 
-    /// The position of the next fetch, if the log is ready and there is a leader.
+    /// The position of the next fetch, if the log is ready and there is a leader. Its offset is [`Offset::NONE`] if the
+    /// log must begin again. A fetch from the end of such a log could add it to the ISR.
     pub(super) fn position(&self, replica: &Replica) -> Option<FetchPosition> {
         let ready = !self.settling && !self.mistrusted && replica.is_idle() && !replica.leader.is_none();
         ready.then(|| FetchPosition {
             leader: replica.leader,
             leader_epoch: replica.leader_epoch,
-            offset: replica.log_end_offset,
+            offset: if self.has_nothing_to_compare(replica) { Offset::NONE } else { replica.log_end_offset },
             last_fetched_epoch: if self.skips_comparison { LeaderEpoch::NONE } else { replica.epochs.latest_epoch() },
             log_start_offset: replica.log_start_offset,
         })
@@ -63,7 +72,7 @@ impl Follower {
             return;
         }
         let is_settling = std::mem::take(&mut self.settling);
-        if self.may_diverge_below_start(replica) {
+        if self.has_nothing_to_compare(replica) && instrument::planted!(empty_follower_keeps_start) {
             self.reconciled = true;
             return replica.restart(replica.log_end_offset, out);
         }
@@ -105,9 +114,7 @@ impl Follower {
                 return self.mistrust("a log start above the log's end", out);
             }
             let to = truncation_offset(replica, diverging);
-            self.reconciled |= to < replica.log_start_offset;
-            replica.truncate(to, out);
-            return;
+            return self.truncate(replica, to, fetched.log_start_offset, out);
         }
         self.leader_high_watermark = Some(fetched.high_watermark);
         self.leader_log_start = fetched.log_start_offset;
@@ -173,17 +180,42 @@ impl Follower {
         replica.log_start_offset < end && !(self.reconciled || is_committed || is_from_leader)
     }
 
-    /// Whether the log has nothing but deleted records, which no fetch can compare. They may still be in its segment.
-    fn may_diverge_below_start(&self, replica: &Replica) -> bool {
+    /// Whether the log has nothing but deleted records, which may differ from the leader's and which no fetch can
+    /// compare. They may still be in its segment.
+    fn has_nothing_to_compare(&self, replica: &Replica) -> bool {
         let end = replica.log_end_offset;
         if instrument::planted!(deleted_log_kept) {
             return false;
         }
         let is_all_deleted = end > Offset::ZERO && replica.log_start_offset == end && replica.epochs.is_empty();
-        is_all_deleted && !self.reconciled && !replica.leader.is_none() && !replica.isr.contains(&replica.id)
+        // An unclean election removes all other replicas from the ISR and the ELR. So their members have deleted only
+        // the leader's records, and they must keep their log end offset, because they may be elected.
+        let is_electable = || replica.is_in_elr || replica.isr.contains(&replica.id);
+        is_all_deleted && !self.reconciled && !replica.leader.is_none() && !is_electable()
     }
 
-    /// The leader refused the fetch offset. `start` and `end` are the range of its log.
+    /// Removes the offsets from `to` on, which the leader does not share. If even deleted records differ, nothing tells
+    /// where the difference begins.
+    fn truncate(&mut self, replica: &mut Replica, to: Offset, leader_start: Offset, out: &mut Effects) {
+        if to < replica.log_start_offset {
+            self.begin_again(replica, leader_start, out);
+        } else {
+            replica.truncate(to, out);
+        }
+    }
+
+    /// Empties the log, in order to copy all that the leader has.
+    fn begin_again(&mut self, replica: &mut Replica, leader_start: Offset, out: &mut Effects) {
+        self.reconciled = true;
+        // A response may lack the log start. The next fetch then finds it.
+        let start = leader_start.max(Offset::ZERO);
+        if start < replica.log_start_offset {
+            instrument::sometimes!("follower_restarted_below_own_start");
+        }
+        replica.restart(start, out);
+    }
+
+    /// The leader refused the fetch offset, or the follower had none. `start` and `end` are the range of its log.
     pub(super) fn leader_range(
         &mut self,
         replica: &mut Replica,
@@ -195,16 +227,10 @@ impl Follower {
         if self.position(replica).is_none_or(|now| now.leader_epoch != leader_epoch) {
             return;
         }
-        if end < replica.log_start_offset {
-            // An unclean election has lost even the records that this replica had deleted. The leader's records at
-            // these offsets may be new, so they are copied too.
-            self.reconciled = true;
-            replica.restart(start, out);
+        if self.has_nothing_to_compare(replica) || start > replica.log_end_offset {
+            self.begin_again(replica, start, out);
         } else if end < replica.log_end_offset {
-            replica.truncate(end, out);
-        } else if start > replica.log_end_offset {
-            self.reconciled = true;
-            replica.restart(start, out);
+            self.truncate(replica, end, start, out);
         } else if let Some(damaged) = replica.epochs.entries().iter().find(|entry| entry.epoch > leader_epoch)
             && !instrument::planted!(future_epoch_kept)
         {

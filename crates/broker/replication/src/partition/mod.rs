@@ -82,6 +82,7 @@ impl Partition {
                 partition_epoch: PartitionEpoch::NONE,
                 replicas: Vec::new(),
                 isr: Arc::new([]),
+                is_in_elr: false,
                 appends: VecDeque::new(),
                 repeats: Vec::new(),
                 watches: Watches::default(),
@@ -178,6 +179,11 @@ impl Partition {
                 }
             }
         }
+    }
+
+    /// Notes the eligible leader replicas (KIP-966). The [`Event::Metadata`] of the same state must follow.
+    pub fn note_elr(&mut self, elr: &[NodeId]) {
+        self.replica.is_in_elr = elr.contains(&self.replica.id);
     }
 
     /// When [`Event::Tick`] is due.

@@ -44,6 +44,8 @@ pub(super) struct Replica {
     pub(super) partition_epoch: PartitionEpoch,
     pub(super) replicas: Vec<NodeId>,
     pub(super) isr: Arc<[NodeId]>,
+    /// Whether this replica is one of the eligible leader replicas (KIP-966).
+    pub(super) is_in_elr: bool,
 
     /// Appends that have not completed, in order.
     pub(super) appends: VecDeque<PendingAppend>,

@@ -128,4 +128,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "Kafka's rule for the ISR",
         about: "a leader adds a follower to the ISR only when its offset has moved",
     },
+    Plant {
+        name: "empty_follower_keeps_start",
+        source: "this broker, regressions/follower-starts-above-leader",
+        about: "a follower with an empty log keeps its log start offset, although the leader has new records below it",
+    },
 ];

@@ -148,32 +148,6 @@ fn a_follower_empties_a_log_that_the_leader_cannot_compare() {
 }
 
 #[test]
-fn a_follower_outside_the_isr_empties_a_log_that_is_cut_to_its_own_start() {
-    for (isr, end, is_emptied) in [(&[1][..], 2, true), (&[1], 3, false), (&[1, 2], 2, false)] {
-        let mut story = Story::new(2, 1, 4, 2);
-        story.told_start(2, None);
-        story.metadata(1, 2, 2, isr);
-        story.step(Event::LeaderRange { leader_epoch: LeaderEpoch(2), start: Offset(0), end: Offset(end) });
-        let truncated = || Event::Truncated { end: Offset(end), open: OpenTransactions::new() };
-        assert_eq!(story.step(truncated()).took().contains(&Effect::Restart { at: Offset(end) }), is_emptied);
-        if is_emptied {
-            assert_eq!(story.step(truncated()).took(), [], "once only");
-        }
-        assert_eq!(story.view().fetch.map(|position| position.offset), Some(Offset(end)));
-    }
-}
-
-#[test]
-fn a_follower_whose_log_begins_above_the_end_of_the_leader_copies_all_of_its_log() {
-    let mut story = Story::new(2, 1, 4, 4);
-    story.told_start(4, None);
-    story.metadata(1, 2, 2, &[1, 2]).took();
-
-    story.step(Event::LeaderRange { leader_epoch: LeaderEpoch(2), start: Offset(1), end: Offset(3) });
-    assert_eq!(story.took(), [Effect::Restart { at: Offset(1) }]);
-}
-
-#[test]
 fn a_follower_with_nothing_but_deleted_records_joins_when_it_has_dropped_them() {
     let counts = |deleted, replica, last_epoch, start| {
         let mut story = committed();

@@ -1,6 +1,7 @@
 //! One replica in various situations: node 1 as leader of the followers 2 and 3, or node 2 as follower.
 
 mod deletion;
+mod log_start;
 mod outdated;
 mod refusals;
 mod stable;

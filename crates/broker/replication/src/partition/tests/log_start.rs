@@ -1,0 +1,108 @@
+//! A follower whose log starts above that of its leader.
+
+use super::*;
+
+const START: Offset = Offset(80);
+
+/// Node 2 opens a log from offset 80 to `end`, whose records are of epoch 3. Node 1 leads in epoch 5.
+fn follower(end: i64, isr: &[i32], elr: &[NodeId]) -> Story {
+    let end = Offset(end);
+    let mut epochs = LeaderEpochCache::new();
+    if START < end {
+        epochs.assign(LeaderEpoch(3), START);
+    }
+    let open = OpenTransactions::new();
+    let log = LogFacts { log_start_offset: START, log_end_offset: end, high_watermark: end, epochs, open };
+    let config = PartitionConfig { min_insync_replicas: 1, lag_time_max: LAG };
+    let partition = Partition::new(NodeId(2), config, Arc::default(), log);
+
+    let mut story = Story { now: Monotonic(1), partition, out: Vec::new() };
+    story.partition.note_elr(elr);
+    story.metadata(1, 5, 5, isr);
+    story
+}
+
+impl Story {
+    fn fetch_offset(&self) -> Offset {
+        self.view().fetch.expect("the log is ready").offset
+    }
+
+    fn receive_range(&mut self, start: i64, end: i64) -> Effects {
+        self.step(Event::LeaderRange { leader_epoch: LeaderEpoch(5), start: Offset(start), end: Offset(end) }).took()
+    }
+
+    /// A response without records from a leader whose log starts at 10. `diverging` is an epoch and its end.
+    fn receive_response(&mut self, diverging: Option<(i32, i64)>) -> Effects {
+        let fetched = Fetched {
+            offset: self.view().log_end_offset,
+            leader_epoch: LeaderEpoch(5),
+            high_watermark: Offset(200),
+            log_start_offset: Offset(10),
+            diverging: diverging.map(|(epoch, end)| Diverging { epoch: LeaderEpoch(epoch), end: Offset(end) }),
+            batches: Default::default(),
+        };
+        self.step(Event::Fetched(fetched)).took()
+    }
+
+    fn complete_truncation(&mut self) -> Effects {
+        let end = self.view().log_end_offset;
+        self.step(Event::Truncated { end, open: OpenTransactions::new() }).took()
+    }
+}
+
+#[test]
+fn an_empty_log_begins_again_at_the_leaders_start_before_it_is_fetched() {
+    for (start, end) in [(10, 21), (10, 80), (10, 200), (80, 80), (90, 200)] {
+        let mut story = follower(80, &[1], &[]);
+        assert_eq!(story.fetch_offset(), Offset::NONE);
+        assert_eq!(story.receive_range(start, end), [Effect::Restart { at: Offset(start) }]);
+
+        assert_eq!(story.complete_truncation(), []);
+        assert_eq!(story.fetch_offset(), Offset(start));
+    }
+}
+
+#[test]
+fn a_replica_that_may_be_elected_keeps_its_empty_log() {
+    assert_eq!(follower(80, &[1, 2], &[]).fetch_offset(), START);
+    assert_eq!(follower(80, &[1], &[NodeId(2)]).fetch_offset(), START);
+    assert_eq!(follower(80, &[1], &[NodeId(3)]).fetch_offset(), Offset::NONE);
+}
+
+#[test]
+fn a_replica_that_leaves_the_isr_before_its_first_response_begins_again() {
+    let mut story = follower(80, &[1, 2], &[]);
+    story.metadata(1, 5, 6, &[1]);
+    assert_eq!(story.receive_response(None), []);
+    assert_eq!(story.fetch_offset(), Offset::NONE);
+}
+
+#[test]
+fn a_log_that_differs_below_its_start_begins_again_at_the_leaders_start() {
+    let restart = [Effect::Restart { at: Offset(10) }];
+    for isr in [&[1][..], &[1, 2]] {
+        assert_eq!(follower(100, isr, &[]).receive_range(10, 21), restart);
+        // The leader's epoch 2 ends at 30. This replica may never have had its records.
+        assert_eq!(follower(100, isr, &[]).receive_response(Some((2, 30))), restart);
+    }
+}
+
+#[test]
+fn a_log_that_is_truncated_to_its_start_begins_again_at_the_leaders_start() {
+    let mut story = follower(100, &[1], &[]);
+    assert_eq!(story.receive_response(Some((2, 150))), [Effect::Truncate { to: START }]);
+    story.complete_truncation();
+
+    assert_eq!(story.fetch_offset(), Offset::NONE);
+    assert_eq!(story.receive_range(10, 200), [Effect::Restart { at: Offset(10) }]);
+}
+
+#[test]
+fn a_log_that_shares_a_record_with_the_leader_keeps_its_higher_start() {
+    let mut story = follower(100, &[1], &[]);
+    assert_eq!(story.receive_response(Some((3, 81))), [Effect::Truncate { to: Offset(81) }]);
+    story.complete_truncation();
+
+    assert_eq!(story.receive_response(None), []);
+    assert_eq!((story.view().log_start_offset, story.fetch_offset()), (START, Offset(81)));
+}
