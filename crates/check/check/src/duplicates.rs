@@ -45,9 +45,11 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         // The logs before and after an election share all offsets below the lost ones. So if the first copy is there,
         // the log with the second copy had both.
         let mut losses = losses_between(run, partition, Time(send.sent_ns), Time::NEVER);
-        let lost = lost.filter(|_| losses.any(|lost| lost.offsets.start <= first));
-        if lost.is_some() || send.acks == 0 {
+        if lost.is_some() && losses.any(|lost| lost.offsets.start <= first) {
             return lost;
+        }
+        if send.acks == 0 {
+            return None;
         }
         forgotten.between(send, partition, first, second)
     };

@@ -118,9 +118,9 @@ mod tests {
 
     #[test]
     fn a_missing_record_is_lost_unless_a_deletion_took_it_first() {
-        assert_eq!(lost_records(30, None, 1), 0);
         assert_eq!(lost_records(9, None, 1), 1, "the deletion had ended before the record was sent");
         for final_start in [0, 1] {
+            assert_eq!(lost_records(30, None, final_start), 0);
             assert_eq!(lost_records(30, Some(30), final_start), 0);
             assert_eq!(lost_records(30, Some(29), final_start), 1, "an election had lost the record before");
         }

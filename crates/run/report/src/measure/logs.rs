@@ -74,10 +74,10 @@ pub(crate) struct Removed {
 }
 
 impl Removed {
-    /// Whether the log's start had passed a record when an election lost it. `None` if no election lost it.
-    fn was_deleted_before_loss(&self, send: SendRef<'_>, offset: Offset) -> Option<bool> {
-        let lost_ns = self.lost.lost_ns(send, offset)?;
-        Some(self.start.passed(offset).is_some_and(|passed_ns| (send.sent_ns..=lost_ns).contains(&passed_ns)))
+    /// Whether a leader's log start passed a record after it was sent, and before any election lost it.
+    fn has_start_passed(&self, send: SendRef<'_>, offset: Offset) -> bool {
+        let lost_ns = self.lost.lost_ns(send, offset).unwrap_or(u64::MAX);
+        self.start.passed(offset).is_some_and(|passed_ns| (send.sent_ns..=lost_ns).contains(&passed_ns))
     }
 
     /// Whether a replica had compacted the log beyond this offset by then.
@@ -170,7 +170,8 @@ impl Logs {
                 RecordOutcome::There => false,
                 RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => true,
                 RecordOutcome::Exempted(_) => {
-                    self.removed[place as usize].was_deleted_before_loss(send, offset) == Some(false)
+                    let log = &self.removed[place as usize];
+                    log.lost.lost_ns(send, offset).is_some() && !log.has_start_passed(send, offset)
                 }
             };
             if is_lost {
@@ -186,7 +187,7 @@ impl Logs {
             return !self.lost_below_start.contains(&send.id);
         }
         let Some(place) = self.place(send.id as usize) else { return false };
-        self.removed[place as usize].was_deleted_before_loss(send, offset) == Some(true)
+        self.removed[place as usize].has_start_passed(send, offset)
     }
 
     /// The index of a send's partition.

@@ -59,7 +59,9 @@ impl Replication {
             let mut start = LogStart::new(event.node, offsets.end, event.at_ns);
             start.end = Some(replica.stored.end);
             start.requested_below = Some(known.requested_below.0);
-            if let Some(file) = self.properties.get(&event.node).filter(|_| !model.metadata.is_unknown) {
+            if let Some(file) = self.properties.get(&event.node)
+                && !model.metadata.is_unknown
+            {
                 let settings = Settings::new(&model.metadata, event.node, file);
                 start.retention = Some(settings.of_topic(name_of(&partition.name.topic)).lowest_retention());
             }
