@@ -101,6 +101,10 @@ pub enum Fact {
     Share { group: Str, topic_id: Uuid, partition: i32, step: ShareStep },
     /// The number of producer ids in a replica's producer state has changed. Each opened log starts from 0.
     ProducerIdCount { partition: TopicPartition, count: usize },
+    /// A broker has found its log of a partition corrupt. Or that is over, because the log is repaired or gone.
+    ReplicaCorrupt { partition: TopicPartition, is_corrupt: bool },
+    /// A repair has durably replaced the segments with these offsets.
+    SegmentsRepaired { partition: TopicPartition, offsets: std::ops::Range<Offset> },
 }
 
 /// How a fault keeps a host from acting on time.
@@ -129,6 +133,7 @@ impl Fact {
             Self::IsrProposed { partition, .. } | Self::FollowerThrottled { partition, .. } => Some(partition),
             Self::CleanerGaveUp { partition, .. } => Some(partition),
             Self::ReplicaPlaced { partition, .. } => Some(partition),
+            Self::ReplicaCorrupt { partition, .. } | Self::SegmentsRepaired { partition, .. } => Some(partition),
             _ => None,
         }
     }

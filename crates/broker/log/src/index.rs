@@ -103,9 +103,26 @@ impl OffsetIndex {
     /// Two positions for the search of the batch that holds `offset`. The first one begins a batch and is not behind
     /// the searched one; the second one is not before its start, and is `None` if no entry tells one.
     pub fn lookup(&self, offset: Offset) -> (u64, Option<u64>) {
-        let above = self.entries.partition_point(|entry| self.base.0 + i64::from(entry.relative) <= offset.0);
+        let above = self.entries_up_to(offset);
         let at = above.checked_sub(1).map_or(0, |index| u64::from(self.entries[index].position));
         (at, self.entries.get(above).map(|entry| u64::from(entry.position)))
+    }
+
+    /// The last offset of the batch at which [`Self::lookup`] begins; `None` at the start of the segment.
+    pub fn last_offset_at(&self, offset: Offset) -> Option<Offset> {
+        let entry = self.entries[..self.entries_up_to(offset)].last()?;
+        Some(self.base.plus(entry.relative.into()))
+    }
+
+    /// Removes the entry at which [`Self::lookup`] begins.
+    pub fn remove_entry_at(&mut self, offset: Offset) {
+        if let Some(index) = self.entries_up_to(offset).checked_sub(1) {
+            self.entries.remove(index);
+        }
+    }
+
+    fn entries_up_to(&self, offset: Offset) -> usize {
+        self.entries.partition_point(|entry| self.base.0 + i64::from(entry.relative) <= offset.0)
     }
 
     /// The position of the last indexed batch that ends below `offset` and begins at or before `position`.

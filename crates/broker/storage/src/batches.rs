@@ -2,7 +2,10 @@
 
 use log::{BadBatch, BatchSpan, read_span};
 use protocol::batch::{BatchHeader, HEADER_SIZE, OldHeader, checksum};
-use protocol::{Chunks, Offset};
+use protocol::{Chunks, LeaderEpoch, Offset};
+
+/// The position of the leader epoch in a batch.
+pub(crate) const EPOCH_AT: usize = 12;
 
 /// A batch of any format, as it is stored in a log.
 #[derive(Debug)]
@@ -16,6 +19,16 @@ impl Stored {
     /// Makes a batch from its header's facts and all its bytes, including the header.
     pub(crate) fn new(span: BatchSpan, bytes: Chunks) -> Self {
         Self { span: span.with_marker(&bytes), bytes }
+    }
+
+    /// Replaces the leader epoch, which the CRC does not cover.
+    pub(crate) fn set_epoch(&mut self, epoch: LeaderEpoch) {
+        let mut prefix = self.bytes.split_to(EPOCH_AT + size_of::<i32>()).to_vec();
+        prefix[EPOCH_AT..].copy_from_slice(&epoch.0.to_be_bytes());
+        let mut bytes = Chunks::from(prefix);
+        bytes.append(std::mem::take(&mut self.bytes));
+        self.bytes = bytes;
+        self.span.epoch = epoch;
     }
 
     pub(crate) fn check_crc(&self) -> Result<(), BadBatch> {

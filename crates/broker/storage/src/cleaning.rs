@@ -11,40 +11,27 @@ use std::ops::Range;
 
 use collections::SortedSet;
 use instrument::Scale;
-use log::cleaning::{
-    Expired, Fate, Filter, Filtered, GroupLimits, Indexing, KeyOffsets, Producers, SegmentSizes, groups,
-};
-use log::{AbortedTransaction, AbortedTransactions, BadBatch, BatchSpan, LeaderEpochCache, ProducerSnapshot};
-use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchBuilder, BatchError, Codec};
-use protocol::{Chunks, LeaderEpoch, Offset, Timestamp};
-use runtime::{Disk, OpenFile, OpenMode};
+use log::cleaning::{Fate, Filter, Filtered, GroupLimits, Indexing, KeyOffsets, Producers, groups};
+use log::{AbortedTransaction, BatchSpan, LeaderEpochCache, ProducerSnapshot};
+use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchError};
+use protocol::{LeaderEpoch, Offset, Timestamp};
+use runtime::{Disk, OpenMode};
 
 use crate::config::LogConfig;
 use crate::error::DiskError;
-use crate::names::{FileName, Kind, Mark};
-use crate::scan::Scan;
-use crate::segment::{Dir, INDEXES, Segment, Slot};
-use crate::segment_id::SegmentId;
+use crate::names::{FileName, Kind};
+use crate::rewrite::{CleanedSegment, SegmentWriter, Source, Staging};
+use crate::scan::VerifiedScan;
+use crate::verify::{Verified, Verifier, check_epoch};
 
 /// A step ends early with so many bytes to write: a batch may grow when it is compressed again.
 const UNWRITTEN_MAX: usize = 8 << 20;
 
-/// A segment that is read.
-#[derive(Clone, Debug)]
-pub(crate) struct Source {
-    pub id: SegmentId,
-    pub sizes: SegmentSizes,
-    /// When it was last written.
-    pub touched: Option<Timestamp>,
-}
-
 /// What a cleaning knows of its log.
 #[derive(Clone, Debug)]
 pub struct CleaningPlan {
-    pub(crate) dir: Dir,
+    pub(crate) staging: Staging,
     pub(crate) config: LogConfig,
-    /// The number of the log's cuts before.
-    pub(crate) cuts: u64,
     /// All segments that may be cleaned.
     pub(crate) sources: Vec<Source>,
     /// The first dirty offset.
@@ -96,58 +83,9 @@ pub struct CleaningSummary {
     pub utilization: f64,
 }
 
-/// A cleaned segment, whose files are durable.
-#[derive(Debug)]
-pub struct CleanedSegment {
-    pub(crate) dir: Dir,
-    pub(crate) segment: Segment,
-    /// The segments that it was made of.
-    pub(crate) sources: Vec<SegmentId>,
-    pub(crate) cuts: u64,
-    /// The aborted transactions whose markers it has.
-    pub(crate) aborted: Vec<AbortedTransaction>,
-    /// Its files besides the log.
-    pub(crate) kinds: Vec<Kind>,
-    dropped_below: Offset,
-    expired: Expired,
-}
-
-impl CleanedSegment {
-    /// The offset after its last one.
-    pub const fn end(&self) -> Offset {
-        self.segment.end
-    }
-
-    /// The cleaning has dropped no marker and no tombstone from this offset on, so far.
-    pub const fn dropped_below(&self) -> Offset {
-        self.dropped_below
-    }
-
-    /// What the cleaning has found beyond `delete.retention.ms`, so far.
-    pub const fn expired(&self) -> Expired {
-        self.expired
-    }
-
-    /// The paths of its files, which must be removed if the log does not take it.
-    pub fn files(&self) -> Vec<String> {
-        let kinds = self.kinds.iter().copied().chain([Kind::Log]);
-        kinds.map(|kind| cleaned(self.segment.base, kind, &self.dir)).collect()
-    }
-}
-
-fn cleaned(base: Offset, kind: Kind, dir: &str) -> String {
-    FileName::new(base, kind).marked(Mark::Cleaned).path(dir)
-}
-
 /// A segment that is being written.
 struct Output {
-    path: String,
-    file: OpenFile,
-    segment: Segment,
-    /// Bytes that are not written yet.
-    data: Chunks,
-    /// The offset after its last batch.
-    end: Offset,
+    writer: SegmentWriter,
     /// The producers whose transactions are open where it begins, and which have no marker in it yet. `None` until a
     /// marker may be removed.
     open: Option<SortedSet<i64>>,
@@ -169,11 +107,7 @@ pub struct Cleaning {
     stage: Option<Stage>,
     /// The segments that are being read, as indexes of the plan's, and the file of the first.
     reading: Range<usize>,
-    scan: Option<Scan>,
-    /// The offset after the last batch that `scan` has read.
-    read_end: Offset,
-    /// The leader epoch of the last batch that this pass has read.
-    read_epoch: LeaderEpoch,
+    scan: Option<VerifiedScan>,
     /// The groups of segments that follow.
     groups: VecDeque<Range<usize>>,
     output: Option<Output>,
@@ -200,8 +134,6 @@ impl Cleaning {
             how,
             stage: Some(Stage::Indexing(Box::new(indexing))),
             scan: None,
-            read_end: Offset::NONE,
-            read_epoch: LeaderEpoch::NONE,
             groups: VecDeque::new(),
             output: None,
             unfinished: None,
@@ -237,7 +169,10 @@ impl Cleaning {
             }
             Stage::Filtering(mut filter) => {
                 while self.bytes_read < slice
-                    && self.output.as_ref().is_none_or(|it| it.data.len() < Scale::PieceBytes.limit(UNWRITTEN_MAX))
+                    && self
+                        .output
+                        .as_ref()
+                        .is_none_or(|it| it.writer.unwritten_bytes() < Scale::PieceBytes.limit(UNWRITTEN_MAX))
                 {
                     match self.next().await? {
                         Some(batch) => {
@@ -255,14 +190,11 @@ impl Cleaning {
                             }
                         }
                         None if self.output.is_some() => {
-                            let aborted = filter.take_aborted();
-                            let dropped_below = filter.dropped_below();
-                            let expired = filter.expired();
+                            let mut cleaned = self.finish_segment(filter.take_aborted()).await?;
+                            cleaned.dropped_below = filter.dropped_below();
+                            cleaned.expired = filter.expired();
                             self.stage = Some(Stage::Filtering(filter));
-                            return self
-                                .finish_segment(aborted, dropped_below, expired)
-                                .await
-                                .map(CleaningStep::Segment);
+                            return Ok(CleaningStep::Segment(Box::new(cleaned)));
                         }
                         None if self.groups.is_empty() => return Ok(CleaningStep::Done(self.summary(&filter))),
                         None => self.begin_segment().await?,
@@ -281,10 +213,7 @@ impl Cleaning {
             if self.output.is_none() {
                 instrument::sometimes!("cleaning_failed_at_finish");
             }
-            for kind in [Kind::Log, Kind::Index, Kind::TimeIndex, Kind::TxnIndex] {
-                // What is left is removed at the next start.
-                let _ = self.disk.remove(&cleaned(base, kind, &self.plan.dir)).await;
-            }
+            self.plan.staging.remove(&self.disk, base).await;
         }
     }
 
@@ -297,58 +226,37 @@ impl Cleaning {
             let Some(source) = self.plan.sources.get(self.reading.start) else {
                 return Ok(None);
             };
-            let path = || FileName::new(source.sizes.base, Kind::Log).path(&self.plan.dir);
+            let path = || FileName::new(source.sizes.base, Kind::Log).path(&self.plan.staging.dir);
             let failed = |at: u64| move |error| DiskError::new("read", path(), Some(at), error);
             let scan = match &mut self.scan {
                 Some(scan) => scan,
                 none => {
                     let file = self.disk.open(&path(), OpenMode::ReadOnly).await.map_err(failed(0))?;
-                    self.read_end = source.sizes.base;
-                    none.insert(Scan::in_pieces(&self.disk, &file, 0, source.sizes.log, self.how.slice_bytes))
+                    let verifier = Verifier::new(0..source.sizes.log, source.offsets());
+                    none.insert(VerifiedScan::new(&self.disk, &file, verifier))
                 }
             };
-            let at = scan.position();
-            let unread = self.read_end..source.sizes.end;
-            let stored = scan.next().await.map_err(failed(at))?;
-            if scan.is_done() {
+            scan.piece = self.how.slice_bytes;
+            let at = scan.verifier.position();
+            let verified = scan.next().await.map_err(failed(at))?;
+            if scan.verifier.is_done() {
                 self.scan = None;
                 self.reading.start += 1;
                 // Compaction may have left empty segments.
                 let rest = &self.plan.sources[self.reading.clone()];
                 self.reading.start += rest.iter().take_while(|source| source.sizes.log == 0).count();
             }
-            let Some(stored) = stored else { continue };
-            let damaged = |why: String| failed(at)(io::Error::new(io::ErrorKind::InvalidData, why));
-            let stored = stored.map_err(|bad| damaged(bad.to_string()))?;
-            // A damaged batch must not get a new checksum.
-            stored.check_crc().map_err(|bad| damaged(bad.to_string()))?;
-            // No checksum covers the offsets, and they decide which record of a key is the last.
-            let BatchSpan { base, last, epoch, .. } = stored.span;
-            if !unread.contains(&base) || !unread.contains(&last) {
-                return Err(damaged(format!(
-                    "offsets {base} to {last} where {} to {} are due",
-                    unread.start, unread.end
-                )));
-            }
-            // Nor does one cover the epoch. A batch that seems to begin an epoch would stay for ever, and recovery
-            // would refuse those behind it. Older formats have no epochs, and the log knows none below its start.
-            if epoch != LeaderEpoch::NONE
-                && self.plan.epochs.epoch_of(base).is_some()
-                && !instrument::planted!(damaged_epoch_believed)
-            {
-                let latest = self.plan.epochs.latest_epoch();
-                if epoch > latest {
-                    return Err(damaged(BadBatch::Future { epoch, latest }.to_string()));
-                }
-                if epoch < self.read_epoch {
-                    return Err(damaged(BadBatch::Epoch { epoch, before: self.read_epoch }.to_string()));
-                }
-                self.read_epoch = epoch;
-            }
-            self.read_end = stored.span.end();
+
+            // A corrupt batch must not get a new checksum, or decide which record of a key is the last.
+            let stored = match verified {
+                Some(Verified::Sound(_, stored)) => stored,
+                Some(Verified::Corrupt(range)) => return Err(DiskError::corrupt(path(), at, &range.flaw)),
+                None => continue,
+            };
+            check_epoch(&stored.span, &self.plan.epochs).map_err(|flaw| DiskError::corrupt(path(), at, &flaw))?;
             self.bytes_read += u64::from(stored.span.size);
             let batch = AnyBatches::new(stored.bytes).next().expect("a whole batch");
-            return batch.map(Some).map_err(|error| damaged(error.to_string()));
+            return batch.map(Some).map_err(|error| self.damaged(&error));
         }
     }
 
@@ -363,7 +271,7 @@ impl Cleaning {
         }
         let output = self.output.as_mut().expect("a segment is being written");
         if output.open.is_none() {
-            let path = FileName::new(output.segment.base, Kind::Snapshot).path(&self.plan.dir);
+            let path = FileName::new(output.writer.base(), Kind::Snapshot).path(&self.plan.staging.dir);
             // Nothing is restored from a snapshot that is missing or damaged.
             let snapshot = match self.disk.read_all(&path).await {
                 Ok(bytes) => ProducerSnapshot::parse(&bytes.to_vec()).unwrap_or_default(),
@@ -382,7 +290,12 @@ impl Cleaning {
     }
 
     fn damaged(&self, error: &BatchError) -> DiskError {
-        DiskError::new("clean", &*self.plan.dir, None, io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
+        DiskError::new(
+            "clean",
+            &*self.plan.staging.dir,
+            None,
+            io::Error::new(io::ErrorKind::InvalidData, error.to_string()),
+        )
     }
 
     fn begin_filtering(&mut self, indexing: Indexing) {
@@ -400,22 +313,14 @@ impl Cleaning {
         self.stage = Some(Stage::Filtering(Box::new(filter)));
         self.scan = None;
         self.reading = 0..0;
-        self.read_epoch = LeaderEpoch::NONE;
     }
 
     async fn begin_segment(&mut self) -> Result<(), DiskError> {
         self.reading = self.groups.pop_front().expect("the caller has looked");
         let sources = &self.plan.sources[self.reading.clone()];
-        let mut segment = Segment::new(SegmentId::NONE, sources[0].sizes.base);
-        segment.end = sources[sources.len() - 1].sizes.end;
-        segment.touched = sources.iter().filter_map(|source| source.touched).max();
-        segment.begun = segment.touched;
-        let path = cleaned(segment.base, Kind::Log, &self.plan.dir);
-        let file = self.disk.open(&path, OpenMode::Truncate).await;
-        let file = file.map_err(|error| DiskError::new("create", path.as_str(), None, error))?;
-        self.unfinished = Some(segment.base);
-        let end = segment.base;
-        self.output = Some(Output { path, file, segment, data: Chunks::new(), end, open: None });
+        let writer = SegmentWriter::create(&self.disk, &self.plan.staging, sources).await?;
+        self.unfinished = Some(writer.base());
+        self.output = Some(Output { writer, open: None });
         Ok(())
     }
 
@@ -425,87 +330,32 @@ impl Cleaning {
             AnyBatch::Now(batch) => (BatchSpan::of(&batch.header), &batch.bytes),
             AnyBatch::Old(batch) => (BatchSpan::of_old(&batch.header), &batch.bytes),
         };
-        output.segment.note(&span, output.segment.size, self.plan.config.index_interval_bytes);
-        output.segment.size += u64::from(span.size);
-        output.segment.written = output.segment.size;
-        output.end = span.end();
         self.epoch = self.epoch.max(span.epoch);
-        output.data.append(bytes.clone());
+        output.writer.put(&span, bytes.clone());
     }
 
     async fn write(&mut self) -> Result<(), DiskError> {
-        let Some(output) = self.output.as_mut().filter(|output| !output.data.is_empty()) else { return Ok(()) };
-        let data = std::mem::take(&mut output.data);
-        self.bytes_written += data.len() as u64;
-        let written = self.disk.append(&output.file, data).await;
-        written.map(drop).map_err(|error| DiskError::new("append to", output.path.as_str(), None, error))
+        if let Some(output) = &mut self.output {
+            self.bytes_written += output.writer.write().await?;
+        }
+        Ok(())
     }
 
     /// Makes the segment durable.
-    async fn finish_segment(
-        &mut self,
-        aborted: Vec<AbortedTransaction>,
-        dropped_below: Offset,
-        expired: Expired,
-    ) -> Result<Box<CleanedSegment>, DiskError> {
+    async fn finish_segment(&mut self, aborted: Vec<AbortedTransaction>) -> Result<CleanedSegment, DiskError> {
         if !self.drops_last_batch() {
-            self.fill_gap();
+            // Kafka's cleaner may have removed the last batches.
+            self.output.as_mut().expect("a segment is being written").writer.fill_gap(self.epoch);
         }
         self.write().await?;
-        let Output { path, file, mut segment, .. } = self.output.take().expect("a segment is being written");
-        if !instrument::planted!(no_fsync_cleaned) {
-            self.disk.sync(&file).await.map_err(|error| DiskError::new("sync", path, None, error))?;
-        }
-        segment.time.finish();
-        let mut markers = AbortedTransactions::new();
-        for aborted in aborted.iter() {
-            markers.push(*aborted);
-        }
-        let mut files: Vec<_> = INDEXES.into_iter().map(|kind| (kind, segment.print_index(kind))).collect();
-        files.extend(markers.print(segment.offsets()).map(|bytes| (Kind::TxnIndex, bytes)));
-        for (kind, bytes) in &files {
-            segment.crc.note(*kind, bytes);
-            let path = cleaned(segment.base, *kind, &self.plan.dir);
-            let written = write_all(&self.disk, &path, bytes.clone()).await;
-            written.map_err(|error| DiskError::new("write", path, None, error))?;
-        }
+        let cleaned = self.output.take().expect("a segment is being written").writer.finish(aborted).await?;
         self.unfinished = None;
-        segment.slot = Slot::Open(file);
-        segment.new = false;
-        segment.named = true;
-        segment.index_saved = true;
-        segment.has_aborted = files.len() > INDEXES.len();
-        let sources = self.plan.sources.iter().filter(|source| segment.offsets().contains(&source.sizes.base));
-        Ok(Box::new(CleanedSegment {
-            dir: Dir::clone(&self.plan.dir),
-            sources: sources.map(|source| source.id).collect(),
-            cuts: self.plan.cuts,
-            aborted,
-            dropped_below,
-            expired,
-            kinds: files.into_iter().map(|(kind, _)| kind).collect(),
-            segment,
-        }))
-    }
-
-    /// Ends the segment with an empty batch if its last batches are missing, because Kafka's cleaner has removed them.
-    /// So no gap is left before the next segment.
-    fn fill_gap(&mut self) {
-        let output = self.output.as_mut().expect("a segment is being written");
-        let from = output.end;
-        let end = output.segment.end;
-        if let Ok(delta) = i32::try_from(end.0 - 1 - from.0)
-            && delta >= 0
-        {
-            let filler = BatchBuilder::new(Codec::None).at(from, self.epoch).last_offset_delta(delta).build();
-            let filler: Batch = filler.expect("a header is no large batch");
-            self.put(&AnyBatch::Now(filler));
-        }
+        Ok(cleaned)
     }
 
     fn summary(&self, filter: &Filter) -> CleaningSummary {
         if let Some((offset, error)) = filter.unreadable() {
-            tracing::warn!(dir = &*self.plan.dir, %offset, %error, "cannot read a batch; compaction keeps it and all later tombstones");
+            tracing::warn!(dir = &*self.plan.staging.dir, %offset, %error, "cannot read a batch; compaction keeps it and all later tombstones");
         }
         CleaningSummary {
             from: self.plan.from,
@@ -516,12 +366,4 @@ impl Cleaning {
             utilization: filter.utilization(),
         }
     }
-}
-
-async fn write_all(disk: &Disk, path: &str, bytes: Vec<u8>) -> io::Result<()> {
-    let file = disk.open(path, OpenMode::Truncate).await?;
-    if !bytes.is_empty() {
-        disk.write_at(&file, 0, Chunks::from(bytes)).await?;
-    }
-    disk.sync(&file).await
 }

@@ -3,6 +3,9 @@
 use log::Retention;
 use protocol::{LeaderEpoch, Offset};
 
+use crate::checksums::SegmentChecksums;
+use crate::corruption::Redundancy;
+
 /// Configuration of one log. The defaults are Kafka's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogConfig {
@@ -88,5 +91,26 @@ impl OpenHow {
     /// Whether gaps between segments can come from compaction instead of a crash.
     pub(crate) fn compacted(&self, config: &LogConfig) -> bool {
         self.cleaner == Cleaner::Worked || self.cleaner == Cleaner::Present && config.compacted
+    }
+}
+
+/// [`OpenHow`], and what else a broker knows of a partition's log.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Opening {
+    pub how: OpenHow,
+    pub redundancy: Redundancy,
+    /// Index files that do not match these are built again.
+    pub(crate) checksums: Vec<SegmentChecksums>,
+    /// The highest recovery point that the checkpoint on disk may contain.
+    pub(crate) checkpointed: Offset,
+    /// Whether the leader epochs must be read from the batches.
+    pub(crate) has_wrong_epochs: bool,
+}
+
+impl Opening {
+    pub fn new(how: OpenHow, checksums: Vec<SegmentChecksums>) -> Self {
+        let checkpointed = how.recovery_point;
+        Self { how, redundancy: Redundancy::Unmanaged, checksums, checkpointed, has_wrong_epochs: false }
     }
 }

@@ -43,6 +43,11 @@ impl DiskError {
         Self { what, path: path.into(), at, source: Arc::new(source) }
     }
 
+    /// The bytes of a file at this position are corrupt.
+    pub(crate) fn corrupt(path: impl Into<Arc<str>>, at: u64, why: &dyn std::fmt::Display) -> Self {
+        Self::new("read", path, Some(at), io::Error::new(io::ErrorKind::InvalidData, why.to_string()))
+    }
+
     /// Whether the disk had no space. This is the only error that a log survives.
     pub fn is_full(&self) -> bool {
         self.source.kind() == io::ErrorKind::StorageFull

@@ -38,6 +38,8 @@ pub(crate) enum OpKind {
     Trim,
     /// A step of replacing segments by a cleaned one.
     Replace,
+    /// A step of creating or removing a small file because of corruption. Nothing waits for it.
+    Marker,
 }
 
 pub(crate) type Completions = Arc<dyn Fn(Token, DiskResult) + Send + Sync>;

@@ -3,6 +3,7 @@
 //! - [`Log`] is the log of one partition. One task owns it and never blocks on it: disk operations are submitted, and
 //!   complete later. Start reading at [`Log::open`], which recovers a log.
 //! - [`Cleaning`] compacts a log in a separate task, and [`Log::replace`] swaps in the compacted segments.
+//! - [`Repair`] replaces the corrupt batches of a segment with those of another replica, in the same way.
 //! - [`Descriptors`] limits the number of open files across all logs.
 //! - [`LogDir`] is one log directory, as a broker finds it at startup and leaves it at shutdown.
 //! - [`MovableDisk`] and [`LogCopy`] move an open log to another log directory.
@@ -17,6 +18,7 @@ mod batches;
 mod checksums;
 mod cleaning;
 mod config;
+mod corruption;
 mod descriptors;
 mod dir;
 mod error;
@@ -30,16 +32,20 @@ mod properties;
 mod quorum_state;
 mod released;
 mod removal;
+mod repair;
+mod rewrite;
 mod scan;
 mod segment;
 mod segment_id;
 mod snapshots;
 mod tail;
+mod verify;
 
 pub use self::log::Log;
 pub use checksums::{INDEX_CHECKSUMS, IndexChecksums, SegmentChecksums};
-pub use cleaning::{CleanedSegment, Cleaning, CleaningHow, CleaningPlan, CleaningStep, CleaningSummary};
-pub use config::{Cleaner, LogConfig, OpenHow};
+pub use cleaning::{Cleaning, CleaningHow, CleaningPlan, CleaningStep, CleaningSummary};
+pub use config::{Cleaner, LogConfig, OpenHow, Opening};
+pub use corruption::Redundancy;
 pub use descriptors::Descriptors;
 pub use dir::{Checkpoint, FoundFuture, FoundPartition, LogDir, Startup};
 pub use error::{AppendError, DiskError, LogError, NoRoomToSpare, OpenError};
@@ -50,4 +56,6 @@ pub use names::{DirKind, original_partition, partition_dir, renamed_dir};
 pub use properties::{MetaProperties, PropertiesError, unescaped};
 pub use quorum_state::{QuorumState, QuorumStateError, QuorumStateFile};
 pub use removal::remove_files;
+pub use repair::{Copied, Fetching, Repair, RepairError, RepairHow, RepairPlan, RepairSource};
+pub use rewrite::CleanedSegment;
 pub use snapshots::SnapshotFiles;

@@ -24,6 +24,8 @@ pub(crate) enum Mark {
     Deleted,
     Cleaned,
     Swap,
+    /// A new segment that a repair has written. Kafka does not know this suffix.
+    Repaired,
 }
 
 /// The name of a segment's file.
@@ -43,7 +45,8 @@ const KINDS: [(Kind, &str); 5] = [
 ];
 /// The files beside a segment's log, which are removed after it.
 pub(crate) const BESIDE: [Kind; 4] = [Kind::Index, Kind::TimeIndex, Kind::TxnIndex, Kind::Snapshot];
-const MARKS: [(Mark, &str); 3] = [(Mark::Deleted, ".deleted"), (Mark::Cleaned, ".cleaned"), (Mark::Swap, ".swap")];
+const MARKS: [(Mark, &str); 4] =
+    [(Mark::Deleted, ".deleted"), (Mark::Cleaned, ".cleaned"), (Mark::Swap, ".swap"), (Mark::Repaired, ".repaired")];
 
 impl FileName {
     pub(crate) const fn new(base: Offset, kind: Kind) -> Self {

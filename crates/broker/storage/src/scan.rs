@@ -1,4 +1,5 @@
-//! [`Scan`]: reads the batches of a file one after the other.
+//! Reads the batches of a file one after the other: [`VerifiedScan`] the sound ones, and [`Scan`] whatever the headers
+//! describe.
 
 use std::io;
 
@@ -9,6 +10,36 @@ use protocol::{Chunks, Offset};
 use runtime::{Disk, OpenFile};
 
 use crate::batches::{Stored, peek, stated_base};
+use crate::verify::{Step, Verified, Verifier};
+
+/// Reads a file in large pieces for a [`Verifier`].
+pub(crate) struct VerifiedScan {
+    disk: Disk,
+    file: OpenFile,
+    pub verifier: Verifier,
+    /// How many bytes are read at once.
+    pub piece: u64,
+}
+
+impl VerifiedScan {
+    pub(crate) fn new(disk: &Disk, file: &OpenFile, verifier: Verifier) -> Self {
+        Self { disk: disk.clone(), file: file.clone(), verifier, piece: Scale::PieceBytes.limit(PIECE) }
+    }
+
+    /// `None` at the end.
+    pub(crate) async fn next(&mut self) -> io::Result<Option<Verified>> {
+        loop {
+            match self.verifier.step() {
+                Step::Found(verified) => return Ok(Some(verified)),
+                Step::End => return Ok(None),
+                Step::Needs { at, bytes } => {
+                    let len = bytes.max(self.piece).min(self.verifier.end() - at);
+                    self.verifier.feed(self.disk.read_at(&self.file, at, len).await?);
+                }
+            }
+        }
+    }
+}
 
 /// Reads a file in large pieces and returns its batches one by one.
 pub(crate) struct Scan {
@@ -26,16 +57,13 @@ pub(crate) struct Scan {
 
 impl Scan {
     pub(crate) fn new(disk: &Disk, file: &OpenFile, position: u64, len: u64) -> Self {
-        Self::in_pieces(disk, file, position, len, Scale::PieceBytes.limit(PIECE))
-    }
-
-    pub(crate) fn in_pieces(disk: &Disk, file: &OpenFile, position: u64, len: u64, piece: u64) -> Self {
+        let piece = Scale::PieceBytes.limit(PIECE);
         Self { disk: disk.clone(), file: file.clone(), position, len, rest: Chunks::new(), piece }
     }
 
-    /// The position of the next batch.
-    pub(crate) const fn position(&self) -> u64 {
-        self.position
+    /// The bytes behind the last batch that were read already.
+    pub(crate) fn into_unread(self) -> Chunks {
+        self.rest
     }
 
     /// Whether there are no more batches.

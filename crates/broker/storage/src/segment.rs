@@ -59,8 +59,8 @@ pub(crate) struct Segment {
     pub size: u64,
     /// The number of bytes whose append has completed; at most `size`.
     pub written: u64,
-    /// The bytes of the last process whose CRCs were not checked yet. The first reader checks them.
-    pub unchecked: Range<u64>,
+    /// Whether offsets are missing behind its last batch that compaction does not explain.
+    pub is_incomplete: bool,
     pub slot: Slot,
     /// Whether the file does not exist yet.
     pub new: bool,
@@ -94,7 +94,7 @@ impl Segment {
             after: base,
             size: 0,
             written: 0,
-            unchecked: 0..0,
+            is_incomplete: false,
             slot: Slot::Closed,
             new: true,
             named: false,

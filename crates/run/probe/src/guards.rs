@@ -176,8 +176,8 @@ pub const GUARDS: &[Guard] = &[
     guard(
         "corrupt-batch",
         Risk::Corruption,
-        "A fetch reached a corrupt batch and got an error. Kafka sends the batch, and librdkafka notices only with \
-         `check.crcs`",
+        "A replica found a corrupt batch and withheld it until another replica could provide it. Kafka sends the \
+         batch, and librdkafka notices only with `check.crcs`",
     )
     .reproduced(),
     guard(

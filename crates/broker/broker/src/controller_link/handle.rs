@@ -74,6 +74,11 @@ impl Handle {
         self.broker.post(registration::Message::Cordon(directories));
     }
 
+    /// Lists a replica as corrupt in all further heartbeats, or stops doing so.
+    pub(crate) fn report_corruption(&self, replica: TopicIdPartition, is_corrupt: bool) {
+        self.broker.post(registration::Message::Corruption(replica, is_corrupt));
+    }
+
     /// Sends a client's request to the active controller in an Envelope. The response is the controller's response, or
     /// an error response if there is none. The request is queued when this returns.
     pub fn forward(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {

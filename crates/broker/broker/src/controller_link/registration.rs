@@ -25,11 +25,11 @@ use config::Config;
 use config::release::Release;
 use config::secure::Protocol;
 use instrument::{Timer, TimerKind};
-use metadata::controller::ReplicaLimit;
+use metadata::controller::{CorruptReplicas, ReplicaLimit};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use protocol::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
-use protocol::{BrokerEpoch, ErrorCode, Monotonic, Str, Uuid};
+use protocol::{BrokerEpoch, ErrorCode, Monotonic, Str, TopicIdPartition, Uuid};
 use rand::Rng;
 use runtime::{Env, Inbox, Observation};
 use tokio::sync::oneshot;
@@ -89,6 +89,8 @@ pub enum Message {
         reported: oneshot::Sender<()>,
     },
     Cordon(Vec<Uuid>),
+    /// The log of a replica is corrupt, or is no longer.
+    Corruption(TopicIdPartition, bool),
     /// Begin a controlled shutdown, and respond when it has ended.
     Shutdown(oneshot::Sender<()>),
 }
@@ -112,6 +114,7 @@ pub struct Life {
     /// Those who wait until a controller knows all of `offline`.
     unreported: Vec<oneshot::Sender<()>>,
     cordoned: Option<Vec<Uuid>>,
+    corrupt: CorruptReplicas,
     ready: bool,
     /// Whether the registration must be repeated.
     amends: bool,
@@ -185,6 +188,7 @@ impl Life {
             offline: Vec::new(),
             unreported: Vec::new(),
             cordoned: None,
+            corrupt: CorruptReplicas::default(),
             ready: false,
             amends: false,
             caught_up: false,
@@ -352,6 +356,11 @@ impl Life {
                 true
             }
             Message::Cordon(directories) => self.cordoned.replace(directories) != self.cordoned,
+            Message::Corruption(replica, is_corrupt) => {
+                // A small repair is over before the next heartbeat, and then needs no election.
+                self.corrupt.set(replica, is_corrupt);
+                false
+            }
             Message::Shutdown(done) => {
                 let since = self.env.mono();
                 let first = self.shutdown.is_none();
@@ -372,7 +381,12 @@ impl Life {
             current_metadata_offset: self.image.applied().0,
             want_fence: !self.ready,
             want_shut_down: self.shutdown.is_some(),
-            unknown_tagged_fields: self.limit.map(ReplicaLimit::field).into_iter().collect(),
+            unknown_tagged_fields: self
+                .limit
+                .map(ReplicaLimit::field)
+                .into_iter()
+                .chain(self.corrupt.field())
+                .collect(),
             ..Default::default()
         };
         if !self.offline.is_empty() && self.image.load().version().has_directories() {

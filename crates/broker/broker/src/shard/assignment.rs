@@ -8,7 +8,7 @@ use protocol::{Offset, Str, TopicIdPartition, TopicPartition, Uuid};
 use rand::Rng;
 use replication::{BrokerState, Event, FetcherEvent, Partition, PartitionState};
 use runtime::Observation;
-use storage::{FoundPartition, OpenError};
+use storage::{FoundPartition, OpenError, Redundancy};
 use tokio::sync::oneshot;
 
 use super::checkpoint::Report;
@@ -176,6 +176,7 @@ impl Shard {
                     && registration.leader.is_none()
                     && hosted.view.role == replication::Role::Follower => {}
             Some(Slot::Open(hosted, _)) => {
+                hosted.log.set_redundancy(redundancy(registration));
                 for node in registration.replicas.iter().filter(|node| !registration.isr.contains(node)) {
                     let is_offline =
                         self.image.as_ref().is_some_and(|image| image.is_in_offline_directory(*node, registration));
@@ -215,7 +216,8 @@ impl Shard {
             .insert(id, Slot::Opening { opening, name: name.clone(), place: Some(place.clone()), waiting: Vec::new() });
         let image = self.image.as_ref().expect("an image assigned the partition");
         let future = self.placement.promotions.get(&name).cloned();
-        let is_named = self.admission.is_stored(&name, directory, id.topic_id) || future.is_some();
+        let again = self.reopenings.get(&id).map(|reopening| reopening.opening.clone());
+        let is_named = self.admission.is_stored(&name, directory, id.topic_id) || future.is_some() || again.is_some();
         let found = is_named || self.named.contains(&name) && !self.spent.contains(&name);
         let config = rules::log_config(image, &self.ctx.config, &name.topic);
         if self.admission.admit(Opening {
@@ -227,6 +229,8 @@ impl Shard {
             is_named,
             place,
             future,
+            redundancy: image.partition(id).map_or(Redundancy::OnlyReplica, |state| redundancy(state)),
+            again,
         }) {
             return self.start_openings();
         }
@@ -300,7 +304,11 @@ impl Shard {
         let mut hosted = HostedPartition::new(id, name, opening, (log, place), upkeep, make, high_watermark);
         // The configuration may have changed since the opening began.
         hosted.log.configure(rules::log_config(&image, &self.ctx.config, &hosted.name.topic));
-        if !self.spent.contains(&hosted.name) {
+        if let Some(reopening) = self.reopenings.remove(&id) {
+            hosted.cleaning.cleaned = reopening.cleaned;
+            hosted.machine.note_dropped_below(reopening.dropped_below);
+            hosted.resume_repair(&self.ctx);
+        } else if !self.spent.contains(&hosted.name) {
             let cleaned = self.ctx.directories.all[directory].storage.startup.cleaned.as_ref();
             let cleaned = cleaned.and_then(|cleaned| cleaned.offsets.get(&hosted.name)).copied();
             let active = hosted.log.segment_bases().last().expect("a log has a segment");
@@ -450,6 +458,9 @@ impl Shard {
         self.placement.missing.remove(&id);
         self.placement.copying.remove(&id);
         self.placement.wishes.remove(&id);
+        if self.reopenings.remove(&id).is_some() {
+            self.ctx.lifecycle.report_corruption(id, false);
+        }
         self.cancel_move(id);
         match slot {
             Slot::Failed => self.take_out_after_move(id, name),
@@ -485,6 +496,7 @@ impl Shard {
     pub fn unhost(&mut self, hosted: &mut HostedPartition, event: Event) {
         self.gone += hosted.traffic;
         hosted.run(&mut self.ctx, event);
+        hosted.end_repair(&self.ctx);
         hosted.forget_deletions();
         hosted.refuse_reads(&mut self.ctx);
         if let Some(source) = hosted.following.and_then(|from| self.sources.get_mut(&from)) {
@@ -558,6 +570,10 @@ impl Shard {
             self.again(waiting);
         }
     }
+}
+
+fn redundancy(registration: &PartitionRegistration) -> Redundancy {
+    if registration.replicas.len() > 1 { Redundancy::OtherReplicas } else { Redundancy::OnlyReplica }
 }
 
 fn state(registration: &PartitionRegistration) -> PartitionState {

@@ -37,6 +37,9 @@ pub trait Lifecycle: Send + Sync + 'static {
     /// Asks the controller to change an ISR.
     fn alter_partition(&self, alter: IsrChange);
 
+    /// Tells the controller that the log of a replica is corrupt, or is no longer.
+    fn report_corruption(&self, _replica: TopicIdPartition, _is_corrupt: bool) {}
+
     /// Reports that all logs which the first image assigns are open.
     fn ready(&self);
 }
@@ -52,6 +55,10 @@ impl Lifecycle for controller_link::Handle {
 
     fn alter_partition(&self, alter: IsrChange) {
         Self::alter_partition(self, alter);
+    }
+
+    fn report_corruption(&self, replica: TopicIdPartition, is_corrupt: bool) {
+        Self::report_corruption(self, replica, is_corrupt);
     }
 
     fn ready(&self) {

@@ -7,6 +7,7 @@ use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
 use super::message::ShardMessage;
+use super::repair::request::RepairRequest;
 use super::requests::directories::DirectoryRequest;
 use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
 use super::requests::groups::{GroupReplyTo, GroupRequest};
@@ -40,6 +41,7 @@ pub enum Mail {
     /// This log directory is offline now.
     DirectoryFailed(usize),
     Directory(DirectoryRequest),
+    Repair(LogId, RepairRequest),
 }
 
 /// Sends to one shard.

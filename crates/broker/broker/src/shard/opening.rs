@@ -6,7 +6,7 @@ use std::time::Duration;
 use protocol::{Offset, TopicIdPartition, TopicPartition, Uuid};
 use runtime::observation::ProducerEnd;
 use runtime::{Env, Observation};
-use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow};
+use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow, Redundancy};
 use tokio::sync::oneshot;
 
 use super::allowance::Allowance;
@@ -31,6 +31,9 @@ pub struct Opening {
     pub place: Place,
     /// The future log that becomes this log.
     pub future: Option<String>,
+    pub redundancy: Redundancy,
+    /// Set if this process has closed the log after a repair.
+    pub again: Option<storage::Opening>,
 }
 
 impl Opening {
@@ -62,22 +65,14 @@ impl Opening {
         } else {
             storage.dir.create_partition(&self.name, self.partition.topic_id).await?
         };
-        let (mut how, high_watermark) = if self.found {
-            (storage.startup.how(&self.name), storage.startup.high_watermark(&self.name))
-        } else {
-            (OpenHow::UNKNOWN, Offset::ZERO)
-        };
-        how.clean &= self.future.is_none();
+        let mut known = self.again.clone().unwrap_or_else(|| self.known_from_last_process(storage, &dir));
+        known.redundancy = self.redundancy;
+        let how = known.how;
         let partition = self.partition;
         let opening = self.opening;
         let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
         let disk = self.place.disk.clone();
-        let checksums = match storage.dir.checksums().get(&dir) {
-            Some(checksums) if self.found => checksums.as_slice(),
-            _ => &[],
-        };
-        let (mut log, recovery) =
-            Log::open_checked(disk, &dir, self.config.clone(), how, checksums, completions).await?;
+        let (mut log, recovery) = Log::open_partition(disk, &dir, self.config.clone(), &known, completions).await?;
         for warning in recovery.warnings() {
             tracing::warn!(partition = %self.name, "{warning}");
         }
@@ -88,7 +83,7 @@ impl Opening {
             log.expire_producers(env.now().wall, Duration::ZERO);
         }
         let is_trusted = instrument::planted!(unclean_start_commits_all) && !how.clean;
-        let high_watermark = if is_trusted { log.log_end_offset() } else { high_watermark };
+        let high_watermark = if is_trusted { log.log_end_offset() } else { how.high_watermark };
         let topic_id = self.partition.topic_id;
         env.observe(Observation::ReplicaAssigned { partition: self.name.clone(), topic_id });
         env.observe(Observation::LogOpened {
@@ -96,13 +91,22 @@ impl Opening {
             start: log.log_start_offset(),
             end: log.log_end_offset(),
             clean: how.clean,
-            producers: log.producers().iter().map(known).collect(),
+            producers: log.producers().iter().map(producer_end).collect(),
         });
         Ok((log, high_watermark))
     }
+
+    fn known_from_last_process(&self, storage: &Storage, dir: &str) -> storage::Opening {
+        if !self.found {
+            return storage::Opening::new(OpenHow::UNKNOWN, Vec::new());
+        }
+        let mut how = storage.startup.how(&self.name);
+        how.clean &= self.future.is_none();
+        storage::Opening::new(how, storage.dir.checksums().get(dir).cloned().unwrap_or_default())
+    }
 }
 
-fn known((id, state): (i64, &::log::ProducerState)) -> ProducerEnd {
+fn producer_end((id, state): (i64, &::log::ProducerState)) -> ProducerEnd {
     ProducerEnd { id, epoch: state.epoch, last_sequence: state.last_sequence() }
 }
 

@@ -28,6 +28,7 @@ use super::directories::{Directories, FatalCallback, Place};
 use super::mail::ShardPost;
 use super::mover::Cancel;
 use super::partition::state::HostedPartition;
+use super::repair::state::Reopening;
 use super::requests::RequestId;
 use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, Reads, ReplyTo};
 use super::requests::offsets::{ListOffset, OffsetReply};
@@ -81,6 +82,8 @@ pub struct Shard {
     pub spent: SortedSet<TopicPartition>,
     /// Logs whose topic is known from the metadata, because their own file does not name it.
     pub named: SortedSet<TopicPartition>,
+    /// Repaired logs that were closed, until they are open again.
+    pub reopenings: SortedMap<TopicIdPartition, Reopening>,
     pub openings: u64,
     pub admission: Admission,
     pub timers: SortedSet<(Monotonic, TopicIdPartition)>,
@@ -237,6 +240,7 @@ impl Shard {
             doomed: SortedMap::new(),
             spent: SortedSet::new(),
             named: SortedSet::new(),
+            reopenings: SortedMap::new(),
             openings: 0,
             admission: Admission::new(start.allowance, &start.directories, start.index, start.count),
             timers: SortedSet::new(),

@@ -104,6 +104,7 @@ impl Shard {
             Mail::Checkpointed(directory, points) => self.checkpointed(directory, points),
             Mail::DirectoryFailed(directory) => self.directory_failed(directory),
             Mail::Directory(request) => self.directory_request(request),
+            Mail::Repair(log, request) => self.repair_request(log, request),
             Mail::LoweredStored(logs) => {
                 for log in logs {
                     self.lowered_stored(log);
@@ -256,6 +257,7 @@ impl Shard {
         let mut lowered = Vec::new();
         while !self.ctx.touched.is_empty() {
             let mut again = Vec::new();
+            self.tend_repairs();
             self.follow_touched();
             let touched = self.ctx.touched.len();
             for index in 0..touched {
@@ -279,7 +281,8 @@ impl Shard {
                     hosted.retry_at.get_or_insert(self.ctx.now.mono + super::opening::RETRY);
                 }
                 let coordinator = hosted.coordinator_deadline();
-                let timer = [hosted.machine.deadline(), hosted.flush_at, hosted.retry_at, coordinator]
+                let repair = hosted.repair.as_ref().and_then(|repair| repair.deadline());
+                let timer = [hosted.machine.deadline(), hosted.flush_at, hosted.retry_at, coordinator, repair]
                     .into_iter()
                     .flatten()
                     .min();

@@ -138,6 +138,10 @@ pub struct Expired {
     pub markers: Offset,
 }
 
+impl Expired {
+    pub const NONE: Self = Self { tombstones: Offset::ZERO, markers: Offset::ZERO };
+}
+
 /// The second pass: decides which records stay.
 #[derive(Debug)]
 pub struct Filter {

@@ -1,9 +1,9 @@
 //! [`Rebuild`]: restores the producer states after a restart or a truncation.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use protocol::batch::checksum;
-use protocol::{Chunks, Offset, Timestamp};
+use protocol::{Offset, Timestamp};
 
 use super::producer::{ProducerState, SequenceSpan, Window, sequence_before};
 use super::snapshot::{ProducerSnapshot, SnapshotEntry};
@@ -53,29 +53,33 @@ impl Rebuild {
         true
     }
 
-    /// Like [`Rebuild::take`], for a batch whose CRC has not been checked. `bytes` begin with the batch, and must hold
-    /// all of it if it [may open a transaction](Rebuild::may_open_transaction).
+    /// Passes corrupt bytes that stand for `offsets`. `header` is their header if they seem to be one batch.
     ///
-    /// A damaged batch opens no transaction. Its producer id or its flags may be wrong, and then no marker would ever
-    /// end that transaction. No reader gets the records of such a batch, so they need no isolation.
-    pub fn take_unverified(&mut self, mut span: BatchSpan, bytes: &Chunks) -> bool {
-        if self.may_open_transaction(&span)
-            && span.crc != checksum(&bytes.slice(0, bytes.len().min(span.size as usize)))
-            && !instrument::planted!(damaged_batch_opens_transaction)
-            && let Some(producer) = &mut span.producer
-        {
-            producer.is_transactional = false;
+    /// Returns the offsets whose records may belong to an aborted transaction that this rebuild does not find: the
+    /// bytes may be the marker of any open transaction, or begin one. `None` if the snapshot covers the bytes.
+    pub fn skip(&mut self, offsets: Range<Offset>, header: Option<BatchSpan>) -> Option<Range<Offset>> {
+        let mut undecided = None;
+        if self.snapshot.as_ref().is_none_or(|(at, _)| *at < offsets.end) {
+            self.next = self.next.max(self.snapshot.as_ref().map_or(Offset::ZERO, |(at, _)| *at));
+            self.reach_snapshot();
+            let first_open = self.states.open.first().copied().unwrap_or(offsets.start);
+            undecided = Some(first_open.min(offsets.start)..offsets.end);
         }
-        self.take(&span)
-    }
 
-    /// Whether the next batch may be the first of a transaction that the snapshot does not cover.
-    pub fn may_open_transaction(&self, span: &BatchSpan) -> bool {
-        let Some(producer) = span.producer.filter(|it| it.is_transactional && !it.is_control) else { return false };
-        match &self.snapshot {
-            Some((at, _)) => *at <= span.base,
-            None => self.states.get(producer.id).is_none_or(|known| known.transaction_start.is_none()),
+        // The header is most likely right, and lets the producer go on with its next sequence number. But it neither
+        // ends nor opens a transaction: with a wrong producer id, no marker would ever end that.
+        if let Some(mut span) = header.filter(|span| !span.is_marker()) {
+            if let Some(producer) = &mut span.producer {
+                let is_open = self.states.get(producer.id).is_some_and(|known| !known.transaction_start.is_none());
+                if instrument::planted!(damaged_batch_opens_transaction) {
+                    self.take(&span);
+                    return None;
+                }
+                producer.is_transactional &= is_open;
+            }
+            self.take(&span);
         }
+        undecided
     }
 
     /// Takes the aborted transactions whose markers were read since the last call. Transactions with markers before the

@@ -29,6 +29,7 @@ use protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use protocol::{BrokerEpoch, ErrorCode, NodeId, Offset, Str, Uuid};
 
 use super::Work;
+use super::corrupt_replicas::CorruptReplicas;
 use super::replica_limit::ReplicaLimit;
 use super::request::{heartbeat_refused, registration_refused};
 use super::session::Session;
@@ -216,6 +217,7 @@ impl Work<'_> {
             instrument::sometimes!("heartbeat_stale_epoch");
             return heartbeat_refused(ErrorCode::StaleBrokerEpoch);
         };
+        self.take_corrupt_replicas(id, CorruptReplicas::of(request));
         self.directories_reported(request);
         let now = self.now.mono;
         let known_to = Offset(request.current_metadata_offset);

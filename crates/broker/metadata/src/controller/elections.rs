@@ -2,7 +2,7 @@
 //!
 //! A replica is *acceptable* if its broker is unfenced and not shutting down, and its directory is online. It is
 //! *valid* if it is also in the target ISR. If eligible leader replicas are on (KIP-966) and the target ISR is empty,
-//! an eligible replica is valid too.
+//! an eligible replica is valid too. Unlike in Kafka, a replica with a corrupt log is valid only if no other one is.
 //!
 //! | | off | on |
 //! |---|---|---|
@@ -17,10 +17,14 @@ use protocol::{NodeId, TopicIdPartition};
 
 use super::Work;
 use super::assignment::Assignment;
+use super::corrupt_replicas::CorruptReplicas;
 use crate::configs;
 use crate::directory::is_missing;
 use crate::partition::{LeaderRecovery, PartitionRegistration, ids};
 use crate::resource::ConfigResource;
+
+/// The most leaders that one operation replaces for its own reasons.
+const ELECTIONS_MAX: usize = 1_000;
 
 /// The rules for a new leader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,6 +53,8 @@ pub(super) struct PartitionChange<'a> {
     pub(super) min_isr: Option<usize>,
     /// The replicas that may take the place of a [missing](super::missing) one.
     pub(super) standbys: Vec<NodeId>,
+    /// The replicas whose logs are corrupt and not repaired yet.
+    pub(super) corrupt: Vec<NodeId>,
     /// See [`MetadataVersion::raises_epoch_when_isr_shrinks`](crate::MetadataVersion::raises_epoch_when_isr_shrinks).
     pub(super) shrinking_raises_epoch: bool,
 }
@@ -67,7 +73,10 @@ impl PartitionChange<'_> {
     /// The new leader, and whether committed records may be lost with it.
     fn elect(&self, eligible: &[NodeId]) -> (NodeId, bool) {
         let candidates = if self.target_isr.is_empty() { eligible } else { &self.target_isr };
-        let valid = |id: NodeId| candidates.contains(&id) && (self.acceptable)(id);
+        let is_available = |id: NodeId| candidates.contains(&id) && (self.acceptable)(id);
+        let is_sound = |id: NodeId| !self.corrupt.contains(&id);
+        let has_sound = candidates.iter().any(|id| is_sound(*id) && is_available(*id));
+        let valid = |id: NodeId| is_available(id) && (is_sound(id) || !has_sound);
         let mut replicas = self.assignment.replicas.iter().map(|(id, _)| *id);
         if self.election == Election::Preferred
             && let Some(preferred) =
@@ -215,6 +224,7 @@ impl Work<'_> {
                 first.map_or(wanted, |first| wanted.min(first.replicas.len()))
             }),
             standbys: if wanted > 1 { self.state.standbys_of(id).to_vec() } else { Vec::new() },
+            corrupt: self.active.corrupt.iter().filter(|(_, of)| of.0.contains(&id)).map(|(node, _)| *node).collect(),
             shrinking_raises_epoch: self.state.version().raises_epoch_when_isr_shrinks(),
         }
     }
@@ -224,6 +234,25 @@ impl Work<'_> {
         self.update_partitions(removed, unclean, |partition| {
             partition.isr.contains(&removed) || (unclean && partition.elr.contains(&removed))
         });
+    }
+
+    /// Takes the list of a broker's heartbeat, and elects other leaders for those of the replicas that lead.
+    pub(super) fn take_corrupt_replicas(&mut self, node: NodeId, corrupt: CorruptReplicas) {
+        if corrupt.0.is_empty() {
+            self.active.corrupt.remove(&node);
+            return;
+        }
+        self.active.corrupt.insert(node, corrupt.clone());
+
+        for id in corrupt.0 {
+            let Some(partition) = self.state.partitions.get(&id).filter(|it| it.leader == node) else { continue };
+            let acceptable = |node| self.state.can_lead(node, partition);
+            let change = PartitionChange { election: Election::Online, ..self.change_of(id, partition, &acceptable) };
+            if let Some(record) = change.build().filter(|_| self.active.batch.len() < ELECTIONS_MAX) {
+                instrument::sometimes!("corrupt_leader_replaced");
+                self.push(record.into());
+            }
+        }
     }
 
     /// Elects leaders for the partitions that have none.
@@ -254,7 +283,6 @@ impl Work<'_> {
 
     /// Makes the preferred replicas leaders again, for at most 1,000 partitions. Returns whether more are left.
     pub(super) fn elect_preferred_leaders(&mut self) -> bool {
-        const RECORDS_MAX: usize = 1_000;
         let astray = |it: &PartitionRegistration| it.leader != it.preferred_leader();
         let picked: Vec<_> = self.state.partitions.iter().filter(|(_, it)| astray(it)).map(|(id, _)| *id).collect();
         for id in picked {
@@ -263,7 +291,7 @@ impl Work<'_> {
             let change =
                 PartitionChange { election: Election::Preferred, ..self.change_of(id, partition, &acceptable) };
             if let Some(record) = change.build() {
-                if self.active.batch.len() == Scale::TurnItems.limit(RECORDS_MAX) {
+                if self.active.batch.len() == Scale::TurnItems.limit(ELECTIONS_MAX) {
                     return true;
                 }
                 self.push(record.into());
@@ -338,6 +366,7 @@ mod tests {
             unclean,
             min_isr,
             standbys: Vec::new(),
+            corrupt: Vec::new(),
             shrinking_raises_epoch: false,
         };
         let record = change.build();

@@ -29,6 +29,7 @@ mod alter_partition;
 mod assignment;
 pub mod bootstrap;
 mod cluster;
+mod corrupt_replicas;
 mod deletion;
 mod directories;
 mod elections;
@@ -62,6 +63,7 @@ use protocol::{ErrorCode, LeaderEpoch, MetadataRecord as Record, Monotonic, Node
 use rand_chacha::ChaCha8Rng;
 
 pub use access::{AccessChange, Draft};
+pub use corrupt_replicas::CorruptReplicas;
 pub use event::{AppendId, Config, Effect, Effects, Event, RequestId, View};
 pub use replica_limit::ReplicaLimit;
 pub use replies::Replies;
@@ -118,6 +120,8 @@ struct Active {
     appends: VecDeque<(AppendId, Offset)>,
     /// The sessions by broker.
     sessions: SortedMap<NodeId, Session>,
+    /// What the last heartbeat of each broker has listed.
+    corrupt: SortedMap<NodeId, CorruptReplicas>,
     /// When sessions are checked next. `None` if each ends at its exact deadline.
     next_check: Option<Monotonic>,
     next_idle: Monotonic,
@@ -252,6 +256,7 @@ impl Controller {
             batch: Vec::new(),
             appends: VecDeque::new(),
             sessions: unfenced.map(|(id, broker)| (*id, Session::new(broker.epoch, now.mono))).collect(),
+            corrupt: SortedMap::new(),
             next_check: self.is_like_kafka.then(|| now.mono + session::check_interval(self.config.session_timeout)),
             next_idle: later(self.config.idle_interval),
             next_balance: later(self.config.leader_imbalance_check_interval),

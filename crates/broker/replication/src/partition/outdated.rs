@@ -21,6 +21,11 @@ impl Partition {
         replica.dropped_below = replica.dropped_below.max(end.min(replica.next_offset));
     }
 
+    /// The offset below which this log may lack markers or tombstones.
+    pub const fn dropped_below(&self) -> Offset {
+        self.replica.dropped_below
+    }
+
     /// Whether this leader makes the follower copy the log again from its start.
     pub fn is_outdated(&self, from: &FetchFrom) -> bool {
         let replica = &self.replica;

@@ -13,6 +13,7 @@ use super::{Loader, failed};
 use crate::error::OpenError;
 use crate::log::history::history;
 use crate::names::Kind;
+use crate::rewrite::write_file;
 use crate::segment::{INDEXES, Segment};
 
 /// The aborted transactions from an offset on, whose markers were found while the producers were loaded.
@@ -23,15 +24,22 @@ pub(super) struct FoundAborted {
 }
 
 impl Loader<'_> {
-    /// Loads the aborted transactions of all segments. `met` comes from loading the producers.
+    /// Loads the aborted transactions of all segments. `met` comes from loading the producers. The files from
+    /// `rebuild_from` on are not trusted.
     pub(super) async fn load_aborted(
         &mut self,
         segments: &mut [Segment],
         met: FoundAborted,
+        rebuild_from: Option<Offset>,
     ) -> Result<AbortedTransactions, OpenError> {
         let mut files = Vec::with_capacity(segments.len());
         for segment in &mut *segments {
-            files.push(self.load_file(segment).await?);
+            if rebuild_from.is_some_and(|from| from < segment.end) {
+                self.doubted.insert(segment.base);
+                files.push(None);
+            } else {
+                files.push(self.load_file(segment).await?);
+            }
         }
         let lost = segments.iter().zip(&files).filter(|(segment, file)| file.is_none() && segment.base < met.from);
         let lost: Vec<_> = lost.map(|(segment, _)| segment.offsets()).collect();
@@ -77,7 +85,7 @@ impl Loader<'_> {
     }
 
     /// The transactions in the file of a segment whose other indexes are not valid, if its checksum proves it. The
-    /// batches prove less: their CRCs may not have been checked, and a damaged marker tells no outcome or a wrong one.
+    /// batches prove less, because a corrupt marker tells no outcome.
     async fn load_proven_file(&self, segment: &mut Segment) -> Result<Option<AbortedTransactions>, OpenError> {
         let Some(stored) = self.stored_crcs(segment, segment.size) else { return Ok(None) };
         // After a crash, a segment may have been cut and have grown to that size again. Its file went with the cut.
@@ -149,6 +157,6 @@ impl Loader<'_> {
     async fn write_index(&self, segment: &mut Segment, kind: Kind, bytes: Vec<u8>) -> Result<(), OpenError> {
         segment.crc.note(kind, &bytes);
         let path = segment.index_path(kind, self.dir);
-        Ok(self.write(&path, bytes).await.map_err(failed("write", &path))?)
+        Ok(write_file(self.disk, &path, bytes).await.map_err(failed("write", &path))?)
     }
 }

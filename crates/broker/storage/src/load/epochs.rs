@@ -2,15 +2,16 @@
 
 use std::io;
 
-use ::log::LeaderEpochCache;
+use ::log::{BadBatch, LeaderEpochCache};
 use protocol::{Chunks, Offset};
 use runtime::OpenMode;
 
 use super::{Loader, failed};
 use crate::error::OpenError;
 use crate::names::{EPOCH_FILE, join};
-use crate::scan::Scan;
+use crate::scan::{Scan, VerifiedScan};
 use crate::segment::Segment;
+use crate::verify::{Verified, Verifier};
 
 impl Loader<'_> {
     /// Reads the file of the epochs, and returns its text.
@@ -91,12 +92,31 @@ impl Loader<'_> {
 
     async fn all_epochs(&mut self, segments: &[Segment]) -> Result<(), OpenError> {
         self.epochs.clear();
+        let mut previous = segments[0].base;
         for segment in segments {
             let path = segment.path(self.dir);
             let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed("open", &path))?;
-            let mut scan = Scan::new(self.disk, &file, 0, segment.size);
-            while let Some(Ok(batch)) = scan.next().await.map_err(failed("read", &path))? {
-                self.note_epoch(&batch.span);
+            let mut scan = VerifiedScan::new(self.disk, &file, Verifier::new(0..segment.size, segment.offsets()));
+            while let Some(verified) = scan.next().await.map_err(failed("read", &path))? {
+                let (position, span) = match verified {
+                    Verified::Sound(position, batch) => (position, batch.span),
+                    Verified::Corrupt(range) => {
+                        self.note_corrupt(segment.base, range.positions.start, range.flaw).await?;
+                        continue;
+                    }
+                };
+
+                // Either this epoch or the previous one is corrupt.
+                if let Some((before, _)) = self.epochs.last().copied()
+                    && span.epoch < before
+                    && !span.epoch.is_none()
+                {
+                    let flaw = BadBatch::Epoch { epoch: span.epoch, before }.into();
+                    self.note_doubtful(segment.base, position, flaw).await?;
+                    self.note_doubtful(previous, 0, flaw).await?;
+                }
+                self.note_epoch(&span);
+                previous = segment.base;
             }
         }
         Ok(())

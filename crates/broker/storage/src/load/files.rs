@@ -7,6 +7,7 @@ use protocol::Offset;
 use runtime::{DirEntry, OpenMode};
 
 use super::{Files, Loader, failed};
+use crate::corruption::Marker;
 use crate::error::OpenError;
 use crate::names::{CutName, FileName, Kind, Mark};
 use crate::scan::Scan;
@@ -14,9 +15,9 @@ use crate::scan::Scan;
 impl Loader<'_> {
     /// The segments that remain, in rising order.
     ///
-    /// Removes `.deleted` and `.cleaned` files and indexes without a log. A `.swap` file is complete and replaces the
-    /// segments that it covers, unless a `.cleaned` file with the same or a lower base shows that it is older than an
-    /// unfinished cleaning. Other files are left alone.
+    /// Removes `.deleted`, `.cleaned` and `.repaired` files and indexes without a log. A `.swap` file is complete and
+    /// replaces the segments that it covers, unless a `.cleaned` file with the same or a lower base shows that it is
+    /// older than an unfinished cleaning. Other files are left alone.
     pub(super) async fn files(&mut self) -> Result<Vec<Files>, OpenError> {
         let mut names = self.names().await?;
         let logs = |names: &SortedSet<FileName>, mark| -> Vec<Offset> {
@@ -25,7 +26,7 @@ impl Loader<'_> {
         let cleaned = logs(&names, Mark::Cleaned).into_iter().min();
         let stale = |name: &FileName| match name.mark {
             Mark::None => false,
-            Mark::Deleted | Mark::Cleaned => true,
+            Mark::Deleted | Mark::Cleaned | Mark::Repaired => true,
             // KAFKA-6264's kind: the segments that the swap replaces may be gone already.
             Mark::Swap => {
                 cleaned.is_some_and(|cleaned| name.base >= cleaned) || instrument::planted!(swap_recovery_wrong)
@@ -86,6 +87,7 @@ impl Loader<'_> {
         };
         let names = || entries.iter().filter(|entry| !entry.is_dir);
         self.cuts = names().filter_map(|DirEntry { name, .. }| CutName::parse(name)).collect();
+        self.markers = names().filter_map(|DirEntry { name, .. }| Marker::parse(name)).collect();
         Ok(names().filter_map(|DirEntry { name, .. }| FileName::parse(name)).collect())
     }
 

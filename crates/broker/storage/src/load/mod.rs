@@ -3,26 +3,29 @@
 //! Interrupted operations are finished or undone. Torn tails are cut after the last whole batch, even after a clean
 //! shutdown, where Kafka leaves them and loses what is appended behind them. After an unclean shutdown every batch
 //! above the recovery point is checked: length, magic, CRC, and the order of offsets and epochs. At the first invalid
-//! batch the segment is cut, and all later segments are removed. What is cut is [kept](keep) beside the log. A damaged
-//! base offset or epoch is [restored](restore) if its value is known. The log is durable when it is open.
+//! batch the segment is cut, and all later segments are removed, unless the batch is [corrupt](corruption) rather than
+//! torn. What is cut is [kept](keep) beside the log. A damaged base offset or epoch is [restored](restore) if its value
+//! is known. The log is durable when it is open.
 //!
 //! Offsets may be missing between two segments because of Kafka's compaction, which leaves no note. Kafka assumes
 //! compaction for every gap. Here a gap ends the log if it may come from a segment that lost its end: if it is not
 //! known to be durable, and Kafka's cleaner has not run.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
-use ::log::{BadBatch, BatchSpan, IndexTail, LeaderEpochCache, OffsetIndex, TimeIndex, Walk};
+use ::log::{BadBatch, BatchSpan, IndexTail, LeaderEpochCache, OffsetIndex, TimeEntry, TimeIndex, Walk};
 use collections::SortedSet;
 use instrument::Scale;
 use protocol::batch::HEADER_SIZE;
-use protocol::{Chunks, LeaderEpoch, Offset};
+use protocol::{LeaderEpoch, Offset};
 use runtime::{Disk, DiskResult, OpenFile, OpenMode};
 
 use crate::batches::peek;
 use crate::checksums::{Crcs, SegmentChecksums};
-use crate::config::{LogConfig, OpenHow};
+use crate::config::{LogConfig, OpenHow, Opening};
+use crate::corruption::{Corruption, Marker, Redundancy};
 use crate::error::{DiskError, OpenError};
 use crate::event::Token;
 use crate::io::Io;
@@ -30,8 +33,10 @@ use crate::log::{Loaded, Log};
 use crate::names::{CutName, FileName, Kind};
 use crate::segment::{Segment, Slot};
 use crate::segment_id::SegmentId;
+use crate::verify::Flaw;
 
 mod aborted;
+mod corruption;
 mod epochs;
 mod files;
 mod keep;
@@ -52,35 +57,37 @@ impl Log {
         how: OpenHow,
         completions: impl Fn(Token, DiskResult) + Send + Sync + 'static,
     ) -> Result<(Self, Recovery), OpenError> {
-        Self::open_checked(disk, dir, config, how, &[], completions).await
+        Self::open_partition(disk, dir, config, &Opening::new(how, Vec::new()), completions).await
     }
 
-    /// Like [`Log::open`], but index files that do not match their `checksums` are built again.
-    pub async fn open_checked(
+    /// Like [`Log::open`], for the log of a partition.
+    pub async fn open_partition(
         disk: Disk,
         dir: &str,
         config: LogConfig,
-        how: OpenHow,
-        checksums: &[SegmentChecksums],
+        opening: &Opening,
         completions: impl Fn(Token, DiskResult) + Send + Sync + 'static,
     ) -> Result<(Self, Recovery), OpenError> {
+        let how = opening.how;
         let mut loader = Loader {
             disk: &disk,
             dir,
             config: &config,
             how,
-            checksums,
+            checksums: &opening.checksums,
+            corruption: Corruption { redundancy: opening.redundancy, ..Corruption::default() },
+            markers: SortedSet::new(),
             recovery: Recovery::default(),
             ids: 0,
             epochs: Vec::new(),
             stored_epochs: None,
-            epochs_contradicted: false,
+            epochs_contradicted: opening.has_wrong_epochs,
             snapshots: SortedSet::new(),
             cuts: SortedSet::new(),
             doubted: SortedSet::new(),
             aborting: SortedSet::new(),
         };
-        let loaded = loader.load().await?;
+        let loaded = loader.load(opening.checkpointed).await?;
         let recovery = loader.recovery;
         recovery.count(how.clean);
         Ok((Self::new(dir, config, Io::new(disk, Arc::new(completions)), loaded), recovery))
@@ -93,6 +100,9 @@ struct Loader<'a> {
     config: &'a LogConfig,
     how: OpenHow,
     checksums: &'a [SegmentChecksums],
+    corruption: Corruption,
+    /// The markers of corruption that exist.
+    markers: SortedSet<Marker>,
     recovery: Recovery,
     ids: u64,
     /// The offsets at which batches begin a new leader epoch, in order.
@@ -138,11 +148,23 @@ struct Found {
     rebuilt: bool,
     /// Whether the index files are up to date.
     saved: bool,
+    /// The newest batch according to the old time index.
+    indexed_newest: Option<TimeEntry>,
+    /// The positions of the corrupt bytes that stay in the segment.
+    corrupt: Vec<Range<u64>>,
+}
+
+impl Found {
+    /// Whether the segment was whole and durable when the next one began, so that it cannot have a torn tail.
+    const fn is_finished(&self) -> bool {
+        self.trusted && self.next.is_some()
+    }
 }
 
 impl Loader<'_> {
-    async fn load(&mut self) -> Result<Loaded, OpenError> {
+    async fn load(&mut self, checkpointed: Offset) -> Result<Loaded, OpenError> {
         let bases = self.files().await?;
+        let rebuild_from = self.rebuild_from();
         let epoch_file = self.read_epochs().await?;
         let mut segments = self.segments(&bases).await?;
         let first = segments.first().map_or(self.how.log_start, |segment| segment.base);
@@ -164,9 +186,9 @@ impl Loader<'_> {
         }
         let end = segments.last().expect("just made sure").end;
         let epochs = self.load_epochs(epoch_file, &segments, log_start, end).await?;
-        let (producers, met) = self.load_producers(&segments, end).await?;
-        let aborted = self.load_aborted(&mut segments, met).await?;
-        let checkpointed = self.how.recovery_point;
+        let (producers, met) = self.load_producers(&segments, end, rebuild_from).await?;
+        let aborted = self.load_aborted(&mut segments, met, rebuild_from).await?;
+        self.settle_markers(&segments).await?;
         let snapshots = std::mem::take(&mut self.snapshots);
         let cuts = std::mem::take(&mut self.cuts);
         Ok(Loaded {
@@ -180,6 +202,8 @@ impl Loader<'_> {
             end,
             recovery_point: end,
             checkpointed,
+            corruption: std::mem::take(&mut self.corruption),
+            cleaner: self.how.cleaner,
         })
     }
 
@@ -230,6 +254,11 @@ impl Loader<'_> {
                 if !compacted {
                     self.recovery.missing.push((before.end, *base));
                 }
+                let may_be_repaired = self.corruption.redundancy == Redundancy::OtherReplicas && !self.config.compacted;
+                if !compacted && may_be_repaired && *base > self.how.log_start {
+                    before.is_incomplete = true;
+                    self.note_corrupt(before.base, before.size, Flaw::Incomplete).await?;
+                }
                 before.end = *base;
             }
             // The indexes of a segment are written by the flush that moves the recovery point into the next segment. If
@@ -239,12 +268,14 @@ impl Loader<'_> {
             // A damaged length looks like a torn end. Only if no offset is missing can there be no batch behind it.
             let is_torn = matches!(found.bad, Some(BadBatch::Torn { .. }))
                 && (next == Some(found.walk.end) || instrument::planted!(damaged_length_is_torn_end));
-            if trusted && next.is_some() && found.bad.is_some() && !is_torn {
-                // The batches behind a damaged one may be valid. A reader of the damaged batch gets an error.
+            if found.is_finished()
+                && !is_torn
+                && let Some(bad) = found.bad.take()
+            {
+                // The walk has found no place to go on, but the rest stays. A reader of it gets an error.
+                self.note_corrupt(*base, found.walk.position, bad.into()).await?;
                 self.aborting.insert(*base);
-                found.bad = None;
                 found.walk.position = found.len;
-                found.segment.unchecked = 0..found.len;
             }
             let ends = found.bad.is_some() && !trusted;
             if instrument::planted!(torn_tail_refused) && ends && !matches!(found.bad, Some(BadBatch::Torn { .. })) {
@@ -303,8 +334,19 @@ impl Loader<'_> {
             segment.index = index;
             segment.time = time;
             let walk = Walk { end: base, epoch: LeaderEpoch::NONE, position };
-            segment.unchecked = 0..len;
-            let mut found = Found { segment, file, len, next, trusted, walk, bad: None, rebuilt: false, saved: true };
+            let mut found = Found {
+                segment,
+                file,
+                len,
+                next,
+                trusted,
+                walk,
+                bad: None,
+                rebuilt: false,
+                saved: true,
+                indexed_newest: None,
+                corrupt: Vec::new(),
+            };
             let fits = self.walk(&mut found, Some(last), false).await?;
             // Cutting the log also cuts the index entries. Without a cut no entry may point behind the end.
             let end = found.walk.end;
@@ -336,9 +378,20 @@ impl Loader<'_> {
         let before =
             if trusted { LeaderEpoch::NONE } else { self.epochs.last().map_or(LeaderEpoch::NONE, |last| last.0) };
         let walk = Walk::new(base, before);
-        segment.unchecked = if crc { 0..0 } else { 0..len };
         let saved = usable && sound;
-        let mut found = Found { segment, file, len, next, trusted, walk, bad: None, rebuilt: true, saved };
+        let mut found = Found {
+            segment,
+            file,
+            len,
+            next,
+            trusted,
+            walk,
+            bad: None,
+            rebuilt: true,
+            saved,
+            indexed_newest: reported,
+            corrupt: Vec::new(),
+        };
         self.walk(&mut found, None, crc).await?;
         if let (true, Some(next), Some(newest)) = (trusted && found.bad.is_some(), next, reported)
             && (found.walk.end..next).contains(&newest.offset)
@@ -356,7 +409,7 @@ impl Loader<'_> {
 
     /// Cuts invalid bytes, makes everything durable that may not be, and writes new indexes.
     async fn settle(&mut self, found: Found) -> Result<Segment, OpenError> {
-        let Found { mut segment, file, len, next, trusted, walk, bad, saved, .. } = found;
+        let Found { mut segment, file, len, next, trusted, walk, bad, saved, corrupt, .. } = found;
         let last = next.is_none();
         let path = segment.path(self.dir);
         if let Some(why) = bad {
@@ -366,7 +419,12 @@ impl Loader<'_> {
             self.recovery.cut = Some(CutAt { segment: segment.base, position, bytes: len - position, why });
         }
         if !trusted {
-            self.write_again(&file, &path, walk.position).await?;
+            let mut from = 0;
+            for skipped in corrupt {
+                self.write_again(&file, &path, from..skipped.start).await?;
+                from = skipped.end;
+            }
+            self.write_again(&file, &path, from..walk.position).await?;
         }
         if bad.is_some() || !trusted && !instrument::planted!(recovered_not_synced) {
             self.disk.sync(&file).await.map_err(failed("sync", &path))?;
@@ -374,7 +432,6 @@ impl Loader<'_> {
         segment.end = walk.end;
         segment.size = walk.position;
         segment.written = walk.position;
-        segment.unchecked.end = segment.unchecked.end.min(walk.position);
         segment.index_saved = true;
         if !last {
             // The indexes of the last segment are written when it is finished.
@@ -396,8 +453,8 @@ impl Loader<'_> {
     /// Writes the content of a file over itself. If an fsync of the last process has failed, the page cache has bytes
     /// that are not on the disk but count as clean, and no further fsync would write them. (PostgreSQL writes them
     /// again from its log.)
-    async fn write_again(&self, file: &OpenFile, path: &str, len: u64) -> Result<(), OpenError> {
-        let mut at = 0;
+    async fn write_again(&self, file: &OpenFile, path: &str, positions: Range<u64>) -> Result<(), OpenError> {
+        let Range { start: mut at, end: len } = positions;
         while at < len {
             let bytes = self
                 .disk
@@ -416,14 +473,6 @@ impl Loader<'_> {
             at = next;
         }
         Ok(())
-    }
-
-    async fn write(&self, path: &str, bytes: Vec<u8>) -> io::Result<()> {
-        let file = self.disk.open(path, OpenMode::Truncate).await?;
-        if !bytes.is_empty() {
-            self.disk.write_at(&file, 0, Chunks::from(bytes)).await?;
-        }
-        self.disk.sync(&file).await
     }
 
     /// The entries of an index file up to the zeros at its end; `None` if the file is not valid.

@@ -9,18 +9,22 @@ use runtime::OpenMode;
 use super::aborted::FoundAborted;
 use super::{Loader, failed};
 use crate::error::OpenError;
-use crate::log::history::history;
+use crate::log::history::{history, skip_corrupt_range};
 use crate::names::{FileName, Kind};
-use crate::scan::Scan;
+use crate::rewrite::write_file;
+use crate::scan::VerifiedScan;
 use crate::segment::Segment;
+use crate::verify::{Verified, Verifier};
 
 impl Loader<'_> {
     /// Loads the producers. Snapshots above what is known to be valid after an unclean shutdown may describe lost
     /// batches. They are removed durably before anything is appended, so that all remaining ones match the log.
+    /// So are those above `rebuild_from`.
     pub(super) async fn load_producers(
         &mut self,
         segments: &[Segment],
         end: Offset,
+        rebuild_from: Option<Offset>,
     ) -> Result<(ProducerStates, FoundAborted), OpenError> {
         let limit = if self.how.clean {
             end
@@ -29,6 +33,7 @@ impl Loader<'_> {
             let known = segments[1..].iter().take_while(|next| known(next)).last();
             known.map_or(segments[0].base, |segment| segment.base).min(end)
         };
+        let limit = rebuild_from.map_or(limit, |from| limit.min(from.max(segments[0].base)));
         let mut gone: Vec<Offset> = self.snapshots.split_off(&limit.plus(1)).into_iter().collect();
         let mut newest = None;
         while let Some(at) = self.snapshots.last().copied().filter(|at| *at >= segments[0].base) {
@@ -84,17 +89,32 @@ impl Loader<'_> {
     }
 
     /// Reads the batches of a segment from `position` on and returns their number.
-    pub(super) async fn fold(&self, segment: &Segment, position: u64, rebuild: &mut Rebuild) -> Result<u64, OpenError> {
+    pub(super) async fn fold(
+        &mut self,
+        segment: &Segment,
+        position: u64,
+        rebuild: &mut Rebuild,
+    ) -> Result<u64, OpenError> {
+        if position >= segment.size {
+            return Ok(0);
+        }
+        let path = segment.path(self.dir);
+        let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed("open", &path))?;
+        let mut scan = VerifiedScan::new(self.disk, &file, Verifier::new(position..segment.size, segment.offsets()));
+
         let mut taken = 0;
-        if position < segment.size {
-            let path = segment.path(self.dir);
-            let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed("open", &path))?;
-            let mut scan = Scan::new(self.disk, &file, position, segment.size);
-            // A damaged batch below the recovery point stays in the log. A reader of it gets an error.
-            while let Some(Ok(batch)) = scan.next().await.map_err(failed("read", &path))?
-                && rebuild.take_unverified(batch.span, &batch.bytes)
-            {
-                taken += 1;
+        while let Some(verified) = scan.next().await.map_err(failed("read", &path))? {
+            match verified {
+                Verified::Sound(_, batch) => taken += u64::from(rebuild.take(&batch.span)),
+                Verified::Corrupt(range) => {
+                    if let Some(undecided) = skip_corrupt_range(rebuild, &range) {
+                        self.note_corrupt(segment.base, range.positions.start, range.flaw).await?;
+                        self.note_misread(segment.base, undecided).await?;
+                    }
+                    if instrument::planted!(aborts_from_corrupt_segment) {
+                        break;
+                    }
+                }
             }
         }
         Ok(taken)
@@ -122,7 +142,7 @@ impl Loader<'_> {
     /// A missing snapshot only makes the next start slower, so none is written if the disk is full.
     async fn write_snapshot(&mut self, at: Offset, snapshot: &ProducerSnapshot) -> Result<(), OpenError> {
         let path = FileName::new(at, Kind::Snapshot).path(self.dir);
-        match self.write(&path, snapshot.print()).await {
+        match write_file(self.disk, &path, snapshot.print()).await {
             Ok(()) => drop(self.snapshots.insert(at)),
             Err(error) if error.kind() == io::ErrorKind::StorageFull => self.remove(&path).await?,
             Err(error) => return Err(failed("write", &path)(error).into()),

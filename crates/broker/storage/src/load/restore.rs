@@ -6,12 +6,11 @@ use protocol::{Chunks, LeaderEpoch, Offset};
 use runtime::OpenMode;
 
 use super::{Found, Loader, failed, failed_at};
-use crate::batches::{Stored, peek};
+use crate::batches::{EPOCH_AT, Stored, peek};
+use crate::corruption::Redundancy;
 use crate::error::OpenError;
 use crate::names::{FileName, Kind};
-
-/// The position of the leader epoch in a batch.
-const EPOCH_AT: u64 = 12;
+use crate::verify::Flaw;
 
 impl Loader<'_> {
     /// Restores the base offset of a batch if its neighbours determine it. `next` is that of the batch after it, or the
@@ -33,12 +32,13 @@ impl Loader<'_> {
     }
 
     /// Restores the epoch of a batch if it is out of order and the one in the file of epochs is not. Above the recovery
-    /// point that file may be older than the batch.
+    /// point that file may be older than the batch, so it counts only if another replica can confirm the result.
     pub(super) async fn restore_epoch(&mut self, found: &Found, batch: &mut Stored) -> Result<(), OpenError> {
         let span = batch.span;
         let is_durable = found.trusted || span.end() <= self.how.recovery_point;
         let stored = self.stored_epochs.as_ref().and_then(|epochs| epochs.epoch_of(span.base));
-        let Some(due) = stored.filter(|due| is_durable && ![*due, LeaderEpoch::NONE].contains(&span.epoch)) else {
+        let may_restore = is_durable || self.corruption.redundancy == Redundancy::OtherReplicas;
+        let Some(due) = stored.filter(|due| may_restore && ![*due, LeaderEpoch::NONE].contains(&span.epoch)) else {
             return Ok(());
         };
         if instrument::planted!(damaged_epoch_believed) {
@@ -51,12 +51,22 @@ impl Loader<'_> {
         let before = self.epochs.last().map_or(LeaderEpoch::NONE, |last| last.0);
         let after = self.epoch_at(found, found.walk.position + u64::from(span.size)).await?;
         let in_order = before..=after.unwrap_or(self.how.epoch_max);
-        if in_order.contains(&span.epoch) || !in_order.contains(&due) {
-            self.epochs_contradicted = true;
+        let is_wrong = !in_order.contains(&span.epoch) && in_order.contains(&due) && (is_durable || after.is_some());
+
+        let flaw = Flaw::Epoch { base: span.base, stated: span.epoch, due };
+        // A file that is older than the batch lacks the batch's epoch. One segment is enough to find out who is right.
+        let is_file_current =
+            is_durable || self.stored_epochs.as_ref().is_some_and(|it| span.epoch <= it.latest_epoch());
+        let is_first_contradiction = !is_wrong && is_file_current && !self.epochs_contradicted;
+        if is_first_contradiction || is_wrong && !is_durable {
+            self.note_doubtful(found.segment.base, found.walk.position, flaw).await?;
+        }
+        if !is_wrong {
+            self.epochs_contradicted |= is_durable;
             return Ok(());
         }
         batch.span.epoch = due;
-        self.overwrite(found, span.base, EPOCH_AT, &due.0.to_be_bytes()).await
+        self.overwrite(found, span.base, EPOCH_AT as u64, &due.0.to_be_bytes()).await
     }
 
     /// The epoch of the batch at `position`; at the end of the segment, that of the next segment's first batch.

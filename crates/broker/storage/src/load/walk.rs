@@ -1,15 +1,15 @@
 //! Finds the end of a segment's batches.
 
 use ::log::{BadBatch, Outcome};
-use protocol::Offset;
+use protocol::{Chunks, Offset};
 
 use super::{Found, Loader, failed_at};
 use crate::error::OpenError;
 use crate::scan::Scan;
 
 impl Loader<'_> {
-    /// Reads batches from the position of `found.walk` to the end or to the first invalid one. Returns `false` if
-    /// `first` is given and the first batch has another last offset.
+    /// Reads batches from the position of `found.walk` to the end, or to the first invalid one that cannot stay.
+    /// Returns `false` if `first` is given and the first batch has another last offset.
     pub(super) async fn walk(
         &mut self,
         found: &mut Found,
@@ -20,6 +20,7 @@ impl Loader<'_> {
         let file = found.file.clone();
         let mut scan = Scan::new(self.disk, &file, found.walk.position, found.len);
         let mut expected = first;
+        let may_keep = self.may_keep_corruption(found);
         loop {
             let position = found.walk.position;
             let mut batch = match scan.next().await.map_err(failed_at("read", &path, position))? {
@@ -28,6 +29,7 @@ impl Loader<'_> {
             };
             let mut is_last = false;
             let mut overlaps = false;
+            let mut is_misplaced = false;
             if let (Ok(batch), None) = (&mut batch, expected)
                 && batch.span.magic == 2
             {
@@ -38,17 +40,19 @@ impl Loader<'_> {
                 if batch.span.base != found.walk.end {
                     self.restore_base(found, batch, next).await?;
                 }
+                let reaches_next = is_checked && next.is_some_and(|next| next < batch.span.end());
                 // The log would end with this batch. If its offsets are damaged, that end claims records that it lacks.
-                overlaps = is_checked && found.next.is_none() && next.is_some_and(|next| next < batch.span.end());
+                overlaps = reaches_next && found.next.is_none();
+                is_misplaced = reaches_next && may_keep && batch.span.base > found.walk.end;
             }
             if let Ok(batch) = &mut batch
                 && expected.is_none_or(|last| last == batch.span.last)
             {
                 self.restore_epoch(found, batch).await?;
             }
-            let checked = batch.and_then(|batch| {
+            let checked = batch.as_ref().map_err(|bad| *bad).and_then(|batch| {
                 let span = batch.span;
-                if (crc || overlaps) && !instrument::planted!(recovery_skips_crc) {
+                if (crc || overlaps || may_keep) && !instrument::planted!(recovery_skips_crc) {
                     batch.check_crc()?;
                 }
                 // The CRC does not cover the base offset. Compaction never removes offsets before the newest batch, so
@@ -56,7 +60,8 @@ impl Loader<'_> {
                 // belong to this segment.
                 let leaps = is_last && span.base > found.walk.end && span.end() > self.how.high_watermark;
                 let compacted = self.config.compacted || self.how.compacted(self.config);
-                if (leaps && !found.trusted && !compacted) || span.last.0 - found.segment.base.0 > i64::from(i32::MAX) {
+                let is_out_of_range = span.last.0 - found.segment.base.0 > i64::from(i32::MAX);
+                if (leaps && !found.trusted && !compacted) || is_out_of_range || is_misplaced {
                     return Err(BadBatch::Offsets { base: span.base, last: span.last, expected: found.walk.end });
                 }
                 if span.epoch > self.how.epoch_max {
@@ -82,8 +87,13 @@ impl Loader<'_> {
                 }
                 Err(_) if expected.is_some() => return Ok(false),
                 Err(bad) => {
-                    found.bad = Some(bad);
-                    break;
+                    let mut unread = batch.map_or_else(|_| Chunks::new(), |batch| batch.bytes);
+                    unread.append(scan.into_unread());
+                    if !self.skip_corruption(found, bad, unread).await? {
+                        found.bad = Some(bad);
+                        break;
+                    }
+                    scan = Scan::new(self.disk, &file, found.walk.position, found.len);
                 }
             }
         }
@@ -92,7 +102,7 @@ impl Loader<'_> {
     }
 
     /// Where the log ended at a clean stop, if the checkpoint and the name of the producers' last snapshot agree on it.
-    fn stopped_at(&self) -> Option<Offset> {
+    pub(super) fn stopped_at(&self) -> Option<Offset> {
         self.snapshots.last().copied().filter(|at| self.how.clean && *at == self.how.recovery_point)
     }
 }

@@ -1,12 +1,13 @@
 //! What a cleaning needs to know of a log.
 
-use ::log::cleaning::{CleaningRules, Dirty, SegmentAge, SegmentSizes, dirty};
-use ::log::{OffsetIndex, TimeIndex};
+use ::log::cleaning::{CleaningRules, Dirty, SegmentAge, dirty};
 use protocol::{Offset, Timestamp};
 
 use super::Log;
-use crate::cleaning::{CleaningPlan, Source};
-use crate::segment::{Dir, Segment};
+use crate::cleaning::CleaningPlan;
+use crate::names::Mark;
+use crate::rewrite::Source;
+use crate::segment::Segment;
 
 impl Log {
     /// The clean and the dirty part of the log. `cleaned` is the first dirty offset after the last cleaning, `stable`
@@ -30,25 +31,13 @@ impl Log {
 
     /// What a cleaning of the log up to the end of its dirty part must know.
     pub fn plan_cleaning(&self, dirty: &Dirty) -> CleaningPlan {
-        let source = |segment: &Segment| Source {
-            id: segment.id,
-            sizes: SegmentSizes {
-                base: segment.base,
-                end: segment.end,
-                log: segment.size,
-                index: (segment.index.entries().len() * OffsetIndex::ENTRY) as u64,
-                time_index: (segment.time.entries().len() * TimeIndex::ENTRY) as u64,
-            },
-            touched: segment.touched,
-        };
         let (_, finished) = self.segments.split_last().expect("there is a segment");
-        let sources: Vec<_> = finished.iter().take_while(|it| it.end <= dirty.to).map(source).collect();
+        let sources: Vec<_> = finished.iter().take_while(|it| it.end <= dirty.to).map(Source::of).collect();
         let start = sources.first().map_or(dirty.to, |first| first.sizes.base);
         CleaningPlan {
             keeps_markers: false,
-            dir: Dir::clone(&self.dir),
+            staging: self.staging(Mark::Cleaned),
             config: self.config.clone(),
-            cuts: self.cuts.done,
             aborted: self.aborted.overlapping(start..dirty.to).copied().collect(),
             producers: self.producers.last(),
             epochs: self.epochs.clone(),

@@ -144,6 +144,7 @@ impl Log {
             Goal::Reset(_) => {
                 self.producers = ProducerStates::new();
                 self.aborted = AbortedTransactions::new();
+                self.corruption.undecided = None;
             }
             Goal::Truncate(_) if self.producers.end() <= self.log_end_offset => {}
             Goal::Truncate(_) if instrument::planted!(truncate_keeps_state) => {}
@@ -155,7 +156,6 @@ impl Log {
     /// Removes the last segment if it lies above the cut, otherwise cuts it.
     fn cut_next(&mut self) {
         let last = self.segments.last().expect("there is a segment");
-        let id = last.id;
         let base = last.base;
         let end = last.end;
         let absent = last.new;
@@ -178,12 +178,12 @@ impl Log {
         match goal {
             Goal::Repair if absent => self.shortened(0, end.min(self.log_end_offset), None),
             Goal::Repair if self.log_end_offset > base && self.forgets_newest(self.log_end_offset) => {
-                self.find(id, self.log_end_offset);
+                self.find(self.log_end_offset);
             }
             Goal::Repair => self.shorten(last_written(&self.segments), self.log_end_offset, None),
             Goal::Truncate(to) if to >= end => self.write_cut_epochs(to),
             Goal::Truncate(to) if to <= base => self.shorten(0, base, None),
-            Goal::Truncate(to) => self.find(id, to),
+            Goal::Truncate(to) => self.find(to),
             Goal::Reset(_) => unreachable!("every segment is dropped"),
         }
     }
@@ -211,7 +211,7 @@ impl Log {
         let segment = self.active();
         segment.size = position;
         segment.written = position;
-        segment.unchecked.end = segment.unchecked.end.min(position);
+        segment.is_incomplete = false;
         segment.end = end;
         segment.index.truncate(position);
         segment.time.truncate(end);
@@ -224,6 +224,10 @@ impl Log {
             segment.first = None;
         }
         segment.index_saved = false;
+        if position == 0 {
+            let base = segment.base;
+            self.forget_corrupt(base);
+        }
         let epochs = if self.cut().goal == Goal::Repair { end.plus(1) } else { end };
         self.ends_at(end);
         self.write_cut_epochs(epochs);
@@ -265,6 +269,7 @@ impl Log {
     /// The files of the last segment are removed.
     fn segment_gone(&mut self) {
         let gone = self.segments.pop().expect("there is a segment");
+        self.forget_corrupt(gone.base);
         let goal = self.cut().goal;
         match goal {
             Goal::Reset(start) if self.segments.is_empty() => {
@@ -298,8 +303,8 @@ impl Log {
             (Err(error), CutStep::Producers(_)) => return self.rebuild_failed(error),
             (Err(_), CutStep::Sweep(_)) => DiskOutput::Done,
             (Err(error), CutStep::Rename) => return self.break_down("rename", path, None, error),
-            (Err(error), CutStep::Find { position, .. }) => {
-                let at = Some(*position);
+            (Err(error), CutStep::Find(search)) => {
+                let at = Some(search.verifier.position());
                 return self.break_down("read", path, at, error);
             }
             (Err(error), CutStep::Shorten { position, .. }) => {
@@ -340,7 +345,7 @@ impl Log {
                     self.segment_gone();
                 }
             }
-            CutStep::Find { .. } => match output {
+            CutStep::Find(_) => match output {
                 DiskOutput::Read(chunks) => self.found(chunks),
                 other => unreachable!("a disk completed ReadAt with {other:?}"),
             },
@@ -381,6 +386,6 @@ impl Log {
     }
 }
 
-pub(super) fn last_written(segments: &[Segment]) -> u64 {
+fn last_written(segments: &[Segment]) -> u64 {
     segments.last().expect("there is a segment").written
 }

@@ -1,18 +1,19 @@
 //! Finds the place of a cut in the last segment: the batch with its offset, and the newest batch before.
+//!
+//! Only sound batches tell the place. Corrupt bytes below it stay in the log until they are repaired.
 
-use std::io;
-
-use ::log::{BadBatch, TimeEntry};
+use ::log::TimeEntry;
 use instrument::Scale;
 use protocol::{Chunks, Offset};
 
 use super::Log;
-use super::cut::last_written;
-use super::state::cut::{CutStep, Goal};
-use crate::batches::peek;
+use super::state::cut::{CutStep, Goal, Search};
+use crate::batches::Stored;
+use crate::corruption::Redundancy;
+use crate::error::DiskError;
 use crate::io::OpKind;
 use crate::segment::FileOp;
-use crate::segment_id::SegmentId;
+use crate::verify::{CorruptRange, Step, Verified, Verifier};
 
 const FIND_BYTES: u64 = 16 << 10;
 
@@ -22,101 +23,98 @@ impl Log {
         self.segments.last().expect("there is a segment").time.uncertain_from(to).is_some()
     }
 
-    /// Where the search for a cut at `to` begins: near `to`, or before it if the newest remaining batch must be found
-    /// too.
-    fn find_from(&self, to: Offset) -> SearchStart {
-        let last = self.segments.last().expect("there is a segment");
-        let from = last.time.uncertain_from(to).unwrap_or(to);
-        let (position, bound) = last.lookup(from);
-        SearchStart { from, position, bound }
-    }
-
-    pub(super) fn find(&mut self, id: SegmentId, to: Offset) {
+    pub(super) fn find(&mut self, to: Offset) {
         if let Some((position, span)) = self.tail.position_of(to)
             && !self.forgets_newest(to)
         {
             return self.shorten(position, to.min(span.base), None);
         }
-        let SearchStart { position, bound, .. } = self.find_from(to);
-        self.cut().step = CutStep::Find { position, rest: Chunks::new(), newest: None };
-        self.on_file(
-            id,
-            FileOp::ReadAt { at: position, len: (bound - position).max(Scale::PieceBytes.limit(FIND_BYTES)) },
-            OpKind::Cut,
-        );
+
+        // The search begins near `to`, or before it if the newest remaining batch must be found too.
+        let is_after_full_disk = self.cut().goal == Goal::Repair;
+        let last = self.active();
+        let from = last.time.uncertain_from(to).unwrap_or(to);
+        let (position, bound) = last.lookup(from);
+        let size = if is_after_full_disk { last.written } else { last.size };
+        let verifier = Verifier::new(position..size, last.offsets());
+        let search = Search { to, verifier, entry: last.index.last_offset_at(from), newest: None };
+
+        self.cut().step = CutStep::Find(Box::new(search));
+        self.read_for_search(position, bound - position);
+    }
+
+    fn read_for_search(&mut self, at: u64, bytes: u64) {
+        let id = self.active().id;
+        self.on_file(id, FileOp::ReadAt { at, len: bytes.max(Scale::PieceBytes.limit(FIND_BYTES)) }, OpKind::Cut);
+    }
+
+    fn search(&mut self) -> &mut Search {
+        let CutStep::Find(search) = &mut self.cut().step else { unreachable!("a step of finding") };
+        search
     }
 
     pub(super) fn found(&mut self, chunks: Chunks) {
-        let (to, limit) = match self.cut().goal {
-            Goal::Truncate(to) => (to, u64::MAX),
-            Goal::Repair => (self.log_end_offset, last_written(&self.segments)),
-            Goal::Reset(_) => unreachable!("an emptied log has no batch to find"),
-        };
-        // A repair knows where its log ends, and reads only to find the newest timestamp. It must not remove records,
-        // whatever a corrupt header says.
-        let is_repair = self.cut().goal == Goal::Repair;
-        let CutStep::Find { position, rest, newest } = &mut self.cut().step else { unreachable!("a step of finding") };
-        let mut position = *position;
-        let mut rest = std::mem::take(rest);
-        let mut newest = *newest;
-        let SearchStart { from, position: indexed, .. } = self.find_from(to);
-        let exhausted = chunks.is_empty();
-        rest.append(chunks);
-        let size = self.segments.last().expect("there is a segment").size;
-        while position < limit.min(size) {
-            let span = match peek(&rest, size - position) {
-                Ok(Some(span)) => Ok(span),
-                Ok(None) => break,
-                Err(bad) => Err(bad),
-            };
-            match span {
-                Ok(span) if span.base > from && position == indexed && position > 0 => {
-                    let bad = BadBatch::Offsets { base: span.base, last: span.last, expected: from };
-                    return self.not_found(position, bad);
+        self.search().verifier.feed(chunks);
+        loop {
+            let search = self.search();
+            let (to, newest) = (search.to, search.newest);
+            let verified = match search.verifier.step() {
+                Step::Found(verified) => verified,
+                Step::Needs { at, .. } => return self.read_for_search(at, 0),
+                // Compaction has removed the offsets up to the end, or their bytes are corrupt.
+                Step::End => {
+                    let position = search.verifier.position();
+                    return self.shorten(position, to, newest);
                 }
-                Ok(span) if span.last >= to && !is_repair => return self.shorten(position, to.min(span.base), newest),
-                Ok(span) if u64::from(span.size) <= rest.len() as u64 => {
-                    rest.advance(span.size as usize);
-                    position += u64::from(span.size);
-                    if span.last < to && newest.is_none_or(|newest| span.max_timestamp > newest.timestamp) {
-                        newest = Some(TimeEntry { timestamp: span.max_timestamp, offset: span.last });
+            };
+
+            if let Some(entry) = search.entry.take()
+                && !matches!(&verified, Verified::Sound(_, batch) if batch.span.last == entry)
+            {
+                // Either the index or the batch is wrong. A search from the start of the segment tells which.
+                instrument::sometimes!("log_index_distrusted");
+                self.active().index.clear();
+                return self.find(to);
+            }
+
+            match verified {
+                Verified::Sound(position, Stored { span, .. }) if span.last >= to => {
+                    return self.shorten(position, to.min(span.base), newest);
+                }
+                Verified::Sound(_, Stored { span, .. }) => {
+                    if newest.is_none_or(|newest| span.max_timestamp > newest.timestamp) {
+                        search.newest = Some(TimeEntry { timestamp: span.max_timestamp, offset: span.last });
+                    }
+                    if span.end() == to {
+                        let (position, newest) = (search.verifier.position(), search.newest);
+                        return self.shorten(position, to, newest);
                     }
                 }
-                Ok(_) => break,
-                Err(bad) => return self.not_found(position, bad),
+                Verified::Corrupt(range) => {
+                    if instrument::planted!(truncation_trusts_header) && range.header.is_some_and(|it| it.last >= to) {
+                        return self.shorten(range.positions.start, to, newest);
+                    }
+                    self.keep_corrupt_range(&range);
+                    if self.broken.is_some() {
+                        return;
+                    }
+                }
             }
         }
-        if exhausted || position >= limit {
-            // Compaction removed the offsets up to the end.
-            return self.shorten(if is_repair { limit } else { position }, to, newest);
-        }
-        let at = position + rest.len() as u64;
-        self.cut().step = CutStep::Find { position, rest, newest };
-        let id = self.segments.last().expect("there is a segment").id;
-        self.on_file(id, FileOp::ReadAt { at, len: Scale::PieceBytes.limit(FIND_BYTES) }, OpKind::Cut);
     }
 
-    /// There is no batch at an expected position: the index is wrong, or the segment is damaged.
-    fn not_found(&mut self, position: u64, bad: BadBatch) {
-        let last = self.active();
-        let id = last.id;
-        if last.index.last().is_some() {
-            instrument::sometimes!("log_index_distrusted");
-            last.index.clear();
-            self.cut().step = CutStep::Find { position: 0, rest: Chunks::new(), newest: None };
-            return self.on_file(id, FileOp::ReadAt { at: 0, len: Scale::PieceBytes.limit(FIND_BYTES) }, OpKind::Cut);
+    fn keep_corrupt_range(&mut self, range: &CorruptRange) {
+        let last = self.segments.last().expect("there is a segment");
+        let error = DiskError::corrupt(last.path(&self.dir), range.positions.start, &range.flaw);
+        if self.corruption.redundancy == Redundancy::Unmanaged {
+            return self.break_down(
+                "find the end in",
+                error.path.to_string(),
+                error.at,
+                crate::error::again(&error.source),
+            );
         }
-        let error = io::Error::new(io::ErrorKind::InvalidData, bad.to_string());
-        let path = self.segments.last().expect("there is a segment").path(&self.dir);
-        self.break_down("find the end in", path, Some(position), error);
+        instrument::sometimes!("log_cut_behind_corruption");
+        self.note_corrupt(last.id, &error);
     }
-}
-
-/// Where the search for a cut begins.
-struct SearchStart {
-    from: Offset,
-    /// The start of a batch at or before `from`.
-    position: u64,
-    /// A position at or behind the start of the batch that contains `from`.
-    bound: u64,
 }

@@ -49,7 +49,7 @@ impl Log {
         ticket
     }
 
-    /// The checksums of the index files that are durable, for [`Log::open_checked`].
+    /// The checksums of the index files that are durable, for [`Log::open_partition`].
     pub fn index_checksums(&self) -> Vec<SegmentChecksums> {
         let saved = self.segments.iter().filter(|segment| segment.index_saved && segment.size > 0);
         saved.map(|segment| SegmentChecksums { base: segment.base.0, size: segment.size, crc: segment.crc }).collect()

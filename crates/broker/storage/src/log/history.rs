@@ -1,9 +1,12 @@
-//! Finds the older batches that are needed besides a snapshot of the producers.
+//! Which batches are read to restore the producers of a log, and what happens if one of them is corrupt.
 
-use ::log::ProducerSnapshot;
+use std::ops::Range;
+
+use ::log::{ProducerSnapshot, Rebuild};
 use protocol::Offset;
 
 use crate::segment::Segment;
+use crate::verify::CorruptRange;
 
 /// How many bytes of batches before a snapshot are read again. They restore the four batches of each producer before
 /// its last one, which a snapshot does not contain.
@@ -30,4 +33,14 @@ pub(crate) fn history(segments: &[Segment], snapshot: Option<&(Offset, ProducerS
     let entries = segments[index].index.entries();
     let above = entries.partition_point(|entry| u64::from(entry.position) <= wanted);
     (index, above.checked_sub(1).map_or(0, |entry| u64::from(entries[entry].position)))
+}
+
+/// Passes a corrupt range. Returns the offsets whose transactions have an unknown outcome because of it, or `None` if
+/// the snapshot covers the range. In that case the range may also stem from a wrong index entry.
+pub(crate) fn skip_corrupt_range(rebuild: &mut Rebuild, range: &CorruptRange) -> Option<Range<Offset>> {
+    let undecided = rebuild.skip(range.offsets.clone(), range.fitting_header());
+    if instrument::planted!(aborts_from_corrupt_segment) {
+        return None;
+    }
+    undecided
 }

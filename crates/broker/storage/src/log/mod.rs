@@ -9,7 +9,8 @@ use collections::SortedSet;
 use protocol::{LeaderEpoch, Offset};
 use runtime::{DiskOutput, DiskResult};
 
-use crate::config::LogConfig;
+use crate::config::{Cleaner, LogConfig};
+use crate::corruption::Corruption;
 use crate::descriptors::Descriptors;
 use crate::error::{DiskError, LogError, again};
 use crate::event::{LogEvent, Ticket, Token};
@@ -21,6 +22,7 @@ use crate::tail::Tail;
 
 mod append;
 mod cleaning;
+mod corruption;
 mod cut;
 mod epochs;
 mod find;
@@ -66,6 +68,8 @@ use state::trim::Trims;
 /// - Segments at the start are removed one after the other, the oldest first, each durably before the next, and only if
 ///   they are durable, so that a power loss leaves no gap.
 ///
+/// - No batch is read from the disk without being verified. A corrupt one makes the read fail, and marks its segment
+///   for a [repair](Log::plan_repair).
 /// - A cleaned segment takes the place of others at once for new readers; readers of the old ones go on. On the disk
 ///   the log is at any time the old one or the new one.
 ///
@@ -103,6 +107,9 @@ pub struct Log {
     cuts: Cuts,
     trims: Trims,
     replacements: Replacements,
+    corruption: Corruption,
+    /// What the opening knew of Kafka's cleaner.
+    cleaner: Cleaner,
     closing: bool,
     broken: Option<DiskError>,
     events: VecDeque<LogEvent>,
@@ -124,6 +131,8 @@ pub(crate) struct Loaded {
     pub end: Offset,
     pub recovery_point: Offset,
     pub checkpointed: Offset,
+    pub corruption: Corruption,
+    pub cleaner: Cleaner,
 }
 
 impl Log {
@@ -154,6 +163,8 @@ impl Log {
             cuts: Cuts::default(),
             trims: Trims::new(loaded.cuts),
             replacements: Replacements::default(),
+            corruption: loaded.corruption,
+            cleaner: loaded.cleaner,
             closing: false,
             broken: None,
             events: VecDeque::new(),
@@ -375,6 +386,7 @@ impl Log {
             OpKind::Cut => self.cut_completed(result),
             OpKind::Trim => self.trim_completed(result),
             OpKind::Replace => self.replace_completed(result),
+            OpKind::Marker => self.marker_completed(&result),
         }
     }
 

@@ -10,19 +10,18 @@ use std::time::Duration;
 
 use ::log::{AbortedTransactions, ProducerSnapshot, ProducerStates, Rebuild};
 use instrument::Scale;
-use protocol::batch::HEADER_SIZE;
-use protocol::{Chunks, Offset, Timestamp};
+use protocol::{Offset, Timestamp};
 use runtime::{DiskOp, DiskOutput, DiskResult, OpenMode};
 
 use super::Log;
 use super::flush::next_op;
-use super::history::history;
+use super::history::{history, skip_corrupt_range};
 use super::state::producers::{Rebuilding, Stage};
-use crate::batches::peek;
-use crate::error::NoRoomToSpare;
+use crate::error::{DiskError, NoRoomToSpare};
 use crate::io::OpKind;
 use crate::names::{FileName, Kind};
 use crate::segment::FileOp;
+use crate::verify::{Step, Verified, Verifier};
 
 const READ_BYTES: u64 = 256 << 10;
 
@@ -88,7 +87,7 @@ impl Log {
     }
 
     fn rebuilding_at(&mut self, stage: Stage) {
-        let rebuilding = Rebuilding { stage, segments: VecDeque::new(), position: 0, rest: Chunks::new() };
+        let rebuilding = Rebuilding { stage, segments: VecDeque::new(), start: 0, verifier: None };
         self.cut().rebuild(rebuilding);
     }
 
@@ -102,7 +101,7 @@ impl Log {
         let (first, position) = history(&self.segments, snapshot.as_ref());
         let segments = self.segments[first..].iter().map(|segment| segment.id).collect();
         let stage = Stage::Read(Rebuild::new(snapshot, self.log_end_offset));
-        self.cut().rebuild(Rebuilding { stage, segments, position, rest: Chunks::new() });
+        self.cut().rebuild(Rebuilding { stage, segments, start: position, verifier: None });
         self.rebuild_next();
     }
 
@@ -127,60 +126,45 @@ impl Log {
                     Err(_) => self.rebuild_without(at),
                 }
             }
-            (Stage::Read(rebuild), DiskOutput::Read(chunks)) => {
-                let exhausted = chunks.is_empty();
-                rebuilding.rest.append(chunks);
-                while rebuilding.rest.len() >= HEADER_SIZE {
-                    let span = peek(&rebuilding.rest, u64::MAX).ok().flatten();
-                    let here = rebuilding.rest.len();
-                    if !exhausted
-                        && let Some(span) = &span
-                        && span.size as usize > here
-                        && (span.is_marker() || rebuild.may_open_transaction(span))
-                    {
-                        // The whole batch must be read.
-                        break;
-                    }
-                    let span = span.map(|span| span.with_marker(&rebuilding.rest));
-                    let Some(span) = span.filter(|span| rebuild.take_unverified(*span, &rebuilding.rest)) else {
-                        // The batch was damaged after it was written. A reader of it gets an error.
-                        rebuilding.rest = Chunks::new();
-                        rebuilding.position = u64::MAX;
-                        break;
-                    };
-                    rebuilding.rest.advance((span.size as usize).min(rebuilding.rest.len()));
-                    rebuilding.position += u64::from(span.size);
-                }
-                // Shorter batches have a format without producers.
-                if exhausted {
-                    rebuilding.position = u64::MAX;
-                }
+            (Stage::Read(_), DiskOutput::Read(chunks)) => {
+                rebuilding.verifier.as_mut().expect("a segment is being read").feed(chunks);
                 self.rebuild_next();
             }
             (stage, output) => unreachable!("a disk completed {stage:?} with {output:?}"),
         }
     }
 
-    /// Reads the next bytes, or finishes.
+    /// Takes the batches that were read. Then reads the next bytes, or finishes.
     fn rebuild_next(&mut self) {
-        loop {
+        while let Some(id) = self.cut().rebuilding().expect("the step").segments.front().copied() {
+            let segment = self.segment(id).expect("segments stay during a cut");
+            let (size, offsets) = (segment.size, segment.offsets());
+            let base = offsets.start;
             let rebuilding = self.cut().rebuilding().expect("the step");
-            let Some(id) = rebuilding.segments.front().copied() else { break };
-            let position = rebuilding.position;
-            let at = position.saturating_add(rebuilding.rest.len() as u64);
-            let size = self.segment(id).expect("segments stay during a cut").size;
-            let rebuilding = self.cut().rebuilding().expect("the step");
-            if position < size {
-                return self.on_file(
-                    id,
-                    FileOp::ReadAt { at, len: Scale::PieceBytes.limit(READ_BYTES).min(size - at) },
-                    OpKind::Cut,
-                );
+            let Stage::Read(rebuild) = &mut rebuilding.stage else { unreachable!("batches are read at the end") };
+            let start = rebuilding.start;
+
+            match rebuilding.verifier.get_or_insert_with(|| Box::new(Verifier::new(start..size, offsets))).step() {
+                Step::Found(Verified::Sound(_, batch)) => drop(rebuild.take(&batch.span)),
+                Step::Found(Verified::Corrupt(range)) => {
+                    if let Some(undecided) = skip_corrupt_range(rebuild, &range) {
+                        let path = FileName::new(base, Kind::Log).path(&self.dir);
+                        self.note_corrupt(id, &DiskError::corrupt(path, range.positions.start, &range.flaw));
+                        self.note_misread(base, undecided);
+                    }
+                }
+                Step::Needs { at, .. } => {
+                    let len = Scale::PieceBytes.limit(READ_BYTES).min(size - at);
+                    return self.on_file(id, FileOp::ReadAt { at, len }, OpKind::Cut);
+                }
+                Step::End => {
+                    rebuilding.segments.pop_front();
+                    rebuilding.start = 0;
+                    rebuilding.verifier = None;
+                }
             }
-            rebuilding.segments.pop_front();
-            rebuilding.position = 0;
-            rebuilding.rest = Chunks::new();
         }
+
         let rebuilding = self.cut().rebuilding().expect("the step");
         let done = std::mem::replace(&mut rebuilding.stage, Stage::Open(Offset::NONE));
         let Stage::Read(rebuild) = done else { unreachable!("batches are read at the end") };

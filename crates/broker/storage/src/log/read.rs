@@ -1,10 +1,7 @@
 //! Reads, from memory at the log's end and otherwise from disk in a few steps. Records that are only sent on can stay
 //! in their file: see `send`.
 
-use std::io;
-use std::ops::Range;
-
-use ::log::{BadBatch, BatchSpan};
+use ::log::BatchSpan;
 use instrument::Scale;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, Offset};
@@ -12,12 +9,15 @@ use runtime::{DiskOutput, DiskResult};
 
 use super::Log;
 use super::state::read::{FileUse, Read};
-use crate::batches::{Stored, peek, stated_base};
+use crate::batches::{Stored, peek};
+use crate::corruption::ReadRules;
 use crate::error::{DiskError, LogError};
 use crate::event::{LogEvent, ReadData, Reading, Ticket};
 use crate::io::OpKind;
-use crate::segment::FileOp;
+use crate::segment::{FileOp, Segment};
+use crate::segment_id::SegmentId;
 use crate::tail::Bounds;
+use crate::verify::{Flaw, check_epoch, check_place};
 
 /// The smallest number of bytes that is read at once.
 const READ_BYTES_MIN: u64 = 16 << 10;
@@ -30,12 +30,12 @@ enum Looked {
     /// The first batch is found, and the rest can stay in the file.
     First(BatchSpan),
     Done,
-    /// There is no batch at an expected position.
-    Lost,
-    /// A batch is damaged.
-    Corrupt(BadBatch),
-    /// The offsets of a batch contradict its segment or its neighbours.
-    Misplaced(BatchSpan),
+    /// The index entry at which the read began does not match the batch there.
+    WrongEntry,
+    /// The read must begin again with [`FileUse::Copy`], which leaves out no bytes.
+    NeedsCopy,
+    /// The bytes at this position are corrupt.
+    Corrupt(u64, Flaw),
 }
 
 impl Log {
@@ -137,7 +137,10 @@ impl Log {
             position,
             rest: Chunks::new(),
             data: bounds.nothing(),
-            from_index: position > 0,
+            entry: segment.index.last_offset_at(bounds.from),
+            has_met_wrong_entry: false,
+            skipped: None,
+            corrected: None,
             behind: None,
             has_records: false,
             part,
@@ -175,40 +178,41 @@ impl Log {
             Ok(other) => unreachable!("a disk completed ReadAt with {other:?}"),
             Err(error) => {
                 instrument::sometimes!("log_read_failed");
-                return self.read_failed(ticket, at, error);
+                return self.read_failed(ticket, |path| DiskError::new("read", path, Some(at), error));
             }
         };
-        if let FileUse::Until(to) = read.part {
-            return self.send_until(ticket, to, stated_base(&chunks));
-        }
         let exhausted = chunks.is_empty();
         read.position += chunks.len() as u64;
         read.rest.append(chunks);
         if let FileUse::Checking(to) = read.part {
             return self.check_until(ticket, to, exhausted);
         }
-        let segment = self.segments.iter_mut().chain(&mut self.retired).find(|segment| segment.id == id);
-        let offsets = segment.as_ref().map_or(Offset::ZERO..Offset(i64::MAX), |segment| segment.base..segment.end);
-        let mut none = 0..0;
-        let (unchecked, size) = segment.map_or((&mut none, at), |segment| (&mut segment.unchecked, segment.size));
-        let looked = look(read, unchecked, size, &offsets);
-        let at = read.position - read.rest.len() as u64;
+
+        let segment = segment_of_read(&self.segments, &self.retired, id);
+        let looked = look(read, segment, self.corruption.read_rules(&self.epochs));
+        let is_file_short = read.position < segment.written && read.data.records.is_empty();
+        let at = read.position;
+        if let Some((position, flaw)) = read.corrected.take() {
+            self.note_corrupt(id, &DiskError::corrupt(segment.path(&self.dir), position, &flaw));
+        }
+
         match looked {
             Looked::More(bytes) if !exhausted => {
                 self.read_more(ticket, bytes.max(Scale::PieceBytes.limit(READ_BYTES_MIN)))
             }
+            Looked::More(_) if is_file_short => self.read_corrupt(ticket, at, Flaw::Incomplete),
             Looked::More(_) => self.read_exhausted(ticket),
             Looked::First(first) => self.find_part(ticket, &first),
             Looked::Done => {
                 let read = self.reads.0.remove(&ticket).expect("looked at above");
                 self.read_done(ticket, read);
             }
-            Looked::Lost if read.from_index => self.distrust(ticket),
-            Looked::Lost => self.read_corrupt(ticket, at, "no batch begins here".to_owned()),
-            Looked::Corrupt(bad) => self.read_corrupt(ticket, at, bad.to_string()),
-            Looked::Misplaced(BatchSpan { base, last, .. }) => {
-                self.read_corrupt(ticket, at, format!("offsets {base} to {last} do not belong here"));
+            Looked::WrongEntry => self.distrust(ticket),
+            Looked::NeedsCopy => {
+                let read = self.reads.0.remove(&ticket).expect("looked at above");
+                self.read_again(ticket, FileUse::Copy, read.bounds);
             }
+            Looked::Corrupt(at, flaw) => self.read_corrupt(ticket, at, flaw),
         }
     }
 
@@ -220,6 +224,10 @@ impl Log {
         if index.is_none() && read.data.records.is_empty() {
             return self.read_again(ticket, read.part, read.bounds);
         }
+        let is_at_end = index.is_some_and(|index| {
+            let segment = &self.segments[index];
+            read.rest.is_empty() && read.position >= segment.written && !segment.is_incomplete
+        });
         let next = index.map(|index| index + 1).filter(|next| *next < self.segments.len());
         match next {
             Some(next) if read.data.records.is_empty() && self.segments[next].base < read.bounds.upper => {
@@ -227,10 +235,10 @@ impl Log {
             }
             // librdkafka takes a response with nothing but emptied batches for a sign that its fetch is too small, and
             // reports an error after ten of them.
-            Some(next) if !read.has_records && read.rest.is_empty() && self.segments[next].base < read.bounds.upper => {
+            Some(next) if !read.has_records && is_at_end && self.segments[next].base < read.bounds.upper => {
                 let segment = self.segments[next].id;
                 let bytes = read.bounds.bytes.max(Scale::PieceBytes.limit(READ_BYTES_MIN));
-                self.reads.0.insert(ticket, Read { segment, position: 0, from_index: false, ..read });
+                self.reads.0.insert(ticket, Read { segment, position: 0, entry: None, ..read });
                 self.read_more(ticket, bytes);
             }
             _ if read.data.records.is_empty() && read.rest.is_empty() => {
@@ -240,15 +248,22 @@ impl Log {
         }
     }
 
-    /// An index entry points to a position without a batch. The index of this segment is not used any more.
+    /// Drops the index entry at which a read began, and begins again. After a second wrong entry the index of this
+    /// segment is not used any more.
     fn distrust(&mut self, ticket: Ticket) {
         instrument::sometimes!("log_index_distrusted");
         let read = self.reads.0.remove(&ticket).expect("a read under way");
         match self.segments.iter().position(|segment| segment.id == read.segment) {
             Some(index) => {
-                self.segments[index].index.clear();
-                self.segments[index].index_saved = false;
+                let segment = &mut self.segments[index];
+                if read.has_met_wrong_entry {
+                    segment.index.clear();
+                } else {
+                    segment.index.remove_entry_at(read.bounds.from);
+                }
+                segment.index_saved = false;
                 self.start_read(ticket, read.part, read.bounds, index);
+                self.reads.0.get_mut(&ticket).expect("it has just begun").has_met_wrong_entry = true;
             }
             None => self.read_again(ticket, read.part, read.bounds),
         }
@@ -287,99 +302,156 @@ impl Log {
         self.events.push_back(LogEvent::Read { ticket, data });
     }
 
-    /// Ends a read that has found no valid batch at the position `at`.
-    pub(super) fn read_corrupt(&mut self, ticket: Ticket, at: u64, why: String) {
+    /// Ends a read that has found no sound batch at the position `at`.
+    pub(super) fn read_corrupt(&mut self, ticket: Ticket, at: u64, flaw: Flaw) {
         instrument::sometimes!("log_read_spoilt");
-        self.read_failed(ticket, at, io::Error::new(io::ErrorKind::InvalidData, why));
+        self.read_failed(ticket, |path| DiskError::corrupt(path, at, &flaw));
     }
 
-    fn read_failed(&mut self, ticket: Ticket, at: u64, error: io::Error) {
+    /// `error` gets the path of the segment.
+    fn read_failed(&mut self, ticket: Ticket, error: impl FnOnce(String) -> DiskError) {
         let read = self.reads.0.remove(&ticket).expect("a read under way");
-        let segment = self.segments.iter().chain(&self.retired).find(|segment| segment.id == read.segment);
-        let path = segment.map_or_else(|| self.dir.to_string(), |segment| segment.path(&self.dir));
-        self.fail(ticket, DiskError::new("read", path, Some(at), error).into());
+        let error = error(segment_of_read(&self.segments, &self.retired, read.segment).path(&self.dir));
+        if error.is_damage() {
+            self.note_corrupt(read.segment, &error);
+        }
+        self.fail(ticket, error.into());
     }
 }
 
-/// Moves whole batches from the bytes that were read to the result. The CRCs of batches in `unchecked` are checked
-/// first, because many clients do not check them. Bytes that are read in order are checked only once. `size` and
-/// `offsets` are those of the segment.
-fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64, offsets: &Range<Offset>) -> Looked {
+/// A segment stays among the `retired` ones as long as it is read.
+pub(super) fn segment_of_read<'a>(segments: &'a [Segment], retired: &'a [Segment], id: SegmentId) -> &'a Segment {
+    segments.iter().rev().chain(retired).find(|segment| segment.id == id).expect("the segment of a read")
+}
+
+/// Moves whole, sound batches from the bytes that were read to the result, which ends before the first corrupt one.
+/// Many clients do not check CRCs, and none can check offsets.
+fn look(read: &mut Read, segment: &Segment, rules: ReadRules<'_>) -> Looked {
     loop {
-        let here = read.rest.len() as u64;
-        let left = size.saturating_sub(read.position - here);
-        let span = match peek(&read.rest, left) {
-            Ok(Some(span)) => span,
-            Ok(None) => return Looked::More(HEADER_SIZE as u64 - here),
-            // This is the end of the segment.
-            Err(_) if left == 0 => return Looked::More(HEADER_SIZE as u64),
-            Err(_) if read.data.records.is_empty() => return Looked::Lost,
+        let at = read.position - read.rest.len() as u64;
+        match look_at_batch(read, segment, rules) {
+            Ok(Some(looked)) => return looked,
+            Ok(None) => {}
+            Err(flaw) if read.data.records.is_empty() => return Looked::Corrupt(at, flaw),
             Err(_) => return Looked::Done,
-        };
-        let first = read.data.records.is_empty();
-        let fits = offsets.contains(&span.last) && is_in_order(read, &span, left)
-            || instrument::planted!(impossible_offsets_are_gap);
-        if read.from_index && read.behind.is_none() && (span.base > read.bounds.from || !fits) {
-            return Looked::Lost;
         }
-        if !fits {
-            return if first { Looked::Misplaced(span) } else { Looked::Done };
-        }
-        if span.end() <= read.bounds.from {
-            let missing = u64::from(span.size).saturating_sub(here);
-            if missing > 0 && read.part == FileUse::No {
-                return Looked::More(missing);
-            }
-            read.position += missing;
-            read.rest.advance((u64::from(span.size) - missing) as usize);
-            read.behind = Some(span.end());
-            continue;
-        }
-        if !read.bounds.takes(&span, read.data.records.len() as u64) {
-            if first && span.base >= read.bounds.upper {
-                read.data = read.bounds.passed();
-            }
-            return Looked::Done;
-        }
-        if read.part == FileUse::Maybe {
-            read.data.start = span.base;
-            return Looked::First(span);
-        }
-        if u64::from(span.size) > here {
-            return Looked::More(u64::from(span.size) - here);
-        }
-        let at = read.position - here;
-        if unchecked.contains(&at) {
-            let batch = Stored { span, bytes: read.rest.slice(0, span.size as usize) };
-            if let Err(bad) = batch.check_crc() {
-                return if first { Looked::Corrupt(bad) } else { Looked::Done };
-            }
-            if unchecked.start == at {
-                unchecked.start += u64::from(span.size);
-            }
-        }
-        if first {
-            read.data.start = span.base;
-        }
-        read.data.end = span.end();
-        read.behind = Some(span.end());
-        read.has_records |= span.size as usize != HEADER_SIZE;
-        read.data.records.append(read.rest.split_to(span.size as usize));
     }
 }
 
-/// Whether the batch with which the unprocessed bytes begin lies between its neighbours, as far as they were read. No
-/// CRC covers a base offset, and a damaged one would pass for a gap of compaction. So would another log's batch after a
-/// misdirected write, but the remains of an overwritten batch follow it. `left` bytes of the segment remain.
-fn is_in_order(read: &Read, span: &BatchSpan, left: u64) -> bool {
-    let next = span.size as usize;
-    let leaps = span.base > read.behind.unwrap_or(read.bounds.from);
-    if leaps && next + HEADER_SIZE <= read.rest.len() {
-        let header = read.rest.slice(next, next + HEADER_SIZE);
-        let is_valid = peek(&header, left - u64::from(span.size)).is_ok();
-        if !is_valid || stated_base(&header).is_some_and(|base| base < span.end()) {
-            return false;
+/// Skips or takes the next batch, and returns `None` if it did.
+fn look_at_batch(read: &mut Read, segment: &Segment, rules: ReadRules<'_>) -> Result<Option<Looked>, Flaw> {
+    let here = read.rest.len() as u64;
+    let at = read.position - here;
+    // The header behind the last written batch may not be in the file yet.
+    let left = if at < segment.written { segment.written - at } else { segment.size.saturating_sub(at) };
+    let is_first = read.data.records.is_empty();
+    if left == 0 {
+        if segment.is_incomplete && rules.expects_repair {
+            return Err(Flaw::Incomplete);
+        }
+        let doubt = if is_first { check_gap(read, at) } else { None };
+        return Ok(doubt.or(Some(Looked::More(HEADER_SIZE as u64))));
+    }
+
+    let header = peek(&read.rest, left);
+    let mut due = read.behind.unwrap_or(segment.base).max(segment.base)..segment.end;
+    if let (Some(entry), None) = (read.entry, read.behind) {
+        // Earlier versions of Kafka index the last offset of several batches at the position of the first.
+        match header {
+            Ok(Some(span)) if (segment.base..=entry).contains(&span.last) => due.start = due.start.max(span.base),
+            Ok(None) => {}
+            _ => return Ok(Some(Looked::WrongEntry)),
         }
     }
-    read.behind.is_none_or(|behind| behind <= span.base)
+    let Some(span) = header? else { return Ok(Some(Looked::More(HEADER_SIZE as u64 - here))) };
+    let is_taken = read.bounds.takes(&span, read.data.records.len() as u64);
+    if !is_first && !is_taken {
+        return Ok(Some(Looked::Done));
+    }
+
+    if instrument::planted!(impossible_offsets_are_gap) {
+        due = span.base..span.end();
+    }
+    if let missing @ 1.. = check_place(&span, &read.rest, left, due)? {
+        return Ok(Some(Looked::More(missing)));
+    }
+    let missing = u64::from(span.size).saturating_sub(here);
+    if span.end() <= read.bounds.from {
+        if missing > 0 && read.part != FileUse::Maybe {
+            return Ok(Some(Looked::More(missing)));
+        }
+        skip_batch(read, span, missing);
+        return Ok(None);
+    }
+
+    if is_first
+        && span.base > read.bounds.from
+        && let Some(doubt) = check_gap(read, at)
+    {
+        return Ok(Some(doubt));
+    }
+    if !is_taken {
+        if span.base >= read.bounds.upper {
+            read.data = read.bounds.passed();
+        }
+        return Ok(Some(Looked::Done));
+    }
+    let wrong_epoch = rules.epochs.and_then(|epochs| check_epoch(&span, epochs).err());
+    if let Some(flaw) = wrong_epoch.filter(|_| rules.expects_repair) {
+        return Err(flaw);
+    }
+    if read.part == FileUse::Maybe {
+        if wrong_epoch.is_some() {
+            return Ok(Some(Looked::NeedsCopy));
+        }
+        read.data.start = span.base;
+        return Ok(Some(Looked::First(span)));
+    }
+    if missing > 0 {
+        return Ok(Some(Looked::More(missing)));
+    }
+
+    let mut batch = Stored { span, bytes: read.rest.split_to(span.size as usize) };
+    batch.check_crc()?;
+    if let Some(flaw @ Flaw::Epoch { due, .. }) = wrong_epoch {
+        batch.set_epoch(due);
+        read.corrected = Some((at, flaw));
+    }
+    take_batch(read, batch);
+    Ok(None)
+}
+
+/// Skips a batch of which `missing` bytes were not read.
+fn skip_batch(read: &mut Read, span: BatchSpan, missing: u64) {
+    let bytes = read.rest.split_to((u64::from(span.size) - missing) as usize);
+    read.position += missing;
+    if read.behind.is_some() || read.entry == Some(span.last) {
+        read.entry = None;
+    }
+    read.behind = Some(span.end());
+    read.skipped = Some(Stored { span, bytes });
+}
+
+fn take_batch(read: &mut Read, Stored { span, bytes }: Stored) {
+    if read.data.records.is_empty() {
+        read.data.start = span.base;
+    }
+    read.data.end = span.end();
+    read.behind = Some(span.end());
+    read.has_records |= span.size as usize != HEADER_SIZE;
+    read.data.records.append(bytes);
+}
+
+/// The requested offset seems to lie in a gap that compaction has left before the position `at`. A corrupt header of
+/// the batch before the gap has the same effect, so that batch is verified. Returns `None` if the gap is real.
+fn check_gap(read: &Read, at: u64) -> Option<Looked> {
+    let skipped = read.skipped.as_ref()?;
+    if read.entry.is_some() {
+        return Some(Looked::WrongEntry);
+    }
+    if skipped.bytes.len() < skipped.span.size as usize {
+        return Some(Looked::NeedsCopy);
+    }
+    let bad = skipped.check_crc().err()?;
+    Some(Looked::Corrupt(at - u64::from(skipped.span.size), bad.into()))
 }

@@ -1,10 +1,10 @@
-//! Puts a cleaned segment in the place of those that it was made of.
+//! Puts a cleaned or repaired segment in the place of those that it was made of.
 //!
 //! In memory this happens at once. On the disk the names change in steps, each durable before the next one where a
 //! power loss could otherwise mix old and new segments:
 //!
-//! 1. The new files are complete, and their names change from `.cleaned` to `.swap`. From now on a start finishes the
-//!    replacement; before, it removes them.
+//! 1. The new files are complete, and their names change from `.cleaned` or `.repaired` to `.swap`. From now on a start
+//!    finishes the replacement; before, it removes them.
 //! 2. The old files get the mark `.deleted`, first the log that the new one replaces by name. While that one exists, no
 //!    other is gone, so a damaged `.swap` can still be left out.
 //! 3. The new files lose their mark.
@@ -17,12 +17,12 @@ use runtime::{DiskOp, DiskResult};
 
 use super::Log;
 use super::state::replace::{Replacement, Step};
-use crate::cleaning::CleanedSegment;
 use crate::error::LogError;
 use crate::event::{LogEvent, Ticket};
 use crate::io::OpKind;
 use crate::names::{BESIDE, FileName, Kind, Mark};
-use crate::segment::{Segment, Slot};
+use crate::rewrite::{CleanedSegment, Staging};
+use crate::segment::{Dir, Segment, Slot};
 
 impl Log {
     /// Puts a cleaned segment in the place of those that it was made of. [`LogEvent::Replaced`] follows when that is
@@ -41,6 +41,11 @@ impl Log {
             }
         }
         ticket
+    }
+
+    pub(super) fn staging(&self, mark: Mark) -> Staging {
+        let index_interval = self.config.index_interval_bytes;
+        Staging { dir: Dir::clone(&self.dir), mark, cuts: self.cuts.done, index_interval }
     }
 
     pub(super) fn progress_replacements(&mut self) {
@@ -69,13 +74,13 @@ impl Log {
         let first = self.segments.iter().position(|segment| segment.id == cleaned.sources[0])?;
         let place = first..first + cleaned.sources.len();
         let found = self.segments.get(place.clone())?.iter().map(|segment| segment.id);
-        let same = cleaned.cuts == self.cuts.done && found.eq(cleaned.sources.iter().copied());
+        let same = cleaned.staging.cuts == self.cuts.done && found.eq(cleaned.sources.iter().copied());
         (same && place.end < self.segments.len()).then_some(place)
     }
 
     fn start_replacement(&mut self, cleaned: CleanedSegment, ticket: Ticket, place: Range<usize>) {
         instrument::sometimes!("log_segments_replaced");
-        let CleanedSegment { mut segment, aborted, kinds, .. } = cleaned;
+        let CleanedSegment { mut segment, aborted, kinds, staging, .. } = cleaned;
         segment.id = self.segment_id();
         if let Slot::Open(file) = &segment.slot {
             self.io.adopt(file);
@@ -115,8 +120,8 @@ impl Log {
             others.extend(kinds.map(|kind| delete(FileName::new(*old, kind))));
         }
         let steps = [
-            (beside(Mark::Cleaned, Mark::Swap), false),
-            (vec![rename(Kind::Log, Mark::Cleaned, Mark::Swap)], false),
+            (beside(staging.mark, Mark::Swap), false),
+            (vec![rename(Kind::Log, staging.mark, Mark::Swap)], false),
             (sync(), false),
             (vec![first], false),
             (sync(), false),
@@ -128,7 +133,7 @@ impl Log {
             (sync(), false),
         ];
         let steps = steps.into_iter().map(|(ops, may_lack)| Step { ops, may_lack }).collect();
-        self.replacements.current = Some(Replacement { ticket, steps, may_lack: false, left: 0, files });
+        self.replacements.current = Some(Replacement { ticket, steps, may_lack: false, left: 0, files, bases });
         self.next_replacement_step();
     }
 
@@ -142,7 +147,10 @@ impl Log {
             }
             return;
         }
-        let Replacement { ticket, files, .. } = self.replacements.current.take().expect("it has just ended");
+        let Replacement { ticket, files, bases, .. } = self.replacements.current.take().expect("it has just ended");
+        for base in bases {
+            self.forget_corrupt(base);
+        }
         self.events.push_back(LogEvent::Trimmed { files });
         self.events.push_back(LogEvent::Replaced { ticket });
     }

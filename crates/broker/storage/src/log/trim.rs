@@ -92,6 +92,7 @@ impl Log {
             instrument::sometimes!("log_trimmed");
             self.trims.going.push_back(segment.base);
             self.snapshots.trim(segment.base);
+            self.forget_corrupt(segment.base);
             for ticket in self.reads.of(segment.id) {
                 instrument::sometimes!("log_read_outrun_by_retention");
                 let asked = segment.base;

@@ -323,13 +323,14 @@ fn a_rotten_base_offset_stops_the_cleaning() {
         let dirty = driver.log.dirty(Some(Offset::ZERO), driver.log.log_end_offset(), NOW, &CleaningRules::default());
         let mut cleaning = Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), how());
         let error = driver.disk.block_on(random, cleaning.step()).expect_err("the second batch is in the first slice");
-        assert!(error.to_string().contains("where 2 to"), "{base}: {error}");
+        assert!(error.to_string().contains("do not belong here"), "{base}: {error}");
     }
 }
 
 #[test]
 fn a_rotten_leader_epoch_stops_the_cleaning() {
-    for (epoch, why) in [(4_i32, "epoch 4, where 3 is the latest"), (3, "epoch 1 after 3"), (0, "epoch 0 after 1")] {
+    for epoch in [4_i32, 3, 0] {
+        let why = format!("the leader epoch {epoch}, but the leader epoch checkpoint has 1");
         let random = &mut Random::new(1);
         let mut driver = filled(random);
         driver.log.assign_epoch(LeaderEpoch(3));
@@ -342,7 +343,7 @@ fn a_rotten_leader_epoch_stops_the_cleaning() {
         let mut cleaning = begin_cleaning(&mut driver);
         let error = (0..2).find_map(|_| driver.disk.block_on(random, cleaning.step()).err());
         let error = error.expect("the third batch is in the first two slices");
-        assert!(error.to_string().contains(why), "{epoch}: {error}");
+        assert!(error.to_string().contains(&why), "{epoch}: {error}");
     }
 }
 

@@ -69,9 +69,9 @@ fn index_entries_behind_the_end_are_ignored() {
     }
 }
 
-/// Batches of an earlier process are checked in steps, and then sent from their file.
+/// Batches are checked in steps, and then sent from their file.
 #[test]
-fn unchecked_batches_are_sent_from_the_file_up_to_the_damage() {
+fn batches_are_sent_from_the_file_up_to_the_damage() {
     let disk = MemDisk::default();
     let mut random = Random::new(1);
     let mut batches = [0, 1, 2, 3].map(|base| batch(base, 0, 1, 200_000, base as u64).bytes.to_vec());

@@ -10,5 +10,6 @@ mod golden;
 mod in_use;
 mod model;
 mod oddities;
+mod repair;
 mod support;
 mod warnings;

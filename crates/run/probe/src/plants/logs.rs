@@ -108,4 +108,19 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-9133",
         about: "the cleaner assumes that the log start offset is never inside the active segment",
     },
+    Plant {
+        name: "truncation_trusts_header",
+        source: "this broker",
+        about: "a truncation cuts the file at a corrupt header but keeps the log end offset, which leaves a hole",
+    },
+    Plant {
+        name: "aborts_from_corrupt_segment",
+        source: "this broker, seed 610001994",
+        about: "a transaction index is rebuilt only up to a corrupt batch, and is then trusted",
+    },
+    Plant {
+        name: "corruption_not_repaired",
+        source: "Apache Kafka",
+        about: "a replica that has found a corrupt batch never repairs it",
+    },
 ];

@@ -21,6 +21,7 @@ use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicId
 use replication::{
     Begun, FINAL_EPOCH, FetchFrom, INITIAL_EPOCH, PartitionFetch, SessionEntry, SessionId, SessionRequest,
 };
+use security::acl::Operation;
 use smallvec::SmallVec;
 use transport::server::{ENTRY_BYTES, RequestContext, RequestFrame, Reservation, ServiceResponse};
 
@@ -30,7 +31,7 @@ use super::{HandlerContext, READ_COMMITTED, read};
 use crate::access::ClientQuotas;
 use crate::authorizer::Rights;
 use crate::shard::SessionKey;
-use crate::shard::requests::fetch::{FetchPart, PartData};
+use crate::shard::requests::fetch::{DEBUGGING_REPLICA, FetchPart, PartData};
 use hold::{SessionHold, Watches};
 use limits::Limits;
 
@@ -54,7 +55,11 @@ pub(crate) fn call_as(
 ) -> ServiceResponse {
     let Some(mut request) = read::<FetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
     let mut fetching = Box::new(Fetching::new(broker.clone(), context.clone(), &request, frame));
-    fetching.limits = Limits::of(context, frame, !fetching.replica.is_none(), rights, quotas);
+    // A broker that repairs its log needs no other right than a follower does.
+    let is_repair = replica_id(context, &request) == DEBUGGING_REPLICA
+        && rights.are_restricted()
+        && rights.need_on_cluster(Operation::ClusterAction).is_ok();
+    fetching.limits = Limits::of(context, frame, is_repair || !fetching.replica.is_none(), rights, quotas);
     if let Some(limits) = &fetching.limits {
         fetching.max_bytes = fetching.max_bytes.min(limits.max_bytes());
         fetching.min_bytes = fetching.min_bytes.min(fetching.max_bytes);
@@ -73,6 +78,10 @@ pub(crate) fn call_as(
         return fetching.reply().into();
     }
     fetching.submit()
+}
+
+const fn replica_id(context: &RequestContext, request: &FetchRequest) -> i32 {
+    if context.api_version >= 15 { request.replica_state.replica_id } else { request.replica_id }
 }
 
 /// A fetch request that is being processed.
@@ -123,13 +132,13 @@ struct FetchedPartition {
 
 impl Fetching {
     fn new(broker: HandlerContext, context: RequestContext, request: &FetchRequest, frame: &RequestFrame) -> Self {
-        let (replica, broker_epoch) = if context.api_version >= 15 {
-            (request.replica_state.replica_id, BrokerEpoch(request.replica_state.replica_epoch))
+        let broker_epoch = if context.api_version >= 15 {
+            BrokerEpoch(request.replica_state.replica_epoch)
         } else {
-            (request.replica_id, BrokerEpoch::NONE)
+            BrokerEpoch::NONE
         };
-        // The replica id -2 is for debugging, and such a request reads like a consumer.
-        let replica = if replica >= 0 { NodeId(replica) } else { NodeId::NONE };
+        // A request with the replica id for debugging reads like a consumer.
+        let replica = NodeId(replica_id(&context, request)).max(NodeId::NONE);
         let max_bytes = size(i64::from(request.max_bytes).min(broker.config.numbers.fetch_max_bytes));
         let near = if replica.is_none() && context.api_version >= 11 {
             near(&broker, &request.rack_id)

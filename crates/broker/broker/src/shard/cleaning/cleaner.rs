@@ -16,9 +16,11 @@ use tokio::sync::{Notify, oneshot};
 
 use super::request::{Candidate, CleaningEnd, CleaningJob, CleaningRequest};
 use super::settings::Settings;
+use super::state::CleaningState;
 use crate::shard::conditions::is_stepped;
-use crate::shard::mail::ShardPost;
+use crate::shard::mail::{Mail, ShardPost};
 use crate::shard::message::{ShardMessage, owner};
+use crate::shard::repair::request::RepairRequest;
 use crate::shard::vitals::CleanerVitals;
 
 /// Whether another cleaning may succeed. A segment is gone if its deletion still waited for a flush when the cleaning
@@ -57,6 +59,20 @@ impl Cleaner {
 
     pub fn vitals(&self) -> CleanerVitals {
         lock(&self.shared).vitals
+    }
+
+    /// Counts a log as uncleanable if its last cleaning has failed.
+    pub fn count_failure(&self, log: &CleaningState) {
+        if log.has_failed {
+            lock(&self.shared).vitals.uncleanable += 1;
+        }
+    }
+
+    /// Lets a log be cleaned again after its repair.
+    pub fn forget_failure(&self, log: &mut CleaningState) {
+        if std::mem::take(&mut log.has_failed) {
+            lock(&self.shared).vitals.uncleanable -= 1;
+        }
     }
 
     /// Takes the settings of an image, and starts the threads that are missing, unless `log.cleaner.enable` is off.
@@ -171,8 +187,8 @@ impl Cleaner {
                 CleaningEnd::Outrun
             }
             Err(error) => {
-                tracing::error!(partition = %chosen.name, %error, "log not cleaned, and not tried again before the next start");
-                lock(&self.shared).vitals.uncleanable += 1;
+                tracing::error!(partition = %chosen.name, %error, "log not cleaned, and not tried again before a repair or the next start");
+                self.shard_of(&chosen.name).0.post(Mail::Repair(chosen.log, RepairRequest::ReadFailed(error.clone())));
                 let partition = chosen.name.clone();
                 self.env.report(Fact::CleanerGaveUp { partition, after: took, error: error.to_string() });
                 CleaningEnd::Failed
@@ -232,8 +248,11 @@ impl Cleaner {
     }
 
     fn submit(&self, request: CleaningRequest, name: &TopicPartition) {
-        let owner = owner(&name.topic, name.partition, self.shards.len());
-        self.shards[owner].post(ShardMessage::Cleaning(request));
+        self.shard_of(name).post(ShardMessage::Cleaning(request));
+    }
+
+    fn shard_of(&self, name: &TopicPartition) -> &ShardPost {
+        &self.shards[owner(&name.topic, name.partition, self.shards.len())]
     }
 
     fn report(&self, partition: &TopicPartition, summary: &CleaningSummary, took: Duration) {

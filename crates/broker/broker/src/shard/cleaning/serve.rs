@@ -101,11 +101,15 @@ impl Shard {
         let stopping = self.stopping.is_some();
         let Some(hosted) = hosted(&mut self.slots, log) else { return };
         hosted.cleaning.end(end);
+        self.cleaner.count_failure(&hosted.cleaning);
         if stopping {
             return;
         }
         // Retention has waited for the cleaner.
         hosted.retain(&mut self.ctx);
+        if hosted.repair.is_some() {
+            hosted.settle(&mut self.ctx);
+        }
         if matches!(end, CleaningEnd::Clean(_)) {
             self.report(false);
         }
@@ -124,7 +128,8 @@ impl HostedPartition {
         if instrument::planted!(cleaner_skips_followers) && self.view.role == Role::Follower {
             return false;
         }
-        let is_idle = !self.cleaning.is_running && !self.is_cutting();
+        let is_repairing = self.repair.as_ref().is_some_and(|repair| repair.is_running()) || self.log.must_reopen();
+        let is_idle = !self.cleaning.is_running && !self.is_cutting() && !is_repairing;
         let is_sound = !self.cleaning.has_failed && !self.closed && self.view.role != Role::Offline;
         self.log.config().compacted && is_idle && is_sound
     }

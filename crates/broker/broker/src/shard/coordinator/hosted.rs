@@ -10,7 +10,7 @@ use collections::SortedMap;
 use coordinator::{Coordinator, Oversized, Token, share_state, transactions};
 use instrument::{Timer, TimerKind};
 use metadata::{Image, LeaderRecovery};
-use protocol::batch::{AnyBatch, AnyBatches, BatchError};
+use protocol::batch::{AnyBatches, BatchError};
 use protocol::{ErrorCode, Monotonic, Str, Uuid};
 use replication::{Event as PartitionEvent, Role};
 use runtime::{CoordinatorStep, EffectPoint, Fact, effect};
@@ -178,13 +178,6 @@ impl HostedPartition {
             let next = data.end.max(from);
             let is_last = data.records.is_empty();
             let batches = AnyBatches::new(data.records).collect::<Result<Vec<_>, _>>()?;
-            // The log checks only what an earlier process wrote, and only once.
-            for batch in &batches {
-                match batch {
-                    AnyBatch::Now(batch) => batch.verify_crc()?,
-                    AnyBatch::Old(batch) => batch.verify_crc()?,
-                }
-            }
             Ok((if is_last { end } else { next }, batches))
         });
         let (next, batches) = match read {

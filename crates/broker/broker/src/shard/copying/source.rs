@@ -128,20 +128,8 @@ impl Source {
 
     pub fn channel(&mut self, context: &SourceContext<'_>) -> Option<(Channel, MetadataVersion)> {
         if self.channel.is_none() {
-            let address = address(context.image, context.config, self.node)?;
-            let version = context.image.version();
-            let mut options = ClientOptions {
-                request_timeout: rules::fetch_timeout(context.config),
-                ..ClientOptions::new(format!("replica-{}", context.node))
-            };
-            let newest =
-                [(ApiKey::Fetch, version.fetch_version()), (ApiKey::ListOffsets, version.list_offsets_version())];
-            for (key, newest) in newest {
-                options.speaks.set(key.code(), (*key.versions().start(), newest));
-            }
-            let timers = rules::fetch_timers(context.config);
-            let channel = Channel::timed(Peer::Broker, context.env, address, ChannelOptions::new(options), timers);
-            self.channel = Some((channel, version));
+            let channel = connect(context.env, context.config, context.image, self.node, "replica")?;
+            self.channel = Some((channel, context.image.version()));
         }
         self.channel.clone()
     }
@@ -325,6 +313,20 @@ fn part(requested: FetchPosition, data: &mut fetch_response::PartitionData) -> S
         batches,
     };
     SourceResponse::Fetched { fetched, records }
+}
+
+/// A connection on which this broker fetches from `node`. `purpose` begins the client id.
+pub fn connect(env: &Env, config: &Config, image: &Image, node: NodeId, purpose: &str) -> Option<Channel> {
+    let address = address(image, config, node)?;
+    let client_id = format!("{purpose}-{}", config.node_id);
+    let mut options = ClientOptions { request_timeout: rules::fetch_timeout(config), ..ClientOptions::new(client_id) };
+
+    let version = image.version();
+    let newest = [(ApiKey::Fetch, version.fetch_version()), (ApiKey::ListOffsets, version.list_offsets_version())];
+    for (key, newest) in newest {
+        options.speaks.set(key.code(), (*key.versions().start(), newest));
+    }
+    Some(Channel::timed(Peer::Broker, env, address, ChannelOptions::new(options), rules::fetch_timers(config)))
 }
 
 /// The address at which brokers reach `node`, on their own listener.

@@ -142,6 +142,16 @@ impl HostedPartition {
                         return None;
                     }
                 }
+                if let Some(undecided) = self.log.undecided_offsets().filter(|_| part.from.read_committed) {
+                    // Until the log is repaired, the response could lack an aborted transaction there.
+                    if undecided.contains(&offset) {
+                        *data = PartData { error: self.corruption_error(), ..PartData::unread(part) };
+                        return None;
+                    }
+                    if offset < undecided.start {
+                        return Some((limit.min(undecided.start), watch_kind(kind)));
+                    }
+                }
                 if kind == ReadLimit::HighWatermark
                     && offset == limit
                     && limit < self.view.log_end_offset

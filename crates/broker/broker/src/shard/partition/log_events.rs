@@ -153,11 +153,7 @@ impl HostedPartition {
             Some(Purpose::Read(read)) => read.failed(
                 ctx,
                 match error {
-                    LogError::Disk(error) if error.is_damage() => {
-                        tracing::error!(partition = %self.name, %error, "damaged records are not served");
-                        instrument::guards::acted("corrupt-batch", &self.name);
-                        ErrorCode::CorruptMessage
-                    }
+                    LogError::Disk(error) if error.is_damage() => self.corruption_error(),
                     LogError::Disk(_) | LogError::Busy(_) => ErrorCode::KafkaStorageError,
                     LogError::Truncated => ErrorCode::NotLeaderOrFollower,
                     LogError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,

@@ -7,12 +7,13 @@ use coordinator::{Coordinator, transactions};
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
 use replication::{Effect, Event, LogFacts, Partition, Role, Token, View};
-use storage::{Log, Ticket};
+use storage::{Log, Redundancy, Ticket};
 
 use super::waiting::{Incoming, ParkedSession, Purpose, StoredStart, Verifications, Waiter};
 use crate::shard::cleaning::state::CleaningState;
 use crate::shard::coordinator::machine::{Coordinated, Hosted};
 use crate::shard::directories::Place;
+use crate::shard::repair::state::RepairState;
 use crate::shard::rules::LogUpkeep;
 use crate::shard::vitals::Traffic;
 
@@ -75,6 +76,8 @@ pub struct HostedPartition {
     /// The number of producer ids that observers were last told.
     pub reported_producers: usize,
     pub cleaning: CleaningState,
+    /// `None` while the log is not known to be corrupt.
+    pub repair: Option<Box<RepairState>>,
     /// Transactional batches that wait until their coordinator has confirmed them.
     pub verifications: Verifications,
     /// Whose records belong into this partition, if they are not those of clients.
@@ -145,6 +148,7 @@ impl HostedPartition {
             traffic: Traffic::default(),
             reported_producers: 0,
             cleaning: CleaningState::default(),
+            repair: None,
             verifications: Verifications::default(),
             coordinator: None,
             transactions: None,
@@ -155,6 +159,17 @@ impl HostedPartition {
     /// Whether requests should wait: this node has become leader, and its epoch is not durable yet.
     pub fn is_about_to_lead(&self) -> bool {
         self.view.role == Role::Leader && !self.view.serving
+    }
+
+    /// The error for a read that corruption prevents. Clients retry it by themselves as long as another replica may
+    /// help; Java's consumer throws an exception for CORRUPT_MESSAGE.
+    pub fn corruption_error(&self) -> ErrorCode {
+        let is_overdue = self.repair.as_ref().is_some_and(|repair| repair.overdue_at.is_none());
+        if self.log.redundancy() == Redundancy::OtherReplicas && !is_overdue {
+            ErrorCode::KafkaStorageError
+        } else {
+            ErrorCode::CorruptMessage
+        }
     }
 
     pub fn is_cutting(&self) -> bool {

@@ -9,6 +9,9 @@ use runtime::Post;
 
 use super::RequestId;
 
+/// Kafka's replica id for a Fetch that reads like a consumer's, from any replica.
+pub(crate) const DEBUGGING_REPLICA: i32 = -2;
+
 /// One partition of a fetch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FetchPart {

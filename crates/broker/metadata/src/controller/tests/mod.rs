@@ -3,6 +3,7 @@
 mod admin;
 mod alter_partition;
 mod brokers;
+mod corruption;
 mod elr;
 mod leadership;
 mod levels;

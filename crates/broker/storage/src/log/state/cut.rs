@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 
 use ::log::TimeEntry;
-use protocol::{Chunks, Offset};
+use protocol::Offset;
 
 use super::producers::Rebuilding;
 use crate::error::LogError;
 use crate::event::Ticket;
+use crate::verify::Verifier;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Goal {
@@ -33,9 +34,8 @@ pub(crate) enum CutStep {
     Unname,
     /// The files of the removed segment are being removed, with this many left.
     Sweep(usize),
-    /// The batch at the cut is being searched, in the bytes from a position that begins a batch. `newest` is the newest
-    /// batch before it so far.
-    Find { position: u64, rest: Chunks, newest: Option<TimeEntry> },
+    /// The batch at the cut is being searched.
+    Find(Box<Search>),
     /// The segment is being cut and fsynced, with this many operations left. The log then ends at `end`.
     Shorten { left: u32, position: u64, end: Offset, newest: Option<TimeEntry> },
     /// The first file of a log that was emptied is being created.
@@ -49,6 +49,17 @@ pub(crate) enum CutStep {
     Epochs(u64),
     /// The producers are being restored from a snapshot and the remaining batches.
     Producers(Rebuilding),
+}
+
+/// The search for the place of a cut.
+#[derive(Debug)]
+pub(crate) struct Search {
+    pub to: Offset,
+    pub verifier: Verifier,
+    /// The last offset of the first batch according to the index, until that batch is read.
+    pub entry: Option<Offset>,
+    /// The newest batch below `to` so far.
+    pub newest: Option<TimeEntry>,
 }
 
 #[derive(Debug)]

@@ -4,10 +4,11 @@ use std::collections::VecDeque;
 
 use ::log::{ProducerStates, Rebuild};
 use collections::{SortedMap, SortedSet};
-use protocol::{Chunks, Offset};
+use protocol::Offset;
 use runtime::OpenFile;
 
 use crate::segment_id::SegmentId;
+use crate::verify::Verifier;
 
 /// The snapshots, by the offset in their names.
 #[derive(Debug)]
@@ -73,9 +74,10 @@ pub(crate) struct Rebuilding {
     pub stage: Stage,
     /// The segments that are not read yet.
     pub segments: VecDeque<SegmentId>,
-    /// The position of the next batch in the first of them, whose bytes so far are `rest`.
-    pub position: u64,
-    pub rest: Chunks,
+    /// The position at which the reading of the first of them begins.
+    pub start: u64,
+    /// `None` until it has begun.
+    pub verifier: Option<Box<Verifier>>,
 }
 
 #[derive(Debug)]

@@ -7,9 +7,11 @@ use collections::SortedMap;
 use protocol::batch::Checksum;
 use protocol::{Chunks, Offset};
 
+use crate::batches::Stored;
 use crate::event::{ReadData, Ticket};
 use crate::segment_id::SegmentId;
 use crate::tail::Bounds;
+use crate::verify::Flaw;
 
 /// A read from disk.
 #[derive(Debug)]
@@ -21,8 +23,14 @@ pub(crate) struct Read {
     /// Bytes that were read but not processed. They begin with a batch.
     pub rest: Chunks,
     pub data: ReadData,
-    /// Whether the search began at an index entry. If it fails, the index may be wrong.
-    pub from_index: bool,
+    /// The last offset of the first batch according to the index, until the batches have confirmed it.
+    pub entry: Option<Offset>,
+    /// Whether an earlier attempt of this read has found a wrong index entry.
+    pub has_met_wrong_entry: bool,
+    /// The last batch below the requested offset. It may lack some of its bytes.
+    pub skipped: Option<Stored>,
+    /// The position of a batch that is served with a corrected epoch, and what was wrong.
+    pub corrected: Option<(u64, Flaw)>,
     /// The offset after the last batch that was skipped or taken.
     pub behind: Option<Offset>,
     /// Whether a batch of `data` has records.
@@ -30,8 +38,8 @@ pub(crate) struct Read {
     pub part: FileUse,
     /// The positions of the batches that will be sent from the file. `data` has their first bytes and their offsets.
     pub found: Range<u64>,
-    /// The batch behind them, while its bytes pass by.
-    pub checking: Option<(BatchSpan, Checksum)>,
+    /// The batch whose bytes are passing by, and the position of its end.
+    pub checking: Option<(BatchSpan, u64, Checksum)>,
 }
 
 /// Whether the records can stay in their file.
@@ -45,8 +53,6 @@ pub(crate) enum FileUse {
     Maybe,
     /// Yes, up to this position at most. Their checksums are being checked.
     Checking(u64),
-    /// Yes, up to this position. The header of the batch there is being read.
-    Until(u64),
 }
 
 #[derive(Debug, Default)]

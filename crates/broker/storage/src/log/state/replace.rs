@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 
+use protocol::Offset;
 use runtime::DiskOp;
 
-use crate::cleaning::CleanedSegment;
 use crate::event::Ticket;
+use crate::rewrite::CleanedSegment;
 
 /// Operations that run side by side.
 #[derive(Debug)]
@@ -27,6 +28,8 @@ pub(crate) struct Replacement {
     pub left: usize,
     /// The files that are out of use at the end.
     pub files: Vec<String>,
+    /// The base offsets of the old segments.
+    pub bases: Vec<Offset>,
 }
 
 #[derive(Debug, Default)]

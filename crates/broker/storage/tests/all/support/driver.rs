@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use protocol::Offset;
 use runtime::DiskResult;
-use storage::{Log, LogConfig, LogError, LogEvent, OpenError, OpenHow, ReadData, Reading, Recovery, Ticket, Token};
+use storage::{
+    Log, LogConfig, LogError, LogEvent, OpenError, OpenHow, Opening, ReadData, Reading, Recovery, Ticket, Token,
+};
 
 use super::Random;
 use super::disk::MemDisk;
@@ -34,11 +36,20 @@ impl Driver {
         how: OpenHow,
         checksums: &[storage::SegmentChecksums],
     ) -> Result<Self, OpenError> {
+        Self::open_partition(disk, random, config, &Opening::new(how, checksums.to_vec()))
+    }
+
+    pub fn open_partition(
+        disk: &MemDisk,
+        random: &mut Random,
+        config: &LogConfig,
+        opening: &Opening,
+    ) -> Result<Self, OpenError> {
         let inbox = Inbox::default();
         let sender = Arc::clone(&inbox);
         let post = move |token, result| sender.lock().unwrap().push_back((token, result));
         let (log, recovery) =
-            disk.block_on(random, Log::open_checked(disk.disk(), DIR, config.clone(), how, checksums, post))?;
+            disk.block_on(random, Log::open_partition(disk.disk(), DIR, config.clone(), opening, post))?;
         Ok(Self { disk: disk.clone(), log, recovery, events: Vec::new(), inbox })
     }
 

@@ -1,0 +1,15 @@
+//! What other tasks tell a shard about a corrupt log.
+
+use storage::{CleanedSegment, Copied, DiskError};
+use tokio::sync::oneshot;
+
+pub enum RepairRequest {
+    /// The cleaner could not read the log.
+    ReadFailed(DiskError),
+    /// The new segments are written. The response says that the log may take them.
+    Prepare(Copied, oneshot::Sender<()>),
+    /// Puts a new segment in its place. The response is whether the log has taken it.
+    Replace(Box<CleanedSegment>, oneshot::Sender<bool>),
+    /// The attempt is over. `repaired` is `None` if it has failed.
+    End { repaired: Option<Copied> },
+}

@@ -1,0 +1,30 @@
+//! Why an attempt to repair a log has failed.
+
+use log::BadBatch;
+use protocol::Offset;
+
+use crate::error::DiskError;
+
+/// The log is unchanged after each of these.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RepairError {
+    #[error(transparent)]
+    Disk(#[from] DiskError),
+    #[error("cannot fetch offset {offset}: {why}")]
+    Unavailable { offset: Offset, why: String },
+    #[error("its batch at offset {offset} is corrupt too: {bad}")]
+    SourceCorrupt { offset: Offset, bad: BadBatch },
+    #[error("offset {0} is not known to be committed")]
+    Uncommitted(Offset),
+    #[error("its batches do not match this log at offset {0}")]
+    Differs(Offset),
+    #[error("a log changed during the copy")]
+    Changed,
+    #[error(
+        "the logs are compacted differently, so this replica must first be a follower with all its segments committed"
+    )]
+    CompactedDifferently,
+    #[error("its batches do not fit into one segment")]
+    TooLarge,
+}

@@ -1,0 +1,429 @@
+//! Whichever operation meets a corrupt batch, no offset is skipped or lost, and another replica can repair it.
+
+use protocol::batch::{BatchBuilder, Codec, ControlRecord, HEADER_SIZE};
+use protocol::{Chunks, LeaderEpoch, Offset};
+use storage::{
+    Copied, Fetching, LogConfig, LogError, LogEvent, OpenHow, Opening, Redundancy, Repair, RepairError, RepairHow,
+    RepairSource,
+};
+
+use crate::support::disk::{MemDisk, sent};
+use crate::support::driver::{DIR, Driver};
+use crate::support::{NOW, Random, batch};
+
+/// The batches of another replica, each with its end offset. A fetch gets two of them, and fails at `broken`.
+#[derive(Clone, Default)]
+struct Source {
+    batches: Vec<(i64, Vec<u8>)>,
+    broken: Option<i64>,
+}
+
+impl RepairSource for Source {
+    fn fetch(&self, from: Offset) -> Fetching<'_> {
+        let mut bytes = Vec::new();
+        for (end, batch) in self.batches.iter().filter(|(end, _)| *end > from.0).take(2) {
+            if Some(*end) == self.broken {
+                break;
+            }
+            bytes.extend(batch);
+        }
+        let response = if bytes.is_empty() { Err("CORRUPT_MESSAGE".to_owned()) } else { Ok(Chunks::from(bytes)) };
+        Box::pin(async move { response })
+    }
+}
+
+impl Source {
+    /// Eight batches of two records, four in each of two epochs. All have 128 bytes, so that a flipped bit of a length
+    /// can lead to another header.
+    fn plain() -> Self {
+        let batches = (0..8).map(|number| {
+            let mut builder = BatchBuilder::new(Codec::None).at(Offset(2 * number), LeaderEpoch(2 + number as i32 / 4));
+            for bytes in [26, 27] {
+                builder.append(NOW, None, Some(vec![b'a' + number as u8; bytes].into()), &[]);
+            }
+            (2 * number + 2, builder.build().expect("a batch").bytes.to_vec())
+        });
+        let source = Self { batches: batches.collect(), broken: None };
+        assert_eq!(source.batches[0].1.len(), BATCH_BYTES);
+        source
+    }
+
+    /// Producer 7 aborts a transaction at the offsets 0 and 1, and commits one at 2 and 3. Plain records follow.
+    fn transactional() -> Self {
+        let mut batches = Vec::new();
+        for (number, outcome) in [ControlRecord::Abort(Default::default()), ControlRecord::Commit(Default::default())]
+            .into_iter()
+            .enumerate()
+        {
+            let mut records = BatchBuilder::new(Codec::None).producer(7, 0, number as i32).transactional();
+            records.append(NOW, None, Some(vec![1; 30].into()), &[]);
+            batches.push(records.build().expect("a batch"));
+            batches.push(outcome.marker_batch(7, 0, NOW).expect("a marker"));
+        }
+        batches.extend([4, 5].map(|base| batch(base, 0, 1, 30, 29)));
+        let assigned =
+            (0..).zip(batches).map(|(base, it)| (base + 1, it.assign(Offset(base), LeaderEpoch(2)).bytes.to_vec()));
+        Self { batches: assigned.collect(), broken: None }
+    }
+
+    fn bytes_below(&self, end: i64) -> Vec<u8> {
+        self.batches.iter().filter(|(own, _)| *own <= end).flat_map(|(_, bytes)| bytes.clone()).collect()
+    }
+
+    fn without(mut self, ends: &[i64]) -> Self {
+        self.batches.retain(|(end, _)| !ends.contains(end));
+        self
+    }
+}
+
+const BATCH_BYTES: usize = 128;
+const END: i64 = 16;
+
+struct Replica {
+    driver: Driver,
+    random: Random,
+    config: LogConfig,
+}
+
+fn segment(base: i64) -> String {
+    format!("{DIR}/{base:020}.log")
+}
+
+impl Replica {
+    /// A follower that has copied the source into segments of this many bytes.
+    fn copy_of(source: &Source, segment_bytes: usize) -> Self {
+        let config = LogConfig {
+            segment_bytes: segment_bytes as u64,
+            index_interval_bytes: 200,
+            tail_bytes: 0,
+            ..LogConfig::default()
+        };
+        let mut random = Random::new(1);
+        let opening = Opening::new(OpenHow::UNKNOWN, Vec::new());
+        let driver = open(&MemDisk::default(), &mut random, &config, opening);
+
+        let mut replica = Self { driver, random, config };
+        for (_, bytes) in &source.batches {
+            replica.driver.log.append_as_follower(bytes.clone().into(), LeaderEpoch(9), NOW).expect("a sound batch");
+            replica.settle();
+        }
+        replica.driver.log.drop_tail();
+        replica
+    }
+
+    fn settle(&mut self) {
+        self.driver.settle(&mut self.random);
+    }
+
+    fn flip(&self, base: i64, byte: usize, bit: u8) {
+        let mut bytes = self.driver.disk.get(&segment(base)).expect("the segment exists");
+        bytes[byte] ^= 1 << bit;
+        self.driver.disk.corrupt(&segment(base), &bytes);
+    }
+
+    fn close(&mut self) -> Opening {
+        self.driver.log.close();
+        self.settle();
+        self.driver.log.reopening(true, self.driver.log.log_end_offset())
+    }
+
+    fn open(&mut self, opening: Opening) {
+        self.driver = open(&self.driver.disk.clone(), &mut self.random, &self.config, opening);
+    }
+
+    fn read(&mut self, from: i64, from_file: bool) -> Result<(Offset, Vec<u8>), LogError> {
+        let (from, upper) = (Offset(from), Offset(i64::MAX));
+        let log = &mut self.driver.log;
+        let reading =
+            if from_file { log.read_to_send(from, upper, 400, true) } else { log.read(from, upper, 400, true) };
+        let data = self.driver.finish(&mut self.random, reading?)?;
+        Ok((data.start, sent(data.records)))
+    }
+
+    fn content(&mut self) -> Vec<u8> {
+        let start = self.driver.log.log_start_offset();
+        self.driver.read_all(&mut self.random, start, 1 << 20)
+    }
+
+    /// One attempt, as a broker makes it.
+    fn repair_segment(&mut self, source: &Source, compacted_below: Option<Offset>) -> Result<Copied, RepairError> {
+        let how = RepairHow { committed: self.driver.log.log_end_offset(), compacted_below, can_reopen: true };
+        let plan = (0..4).find_map(|_| {
+            self.settle();
+            self.driver.log.plan_repair(0, how, NOW)
+        });
+        let disk = self.driver.disk.clone();
+        let mut repair =
+            disk.block_on(&mut self.random, Repair::survey(disk.disk(), plan.expect("a corrupt segment")))?;
+
+        let copied = disk.block_on(&mut self.random, repair.copy_from(source));
+        if let Ok(copied) = &copied {
+            self.driver.log.expect_copy(copied);
+            while let Some(new) = disk.block_on(&mut self.random, repair.next_segment())? {
+                let ticket = self.driver.log.replace(new);
+                assert!(matches!(self.driver.wait(&mut self.random, ticket), LogEvent::Replaced { .. }));
+            }
+        }
+        disk.block_on(&mut self.random, repair.abandon());
+        copied
+    }
+
+    fn repair(&mut self, source: &Source) {
+        for _ in 0..self.driver.log.corrupt_segments() {
+            self.repair_segment(source, None).expect("the source is sound");
+        }
+        if self.driver.log.must_reopen() {
+            let opening = self.close();
+            self.open(opening);
+        }
+
+        assert_eq!((self.driver.log.corrupt_segments(), self.driver.log.must_reopen()), (0, false));
+        self.settle();
+        let is_left_over = |name: &String| ["corrupt-", "rebuild-", ".repaired"].iter().any(|it| name.contains(it));
+        assert_eq!(self.driver.disk.names().into_iter().find(is_left_over), None);
+    }
+
+    /// Reads at every offset. Each read must fail, or return the source's bytes from the batch with that offset on.
+    fn read_everywhere(&mut self, source: &Source, case: &str) {
+        let whole = source.bytes_below(END);
+        for from_file in [false, true] {
+            for from in 0..self.driver.log.log_end_offset().0 {
+                match self.read(from, from_file) {
+                    Ok((start, bytes)) => {
+                        assert_eq!(start.0, from / 2 * 2, "{case}: a read at {from}");
+                        let rest = &whole[from as usize / 2 * BATCH_BYTES..];
+                        assert!(!bytes.is_empty() && rest.starts_with(&bytes), "{case}: a read at {from}");
+                    }
+                    Err(error) => {
+                        assert!(matches!(&error, LogError::Disk(error) if error.is_damage()), "{case}: {error}")
+                    }
+                }
+            }
+        }
+    }
+
+    fn aborted(&self) -> Vec<(i64, i64)> {
+        self.driver.log.aborted().iter().map(|aborted| (aborted.first.0, aborted.last.0)).collect()
+    }
+}
+
+fn open(disk: &MemDisk, random: &mut Random, config: &LogConfig, mut opening: Opening) -> Driver {
+    opening.redundancy = Redundancy::OtherReplicas;
+    Driver::open_partition(disk, random, config, &opening).expect("the log opens")
+}
+
+/// Each bit of the header's first fields and one of every further byte, in each of these batches of a segment.
+fn bits(batches: std::ops::Range<usize>) -> impl Iterator<Item = (usize, u8)> {
+    const LAST_OFFSET_DELTA_END: usize = 27;
+    batches.flat_map(|batch| {
+        let first_fields = (0..LAST_OFFSET_DELTA_END).flat_map(|byte| (0..8).map(move |bit| (byte, bit)));
+        let others = (LAST_OFFSET_DELTA_END..HEADER_SIZE + 9).map(|byte| (byte, byte as u8 % 8));
+        first_fields.chain(others).map(move |(byte, bit)| (batch * BATCH_BYTES + byte, bit))
+    })
+}
+
+#[test]
+fn a_read_finds_every_flipped_bit_and_the_repair_restores_it() {
+    let source = Source::plain();
+    for base in [0, 8] {
+        for (byte, bit) in bits(0..4) {
+            let case = format!("bit {bit} of byte {byte} in segment {base}");
+            let mut replica = Replica::copy_of(&source, 4 * BATCH_BYTES);
+            replica.flip(base, byte, bit);
+
+            replica.read_everywhere(&source, &case);
+            assert_eq!(replica.driver.log.corrupt_segments(), 1, "{case}");
+
+            replica.repair(&source);
+            assert!(replica.content() == source.bytes_below(END), "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_truncation_behind_a_flipped_bit_leaves_no_hole() {
+    let source = Source::plain();
+    for (byte, bit) in bits(0..7) {
+        let case = format!("bit {bit} of byte {byte}");
+        let mut replica = Replica::copy_of(&source, 1 << 20);
+        replica.flip(0, byte, bit);
+
+        replica.driver.log.truncate(Offset(12));
+        replica.settle();
+        assert_eq!(replica.driver.log.log_end_offset(), Offset(12), "{case}");
+
+        replica.read_everywhere(&source, &case);
+        replica.repair(&source);
+        assert!(replica.content() == source.bytes_below(12), "{case}");
+    }
+}
+
+#[test]
+fn recovery_truncates_no_committed_batch_for_a_flipped_bit() {
+    let source = Source::plain();
+    // The epoch of the last batch has no successor to contradict it, and a follower's truncation corrects it.
+    let is_last_epoch = |base, byte: usize| base == 8 && (3 * BATCH_BYTES + 12..3 * BATCH_BYTES + 16).contains(&byte);
+    for (base, is_clean) in [(0, true), (8, true), (0, false), (8, false)] {
+        for (byte, bit) in bits(0..4).filter(|(byte, _)| !is_last_epoch(base, *byte)) {
+            let case = format!("bit {bit} of byte {byte} in segment {base}, clean: {is_clean}");
+            let mut replica = Replica::copy_of(&source, 4 * BATCH_BYTES);
+            let after_crash = Opening::new(OpenHow { high_watermark: Offset(END), ..OpenHow::UNKNOWN }, Vec::new());
+            let opening = if is_clean { replica.close() } else { after_crash };
+            replica.flip(base, byte, bit);
+
+            replica.open(opening);
+            assert_eq!(replica.driver.log.log_end_offset(), Offset(END), "{case}");
+
+            for from in 0..END {
+                drop(replica.read(from, false));
+            }
+            replica.repair(&source);
+            assert!(replica.content() == source.bytes_below(END), "{case}");
+        }
+    }
+}
+
+#[test]
+fn recovery_still_truncates_a_write_that_did_not_reach_the_disk() {
+    let mut replica = Replica::copy_of(&Source::plain(), 1 << 20);
+    let mut bytes = Source::plain().bytes_below(END);
+    bytes[3 * BATCH_BYTES..512].fill(0);
+    replica.driver.disk.corrupt(&segment(0), &bytes);
+
+    replica.open(Opening::new(OpenHow::UNKNOWN, Vec::new()));
+
+    assert_eq!((replica.driver.log.log_end_offset(), replica.driver.log.corrupt_segments()), (Offset(6), 0));
+}
+
+#[test]
+fn a_restart_remembers_the_corrupt_segment() {
+    let mut replica = Replica::copy_of(&Source::plain(), 4 * BATCH_BYTES);
+    replica.flip(0, 100, 0);
+    replica.read(0, false).expect_err("the batch is corrupt");
+
+    let opening = replica.close();
+    replica.open(opening);
+
+    assert_eq!(replica.driver.log.corrupt_segments(), 1);
+}
+
+#[test]
+fn a_missing_or_shortened_segment_is_not_read_as_a_gap() {
+    let source = Source::plain();
+    for kept_batches in [None, Some(1)] {
+        let mut replica = Replica::copy_of(&source, 2 * BATCH_BYTES);
+        let opening = replica.close();
+        let disk = replica.driver.disk.clone();
+        match kept_batches {
+            None => disk.block_on(&mut replica.random, disk.disk().remove(&segment(4))).expect("it exists"),
+            Some(batches) => {
+                disk.put(&segment(4), &source.bytes_below(END)[2 * BATCH_BYTES..][..batches * BATCH_BYTES])
+            }
+        }
+
+        replica.open(opening);
+        replica.read(6, false).expect_err("the offset is missing");
+        replica.repair(&source);
+        assert!(replica.content() == source.bytes_below(END));
+    }
+}
+
+#[test]
+fn a_source_that_is_corrupt_elsewhere_in_the_segment_can_repair_it() {
+    let mut replica = Replica::copy_of(&Source::plain(), 1 << 20);
+    replica.flip(0, BATCH_BYTES + 100, 0);
+    replica.read(2, false).expect_err("the batch is corrupt");
+
+    let copied = replica.repair_segment(&Source { broken: Some(6), ..Source::plain() }, None).expect("a repair");
+
+    assert_eq!(copied.bytes, BATCH_BYTES as u64);
+    assert!(replica.content() == Source::plain().bytes_below(END));
+}
+
+#[test]
+fn a_source_without_the_batch_leaves_the_log_as_it_is() {
+    for source in [Source { broken: Some(4), ..Source::plain() }, Source::plain().without(&[4])] {
+        let mut replica = Replica::copy_of(&Source::plain(), 4 * BATCH_BYTES);
+        replica.flip(0, BATCH_BYTES + 100, 0);
+        replica.read(2, false).expect_err("the batch is corrupt");
+        replica.settle();
+        let files = |replica: &Replica| (replica.driver.disk.names(), replica.driver.disk.get(&segment(0)));
+        let before = files(&replica);
+
+        replica.repair_segment(&source, None).expect_err("the source lacks the batch");
+
+        assert_eq!(files(&replica), before);
+        assert_eq!(replica.read(4, false).expect("the next batch is sound").0, Offset(4));
+    }
+}
+
+#[test]
+fn a_wrong_epoch_is_corrected_when_no_repair_comes() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.flip(0, BATCH_BYTES + 15, 7);
+    replica.read(2, true).expect_err("a repair is expected");
+
+    replica.driver.log.set_repair_overdue(true);
+
+    assert!(replica.content() == source.bytes_below(END));
+    assert!(replica.read(2, true).expect("the records are intact").1.starts_with(&source.batches[1].1));
+}
+
+#[test]
+fn a_log_that_is_compacted_differently_is_copied_up_to_its_active_segment() {
+    let sources = [Source::plain().without(&[2]), Source::plain().without(&[6])];
+    for (own, other) in [(0, 1), (1, 0)] {
+        let mut replica = Replica::copy_of(&sources[own], 3 * BATCH_BYTES);
+        // This is the batch at offset 4 in one log, and the one behind the gap there in the other.
+        replica.flip(0, (1 + own) * BATCH_BYTES + 100, 0);
+        replica.read(4, false).expect_err("the batch is corrupt");
+
+        let copied = replica.repair_segment(&sources[other], Some(Offset(8))).expect("a repair");
+
+        assert!(copied.is_compacted_differently && replica.driver.log.must_reopen());
+        replica.repair(&sources[other]);
+        assert!(replica.content() == sources[other].bytes_below(END));
+    }
+}
+
+#[test]
+fn transactions_are_undecided_until_their_corrupt_marker_is_repaired() {
+    let source = Source::transactional();
+    let mut replica = Replica::copy_of(&source, source.bytes_below(4).len());
+    replica.close();
+    replica.flip(0, source.bytes_below(2).len() - 3, 0);
+    let disk = replica.driver.disk.clone();
+    for name in disk.names().iter().filter(|name| name.ends_with("index") || name.ends_with("snapshot")) {
+        disk.block_on(&mut replica.random, disk.disk().remove(name)).expect("it exists");
+    }
+
+    // The second start finds the files that the first has derived without the marker.
+    for _ in 0..2 {
+        let how = OpenHow { clean: true, recovery_point: Offset(6), ..OpenHow::UNKNOWN };
+        replica.open(Opening::new(how, Vec::new()));
+        assert_eq!((replica.aborted(), replica.driver.log.undecided_offsets()), (vec![], Some(Offset(0)..Offset(2))));
+        replica.close();
+    }
+
+    let opening = replica.driver.log.reopening(true, Offset(6));
+    replica.open(opening);
+    replica.repair(&source);
+    assert_eq!((replica.aborted(), replica.driver.log.undecided_offsets()), (vec![(0, 1)], None));
+}
+
+#[test]
+fn a_corrupt_marker_below_the_log_start_leaves_no_transaction_open() {
+    let source = Source::transactional();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.driver.log.raise_log_start(Offset(4));
+    replica.flip(0, source.bytes_below(4).len() - 3, 0);
+    let how = OpenHow { log_start: Offset(4), ..OpenHow::UNKNOWN };
+    replica.open(Opening::new(how, Vec::new()));
+    assert!(!replica.driver.log.producers().open_transactions().is_empty());
+
+    replica.repair(&source.clone().without(&[1, 2, 3, 4]));
+
+    assert!(replica.driver.log.producers().open_transactions().is_empty());
+    assert!(replica.content() == source.without(&[1, 2, 3, 4]).bytes_below(6));
+}
