@@ -48,6 +48,7 @@ pub const RULES: &[&[&Rule]] = &[
     crate::checks::replication::latest::RULES,
     crate::checks::replication::matching::RULES,
     crate::checks::replication::readable::RULES,
+    crate::checks::replication::repair::RULES,
     crate::checks::replication::safe::RULES,
     crate::checks::replication::start::RULES,
     crate::checks::requests::exchange::RULES,

@@ -27,11 +27,11 @@ check::reasons! {
     ///
     /// | file | when it is read | what that allows |
     /// |---|---|---|
-    /// | a segment | by a Fetch at its offsets, or below the end of a compaction that has passed the segment | No batch, a wrong batch or an unreadable batch. A wrong entry for a transaction that has a batch or its marker there |
+    /// | a segment | by a Fetch at its offsets, or below the end of a compaction that has passed the segment | An error, or no batch. A batch or an aborted transaction that is returned must be right |
     /// | a segment | by a timestamp lookup of the protocol fuzzer | A wrong offset |
     /// | a segment | by the cleaner | The cleaner may mark the log as uncleanable |
     /// | a segment | when the log is opened or truncated, if the corrupt batch stays in the log | Nothing. But anything that depends on batches from before this replica's next election is not checked |
-    /// | an index | when the log is opened | What corruption of the index's segment allows to a Fetch and to the cleaner, in that process |
+    /// | an index | when the log is opened | What corruption of the index's segment allows to a Fetch and to the cleaner, and a wrong entry for a transaction whose marker is there, in that process |
     /// | `leader-epoch-checkpoint` | when the log is opened | Nothing. But the ends of previous epochs are not checked at this replica, until its log begins after them |
     /// | an offset checkpoint | when the process starts | The offset that the file has for a partition may appear in that checkpoint, and as a high watermark |
     /// | a producer snapshot, or any other file | at any time | Nothing |

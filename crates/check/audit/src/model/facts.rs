@@ -145,6 +145,18 @@ impl Model {
                     replica.maintenance.has_cleaner_given_up = true;
                 }
             }
+            Fact::ReplicaCorrupt { partition, is_corrupt } => {
+                if let Some(replica) = self.replica_mut(fact.node, partition) {
+                    replica.maintenance.is_corrupt = *is_corrupt;
+                    replica.maintenance.has_cleaner_given_up &= *is_corrupt;
+                    replica.maintenance.repaired_at = fact.at();
+                }
+            }
+            Fact::SegmentsRepaired { partition, .. } => {
+                if let Some(replica) = self.replica_mut(fact.node, partition) {
+                    replica.maintenance.repaired_at = fact.at();
+                }
+            }
             Fact::RequestGotMemory { client_id, correlation_id } => {
                 let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
                 let key = RequestKey { node: fact.node, client_id, correlation_id: *correlation_id };

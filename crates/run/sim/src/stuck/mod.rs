@@ -138,10 +138,14 @@ impl StuckFacts<'_> {
         if let Some(leader) = leader {
             // Followers that stop because of damaged data cannot return to the ISR either.
             let state = self.watch.cluster.partitions.get(partition)?;
+            // A corrupt leader must give way to an in-sync replica with a sound log.
+            let is_sound = |id: &NodeId| self.acts(*id) && !self.watch.processes.is_damaged(*id, partition);
+            let can_be_replaced = state.isr.iter().any(is_sound);
             let corrupt: Vec<String> = state
                 .replicas
                 .iter()
                 .filter(|id| (**id == leader || !isr.contains(id) || !self.acts(**id)) && self.is_corrupt(**id))
+                .filter(|id| **id != leader || !can_be_replaced)
                 .filter(|id| !self.acts(**id) || self.watch.processes.is_damaged(**id, partition))
                 .map(|id| host_of(*id))
                 .collect();

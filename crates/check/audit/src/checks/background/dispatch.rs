@@ -4,7 +4,7 @@ use crate::checks::background::node::Nodes;
 use crate::checks::controller::decisions;
 use crate::checks::groups::coordinator_work;
 use crate::checks::quorum::maintenance;
-use crate::checks::replication::{assignments, catch_up};
+use crate::checks::replication::{assignments, catch_up, repair};
 use crate::checks::storage::{checkpoint_work, cleaner_work, directories, limits, removal, writing};
 use crate::model::metadata::Metadata;
 use crate::snapshot::StateSnapshot;
@@ -27,6 +27,7 @@ pub fn list_pending_work(nodes: &Nodes<'_>, metadata: &Metadata, snapshot: &Stat
         for log in node.logs.values() {
             catch_up::follow(node, log, nodes);
             catch_up::commit(node, log, nodes);
+            repair::repair(node, log, nodes, upkeep.cleaning_of_all);
             coordinator_work::coordinate(node, log, nodes);
             upkeep.delete_files(log);
             if log.is_configured {

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use history::hosts::node_name;
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::checks::background::backlog::Worker;
@@ -40,7 +41,7 @@ pub fn decide(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) 
         if state.leader == NodeId::NONE.0 {
             elect(node, &worker, partition, state);
         } else {
-            balance(node, &worker, state);
+            balance(node, &worker, partition, state);
             end_reassignment(&worker, state);
         }
     }
@@ -69,13 +70,19 @@ fn elect(node: &Node<'_>, worker: &Worker<'_>, partition: &TopicPartition, state
     worker.in_state(&[changed]).must_finish(period, ELECTION, detail);
 }
 
-fn balance(node: &Node<'_>, worker: &Worker<'_>, state: &MetadataPartition) {
+fn balance(node: &Node<'_>, worker: &Worker<'_>, partition: &TopicPartition, state: &MetadataPartition) {
     let Some(preferred) = state.replicas.first().copied().filter(|first| *first != state.leader) else { return };
-    let may_lead = state.members().contains(&preferred) && node.model.metadata.is_active(preferred);
+    let maintenance = node.model.replica(NodeId(preferred), partition).map(|replica| &replica.maintenance);
+    let is_corrupt = maintenance.is_some_and(|it| it.is_corrupt);
+    let may_lead = state.members().contains(&preferred) && node.model.metadata.is_active(preferred) && !is_corrupt;
     if may_lead && node.settings.is_on("auto.leader.rebalance.enable", true) {
         let seconds = node.settings.number("leader.imbalance.check.interval.seconds", 300);
         let [preferred, leader] = [preferred, state.leader].map(|id| node_name(NodeId(id)));
         let detail = format_args!("{leader} is the leader, and the preferred replica {preferred} is in sync");
+        // The controller learns of a repair from the next heartbeat.
+        let heartbeat = node.settings.time("broker.heartbeat.interval.ms", 2_000);
+        let repaired_at = maintenance.map(|it| it.repaired_at).filter(|at| *at > Time::ZERO);
+        let worker = worker.not_before(repaired_at.map_or(Time::ZERO, |at| at + heartbeat));
         worker.must_finish(millis(seconds.saturating_mul(1_000)), PREFERRED_LEADER, detail);
     }
 }

@@ -49,7 +49,7 @@ pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &Partiti
             Ok(batch) => batch,
             // A log that Kafka wrote may have the older formats.
             Err(BatchError::Magic(0 | 1)) => return x.unchecked(Guarantee::State, Unknown::Message),
-            Err(error) => return check_unreadable(x, replica, next, &error),
+            Err(error) => return check_unreadable(x, next, &error),
         };
         let header = &batch.header;
         let producer = header.producer_id;
@@ -63,7 +63,7 @@ pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &Partiti
             continue;
         }
         let Some(written) = Written::of(&batch) else {
-            return check_unreadable(x, replica, header.base_offset, &"the batch has no producer id or no marker");
+            return check_unreadable(x, header.base_offset, &"the batch has no producer id or no marker");
         };
         if let Kind::Marker { commits, .. } = written.kind {
             if !commits {
@@ -77,13 +77,8 @@ pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &Partiti
     }
 }
 
-fn check_unreadable(x: &Exchange<'_>, replica: &Replica, offset: Offset, error: &dyn Display) {
-    x.require_unless(
-        false,
-        replica.damage.at(offset, x.read_at),
-        UNREADABLE_BATCH,
-        format_args!("at offset {offset}: {error}"),
-    );
+fn check_unreadable(x: &Exchange<'_>, offset: Offset, error: &dyn Display) {
+    x.require(false, UNREADABLE_BATCH, format_args!("at offset {offset}: {error}"));
 }
 
 /// Checks the transaction of a batch, and returns its marker.
@@ -109,7 +104,7 @@ fn check_transaction(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader, i
         Some(CUT)
     } else {
         // The entry of a transaction is in the index of the segment with its marker.
-        replica.damage.at(batch.base_offset, x.read_at).or(replica.damage.at(marker_at, x.read_at))
+        replica.damage.of_index(marker_at, x.read_at)
     };
     let detail = format_args!("offset {} of producer {producer}, whose marker is at {marker_at}", batch.base_offset);
     let judge = x.about_offset(batch.base_offset);

@@ -253,10 +253,8 @@ impl Part<'_> {
         };
         let mut batches = Batches::new(records.clone()).map_while(Result::ok).map(|batch| batch.header);
         let first = batches.next();
-        let exemption = replica.damage.at(offset, x.read_at);
-        x.require_unless(
+        x.require(
             first.map_or(!is_first, |first| first.last_offset() >= offset),
-            exemption,
             FIRST_BATCH,
             format_args!(
                 "offset {offset}; the first batch ends at {}",
@@ -264,18 +262,16 @@ impl Part<'_> {
             ),
         );
         let limit = room.min(usize::try_from(asked.max_bytes).unwrap_or(0));
-        x.require_unless(
+        x.require(
             records.len() <= limit || is_first && first.is_some_and(|first| first.total_size() == records.len()),
-            exemption,
             FETCH_SIZE,
             format_args!("got {} bytes, expected at most {limit}", records.len()),
         );
         if reader.reads_committed
             && let Some(last) = batches.last().or(first)
         {
-            x.require_unless(
+            x.require(
                 last.base_offset.0 < data.last_stable_offset,
-                exemption,
                 BEYOND_LAST_STABLE,
                 format_args!("offset {}; the last stable offset is {}", last.base_offset, data.last_stable_offset),
             );

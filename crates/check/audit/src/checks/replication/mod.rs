@@ -11,6 +11,7 @@
 //! | `isr` | a leader expands and shrinks its ISR at the right time |
 //! | `assignments`, `catch_up` | replicas take their roles, and followers catch up |
 //! | `facts`, `delete_requests` | nothing: they collect facts about logs for the black-box checks |
+//! | `repair` | a corrupt replica gives up its leadership, and is repaired |
 
 pub(crate) mod acks_one;
 pub(crate) mod assignments;
@@ -26,6 +27,7 @@ pub(crate) mod isr;
 pub(crate) mod latest;
 pub(crate) mod matching;
 pub(crate) mod readable;
+pub(crate) mod repair;
 pub(crate) mod safe;
 pub(crate) mod start;
 pub(crate) mod starts;

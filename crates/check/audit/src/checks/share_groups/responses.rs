@@ -73,7 +73,7 @@ pub fn check_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
         }
         missing.remove(offsets);
         let base = header.base_offset;
-        let harm = source.log.is_removed(base).then_some(REMOVED).or(replica.damage.at(base, read_at));
+        let harm = source.log.is_removed(base).then_some(REMOVED);
         let committed = source.batch_at(base.0);
         subject.require_unless(
             committed.is_some_and(|(first, batch)| first == base.0 && batch.crc == header.crc),
@@ -118,7 +118,7 @@ fn check_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
         return subject.unchecked(Guarantee::ShareTrue, Unknown::Marker);
     };
     let is_missed = subject.step.judge.is_some_and(|judge| source.log.may_have_missed(judge.node.id, marker));
-    let harm = is_missed.then_some(REMOVED).or(replica.damage.between(base, marker.stamp.offset, read_at)).or(misread);
+    let harm = is_missed.then_some(REMOVED).or(replica.damage.of_index(marker.stamp.offset, read_at)).or(misread);
     subject.require_unless(
         marker.commits,
         || harm.or_else(|| subject.why_replaced(base.0)),

@@ -128,14 +128,18 @@ impl LogDamage {
 
     /// The exemption for a read at this offset that began at a time.
     pub fn at(&self, offset: Offset, since: Time) -> Option<Reason> {
-        self.between(offset, offset, since)
+        self.segments_at(offset, since).next().map(|_| DAMAGED)
     }
 
-    /// The same for a read of the segments from one offset to another.
-    pub fn between(&self, first: Offset, last: Offset, since: Time) -> Option<Reason> {
-        let is_read = |it: &Segment| it.base <= last && first < it.end;
-        let is_joined = |it: &Segment| self.cleaned.is_some_and(|end| first < end && it.base <= end);
-        self.segments.iter().any(|it| it.gone_at >= since && (is_read(it) || is_joined(it))).then_some(DAMAGED)
+    /// The same for an entry of an index. A corrupt batch explains no wrong entry, because the broker must notice it.
+    pub fn of_index(&self, offset: Offset, since: Time) -> Option<Reason> {
+        self.segments_at(offset, since).any(|it| it.is_index).then_some(DAMAGED)
+    }
+
+    fn segments_at(&self, offset: Offset, since: Time) -> impl Iterator<Item = &Segment> {
+        let is_read = move |it: &Segment| it.base <= offset && offset < it.end;
+        let is_joined = move |it: &Segment| self.cleaned.is_some_and(|end| offset < end && it.base <= end);
+        self.segments.iter().filter(move |it| it.gone_at >= since && (is_read(it) || is_joined(it)))
     }
 
     /// The exemption for a read of all segments that began at a time.

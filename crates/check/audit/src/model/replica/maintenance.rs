@@ -66,6 +66,10 @@ pub struct Maintenance {
     /// The offset of the metadata that its process had at the last append.
     pub metadata_at_append: Offset,
     pub has_cleaner_given_up: bool,
+    /// Whether its broker has found the log corrupt, and has not repaired it yet.
+    pub is_corrupt: bool,
+    /// When that last changed, or a segment was last repaired.
+    pub repaired_at: Time,
     /// Where its last compaction ended, since it was opened.
     pub cleaned_to: Offset,
     /// The longest time that its compaction takes, as of the last state snapshot.
@@ -92,6 +96,8 @@ impl Maintenance {
             cut_to: None,
             metadata_at_append: Offset::NONE,
             has_cleaner_given_up: false,
+            is_corrupt: false,
+            repaired_at: Time::ZERO,
             cleaned_to: Offset::ZERO,
             cleaning: Cell::new(None),
             producers: SortedMap::new(),

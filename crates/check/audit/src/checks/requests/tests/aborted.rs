@@ -1,12 +1,13 @@
 //! The list of aborted transactions in a Fetch response.
 
 use protocol::batch::ControlRecord;
-use protocol::{LeaderEpoch, Offset, Timestamp};
+use protocol::{LeaderEpoch, NodeId, Offset, Timestamp};
 
 use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::tests::damage::damage;
 use crate::checks::requests::tests::fetch::Fetch;
 use crate::checks::requests::tests::lab::{Lab, ORDERS, batch, exempted, marker, partition, pick, rule};
+use crate::disk::damage::LogFile;
 
 /// Producer 7 has written transactions of one batch with these outcomes. A consumer gets the first `count` batches and
 /// markers, with a list of aborted transactions that begin at these offsets.
@@ -115,23 +116,22 @@ fn only_a_cut_of_the_marker_during_a_fetch_exempts_its_entry() {
 }
 
 #[test]
-fn damage_exempts_only_the_transactions_of_its_segment() {
-    for (inside, outside) in [([0, 1], [2, 4]), ([1, 2], [3, 4])] {
-        exempted(UNLISTED, "corrupt-file-read", |lab, wrong| {
-            let fetch = transactions(lab, &[false, true], 1, &[]);
-            damage(lab, "orders-0", pick(wrong, outside, inside));
-            fetch.play(lab);
-        });
-    }
+fn a_corrupt_index_exempts_a_missing_aborted_transaction_but_a_corrupt_batch_does_not() {
+    exempted(UNLISTED, "corrupt-file-read", |lab, wrong| {
+        let fetch = transactions(lab, &[false, true], 1, &[]);
+        let replica = lab.dispatcher.model.partitions.ensure(&partition(ORDERS)).ensure_replica(NodeId(1));
+        replica.damage.add(pick(wrong, LogFile::Segment(Offset(0)), LogFile::Index(Offset(0))), None);
+        fetch.play(lab);
+    });
 }
 
 #[test]
-fn only_a_damaged_batch_may_be_unreadable() {
-    exempted("responses-match-state/unreadable-batch", "corrupt-file-read", |lab, wrong| {
+fn a_fetch_returns_no_unreadable_batch_even_from_a_corrupt_segment() {
+    rule("responses-match-state/unreadable-batch", |lab, wrong| {
         let mut fetch = transactions(lab, &[true; 2], 2, &[]);
-        damage(lab, "orders-0", pick(wrong, [0, 2], [2, 4]));
+        damage(lab, "orders-0", [0, 4]);
         let records = fetch.response.responses[0].partitions[0].records.as_mut().unwrap();
-        *records = protocol::Bytes::from([records.to_vec(), vec![0xff; 70]].concat()).into();
+        *records = protocol::Bytes::from([records.to_vec(), vec![0xff; pick(wrong, 70, 0)]].concat()).into();
         fetch.play(lab);
     });
 }

@@ -39,19 +39,27 @@ fn damage_exempts_a_session_for_the_records_of_that_segment_and_for_no_other_new
 }
 
 #[test]
-fn damage_exempts_the_batches_of_that_segment_only() {
+fn damage_exempts_an_empty_fetch_in_that_segment_only() {
+    exempted(NO_BATCH, DAMAGED, |lab, wrong| {
+        lab.orders(2);
+        damage(lab, "orders-0", [0, pick(wrong, 1, 2)]);
+        Fetch::new(|asked, _| asked.fetch_offset = 1).play(lab);
+    });
+}
+
+#[test]
+fn damage_exempts_no_wrong_batch() {
     for (claim, offsets) in [
-        ("responses-match-state/empty-fetch", &[][..]),
-        ("responses-match-state/first-batch", &[0]),
+        ("responses-match-state/first-batch", &[0][..]),
         ("responses-match-state/fetch-size", &[1; 20]),
         ("responses-match-state/beyond-last-stable", &[1, 2]),
     ] {
-        exempted(claim, "corrupt-file-read", |lab, wrong| {
+        rule(claim, |lab, wrong| {
             lab.orders(2);
-            damage(lab, "orders-0", [0, pick(wrong, 1, 2)]);
+            damage(lab, "orders-0", [0, 2]);
             let mut fetch = Fetch::new(|asked, data| {
                 asked.fetch_offset = 1;
-                data.records = records(offsets);
+                data.records = records(pick(wrong, offsets, &[1]));
             });
             fetch.request.isolation_level = 1;
             fetch.play(lab);

@@ -107,6 +107,8 @@ pub struct RecoverySound {
     known: SortedMap<(NodeId, TopicPartition), KnownLog>,
     /// Everything below may have been compacted by a replica.
     cleaned: SortedMap<TopicPartition, Offset>,
+    /// The highest log start offset at which a replica was repaired. A repair cannot fetch the batches below.
+    repaired_from: SortedMap<TopicPartition, Offset>,
     expiries: SortedMap<TopicPartition, Arc<Expiries>>,
     setup: Setup,
     tally: Tally,
@@ -316,7 +318,8 @@ impl RecoverySound {
 
     fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog)) {
         let cleaned = self.cleaned.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
-        let Some(difference) = reader::difference(a.1, b.1, cleaned) else { return };
+        let repaired_from = self.repaired_from.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
+        let Some(difference) = reader::difference(a.1, b.1, cleaned.max(repaired_from)) else { return };
         self.tally.record_violation(|| {
             Violation::of(REPLICAS_DIFFER)
                 .with("log", format!("{} on {} and {}", a.1.partition, a.0, b.0))
@@ -451,7 +454,13 @@ impl Checker for RecoverySound {
         }
     }
 
-    fn observe_fact(&mut self, _: &Model, fact: &StampedFact) {
+    fn observe_fact(&mut self, model: &Model, fact: &StampedFact) {
+        if let Fact::SegmentsRepaired { partition, offsets } = &fact.what
+            && let Some(replica) = model.replica(fact.node, partition).filter(|it| offsets.start < *it.start.now())
+        {
+            let from = self.repaired_from.entry(partition.clone()).or_insert(Offset::ZERO);
+            *from = (*from).max(*replica.start.now());
+        }
         if let Fact::ProducerExpired { partition, id, last, next } = &fact.what {
             let expiries = Arc::make_mut(self.expiries.entry(partition.clone()).or_default());
             expiries.entry(*id).or_default().push((*last, *next));
