@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use history::hosts::partition_of_file;
 use protocol::batch::Batch;
 use protocol::run_time::Time;
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
@@ -134,6 +135,9 @@ impl Model {
                 host.has_had_full_disk = true;
             }
             Fact::FileDamaged { path, next } => {
+                if let Some(replica) = partition_of_file(path).and_then(|it| self.replica_mut(fact.node, &it)) {
+                    replica.maintenance.damaged_at = fact.at();
+                }
                 if let Some(node) = self.nodes.get_mut(&fact.node) {
                     node.note_damaged_file(path, next.as_deref(), &mut self.partitions);
                 } else {

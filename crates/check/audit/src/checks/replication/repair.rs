@@ -11,7 +11,7 @@ use crate::checks::background::node::{FEW_FILES, Log, Node, Nodes, RECONNECT};
 check::rules! {
     /// Applies while the replica and one without corruption are in the ISR, and records can be committed. Deadline for
     /// each segment: `replica.lag.time.max.ms`, which is the longest pause between attempts, plus two heartbeats, the
-    /// reconnect time, and the time to copy the broker's logs.
+    /// reconnect time, and the time to copy the broker's logs. It begins again when a fault corrupts another file.
     REPAIR = "work-done/repair", "a corrupt replica was not repaired although an in-sync replica had a sound log";
     /// Deadline: two heartbeats plus the reconnect time.
     CORRUPT_LEADER = "work-done/corrupt-leader",
@@ -54,6 +54,7 @@ pub fn repair<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>, copying:
     }
     if log.role == ReplicaRole::Follower && members.len() >= log.settings.min_isr.min(state.replicas.len()) {
         let period = node.settings.time("replica.lag.time.max.ms", 30_000) + reporting + copying;
+        let worker = worker.not_before(log.maintenance.damaged_at);
         worker.unless(node.host.has_file_limit, FEW_FILES).must_finish(period, REPAIR, detail);
     }
 }

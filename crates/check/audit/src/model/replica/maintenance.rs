@@ -70,6 +70,8 @@ pub struct Maintenance {
     pub is_corrupt: bool,
     /// When that last changed, or a segment was last repaired.
     pub repaired_at: Time,
+    /// When a fault last changed one of its files, which may be those that a repair is writing.
+    pub damaged_at: Time,
     /// Where its last compaction ended, since it was opened.
     pub cleaned_to: Offset,
     /// The longest time that its compaction takes, as of the last state snapshot.
@@ -98,6 +100,7 @@ impl Maintenance {
             has_cleaner_given_up: false,
             is_corrupt: false,
             repaired_at: Time::ZERO,
+            damaged_at: Time::ZERO,
             cleaned_to: Offset::ZERO,
             cleaning: Cell::new(None),
             producers: SortedMap::new(),
