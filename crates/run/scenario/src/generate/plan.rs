@@ -113,8 +113,10 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     let Some(index) = index else { return };
     let length = plan.scenario.phases[index].length;
     let is_of_service = dice("out/service").share(chaos.service);
-    let focus = chaos.focus.as_ref().filter(|_| !is_of_service);
-    let aim = focus.and_then(|focus| placement::place(&mut plan.scenario, &focus.value, &mut dice("focus")));
+    let aim = match &chaos.focus {
+        Some(focus) if !is_of_service => placement::place(&mut plan.scenario, &focus.value, &mut dice("focus")),
+        _ => None,
+    };
     let targets = &Targets::new(&plan.scenario).aimed(aim);
     let mut lines = Lines { chaos, targets, of_narrowing: dice("narrow"), length, drawn: Vec::new() };
     if is_of_service {
