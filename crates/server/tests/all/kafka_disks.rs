@@ -335,7 +335,7 @@ fn only_a_damaged_batch_is_refused() {
     });
     node.program.ask_to_end(true);
     let (_, errors) = node.program.end();
-    assert!(errors.contains("damaged records are not served") && errors.contains("crc is 0x"), "{errors}");
+    assert!(errors.contains("a segment is corrupt") && errors.contains("crc is 0x"), "{errors}");
 }
 
 /// Kafka serves the records on both sides of a missing segment. It sets a log without `partition.metadata` aside, and

@@ -16,8 +16,6 @@ use crate::verify::{Flaw, check_epoch};
 
 /// How many bytes are read at once to be checked.
 const CHECK_BYTES: u64 = 64 << 10;
-/// A response does not wait for the check of more bytes than this, unless they are one batch.
-const CHECKED_MAX: u64 = 4 << 20;
 
 impl Log {
     /// Finds the end of the part that can stay in the file: the end of the segment, a batch with an index entry, or the
@@ -43,7 +41,6 @@ impl Log {
         read.data.records = read.rest.slice(0, HEADER_SIZE.min(first.size as usize)).to_vec().into();
         read.found = begins..begins;
         read.behind = Some(first.base);
-        let to = to.min(first_end.max(begins + Scale::PieceBytes.limit(CHECKED_MAX)));
         read.part = FileUse::Checking(to);
         self.check_until(ticket, to, false);
     }

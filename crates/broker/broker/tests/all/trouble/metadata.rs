@@ -106,7 +106,7 @@ fn damage_between_the_start_and_the_commit_stops_a_node() {
     for (change, why) in [
         (Some((0, (5, 1))), "offsets 65536 to 65536 do not belong here"),
         (Some((0, (7, 1))), "offsets 1 to 1 do not belong here"),
-        (Some((1, (70, 0xee))), "metadata is corrupt"),
+        (Some((1, (70, 0xee))), "crc is"),
         (None, "metadata cannot be read"),
     ] {
         run(1, &[], async |rig| {
