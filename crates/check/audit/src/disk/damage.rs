@@ -13,7 +13,7 @@ check::reasons! {
     ///
     /// | check | item | the corrupt file | tested by |
     /// |---|---|---|---|
-    /// | `high-watermark-safe`, `log-matching`, `reads-below-high-watermark`, `log-start-monotone` | A truncation, a high watermark or a log start of one replica | A segment or snapshot of that log. Another file of the log, or one beside the logs, if it was corrupt when it was opened | `trunc_to_hw_after_damage` |
+    /// | `log-start-monotone` | The log start of one replica | A segment or snapshot of that log. Another file of the log, or one beside the logs, if it was corrupt when it was opened | |
     /// | `recovery-sound`, `epoch-cache-sound` | One log. Its batches before the corruption are still compared with each healthy replica. The log counts as checked if a healthy replica shares a batch with it | A file of that log, or the recovery points | `producers_lost_with_cut` |
     /// | `api-conduct` | One timestamp lookup | A segment or an index of that log, on the node that responded | |
     /// | `snapshot-at-start` | One start of a metadata log | A file of the metadata log | `snapshot_lacks_last_change_after_damage` |

@@ -193,7 +193,8 @@ fn a_replica_stopped_by_rot_is_rotten_data() {
         |corrupt: i32, isr: &[i32]| Facts::new(scenario(1, "nothing", ""), 1, isr).rotten(corrupt, "orders-0/0.log");
     let elsewhere = Facts::new(scenario(1, "nothing", ""), 1, &[1, 2, 3]).rotten(1, "orders-1/0.log");
     is(&elsewhere.partition(), StuckClass::Bug, false, "are available");
-    is(&facts(1, &[1, 2, 3]).partition(), StuckClass::RottenData, true, "the leader b1");
+    is(&facts(1, &[1]).partition(), StuckClass::RottenData, true, "the leader b1");
+    is(&facts(1, &[1, 2, 3]).partition(), StuckClass::Bug, false, "are available");
     is(&facts(3, &[1, 2]).partition(), StuckClass::RottenData, true, "the replica on b3");
     is(&facts(3, &[1, 2, 3]).partition(), StuckClass::Bug, false, "are available");
     is(&facts(3, &[1, 2, 3]).down(&["b3"]).partition(), StuckClass::RottenData, true, "the replica on b3");

@@ -7,7 +7,6 @@ use history::hosts::HostOf;
 use protocol::Offset;
 
 use crate::checks::replication::checker::{Replication, shown};
-use crate::disk::damage::DAMAGED;
 use crate::event::Stamped;
 use crate::model::partition::Partition;
 use crate::model::partition::committed::FirstAppend;
@@ -65,10 +64,7 @@ impl Replication {
             }
         }
         if let Some((base, mark, held)) = wrong {
-            let exemption = known
-                .replaced(replica.stored.leader_epoch, base)
-                .map(reason)
-                .or(replica.stored.is_damaged().then_some(DAMAGED));
+            let exemption = known.replaced(replica.stored.leader_epoch, base).map(reason);
             self.matching.violation_unless(exemption, || {
                 Violation::of(REPLICAS_DIFFER)
                     .about_offsets([base])

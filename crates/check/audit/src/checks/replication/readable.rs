@@ -10,7 +10,6 @@ use check::lost::reason;
 use protocol::Offset;
 
 use crate::checks::replication::checker::{Replication, committed, shown};
-use crate::disk::damage::DAMAGED;
 use crate::event::Stamped;
 use crate::model::partition::Partition;
 use crate::model::partition::committed::Contradiction;
@@ -45,7 +44,7 @@ impl Replication {
             });
         }
         if to > readable_end {
-            return self.readable.violation_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
+            return self.readable.record_violation(|| {
                 Violation::of(UNCOMMITTED)
                     .with("fetch", fetch())
                     .with("committed", format!("below {}", readable_end.0))

@@ -7,7 +7,6 @@ use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::ReplicaRole;
 
 use crate::checks::replication::checker::{Advance, Replication};
-use crate::disk::damage::DAMAGED;
 use crate::event::Stamped;
 use crate::model::partition::Partition;
 use crate::model::partition::committed::CommittedState;
@@ -114,7 +113,7 @@ impl Replication {
         let committed = known.committed_end.0;
         if to < committed.min(replica.stored.end) {
             self.safe.judged += 1;
-            self.safe.violation_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
+            self.safe.record_violation(|| {
                 Violation::of(COMMITTED_CUT)
                     .with("member", format!("{partition}: {} in epoch {}", event.host, replica.stored.leader_epoch))
                     .with("log", format!("truncated to {}; offsets below {} are committed", to.0, committed.0))
