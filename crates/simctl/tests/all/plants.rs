@@ -290,6 +290,15 @@ fn a_follower_must_copy_new_records_below_its_own_log_start() {
 }
 
 #[test]
+fn a_corrupt_log_that_is_trusted_or_never_repaired_is_found() {
+    for seed in ["1", "2", "3"] {
+        finds("truncation_trusts_header", "regressions/corrupt-header-before-truncation", seed, "acked-durable");
+        finds("aborts_from_corrupt_segment", "regressions/corrupt-segment-and-index", seed, "read-committed");
+        breaks("corruption_not_repaired", "regressions/corrupt-segment-and-index", seed, "work-done");
+    }
+}
+
+#[test]
 fn the_swarm_finds_bugs_of_each_part() {
     let out = tempfile::tempdir().expect("a folder");
     let mut command = crate::program::with_full_output();
