@@ -16,6 +16,7 @@ use protocol::Offset;
 use runtime::{Disk, OpenMode};
 
 use crate::names::join;
+use crate::verify::Flaw;
 
 /// Whether a corrupt batch of a log can be replaced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -80,6 +81,13 @@ pub(crate) struct ReadRules<'a> {
     /// If so, a read fails at a wrong epoch, and at offsets whose segment is missing. Otherwise it serves what it can:
     /// the batch with the epoch of the checkpoint, and the records behind the missing ones.
     pub expects_repair: bool,
+}
+
+impl ReadRules<'_> {
+    /// Whether the read must not return the batches before this flaw. If offsets overlap, either side may be wrong.
+    pub(crate) const fn doubts_earlier_batches(&self, flaw: &Flaw) -> bool {
+        self.expects_repair && matches!(flaw, Flaw::Misplaced { .. })
+    }
 }
 
 /// One of the files that the module's table lists.

@@ -56,6 +56,6 @@ pub use names::{DirKind, original_partition, partition_dir, renamed_dir};
 pub use properties::{MetaProperties, PropertiesError, unescaped};
 pub use quorum_state::{QuorumState, QuorumStateError, QuorumStateFile};
 pub use removal::remove_files;
-pub use repair::{Copied, Fetching, Repair, RepairError, RepairHow, RepairPlan, RepairSource};
+pub use repair::{Copied, Fetching, Repair, RepairError, RepairHow, RepairPlan, RepairSource, SourceError};
 pub use rewrite::CleanedSegment;
 pub use snapshots::SnapshotFiles;

@@ -34,6 +34,8 @@ pub(crate) enum Flaw {
     Epoch { base: Offset, stated: LeaderEpoch, due: LeaderEpoch },
     #[error("the end of the segment is missing")]
     Incomplete,
+    #[error("the offsets from {from} until the next segment at {to} are missing")]
+    Missing { from: Offset, to: Offset },
 }
 
 impl Flaw {
@@ -61,7 +63,7 @@ pub(crate) fn check_place(span: &BatchSpan, bytes: &Chunks, left: u64, due: Rang
         return Ok(needed - bytes.len() as u64);
     }
     match peek(&bytes.slice(span.size as usize, needed as usize), behind) {
-        Ok(Some(next)) if next.base >= span.end() => Ok(0),
+        Ok(Some(next)) if next.base >= span.end() && next.base <= due.end => Ok(0),
         _ => Err(Flaw::misplaced(span)),
     }
 }

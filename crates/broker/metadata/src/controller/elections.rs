@@ -248,7 +248,9 @@ impl Work<'_> {
             let Some(partition) = self.state.partitions.get(&id).filter(|it| it.leader == node) else { continue };
             let acceptable = |node| self.state.can_lead(node, partition);
             let change = PartitionChange { election: Election::Online, ..self.change_of(id, partition, &acceptable) };
-            if let Some(record) = change.build().filter(|_| self.active.batch.len() < ELECTIONS_MAX) {
+            if self.active.batch.len() < ELECTIONS_MAX
+                && let Some(record) = change.build()
+            {
                 instrument::sometimes!("corrupt_leader_replaced");
                 self.push(record.into());
             }

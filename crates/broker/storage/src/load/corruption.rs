@@ -10,7 +10,7 @@ use std::ops::Range;
 use ::log::BadBatch;
 use protocol::{Chunks, Offset};
 
-use super::{Found, Loader, failed, failed_at};
+use super::{Files, Found, Loader, failed, failed_at};
 use crate::corruption::{Marker, Redundancy};
 use crate::error::{DiskError, OpenError};
 use crate::names::{FileName, Kind};
@@ -19,6 +19,30 @@ use crate::segment::Segment;
 use crate::verify::{CorruptRange, Flaw, Verified, Verifier};
 
 impl Loader<'_> {
+    /// Lowers the log start offset to where the leader epoch checkpoint begins. After a clean shutdown the two are equal,
+    /// unless the first segments were lost or the log start checkpoint is corrupt. As leader, this replica would then
+    /// make the others delete their records. As follower, it takes a higher log start offset from its leader.
+    pub(super) async fn restore_log_start(&mut self, files: &mut Vec<Files>) -> Result<(), OpenError> {
+        let earliest = self.stored_epochs.as_ref().and_then(|epochs| epochs.earliest());
+        let (Some(earliest), Some(first)) = (earliest, files.first()) else { return Ok(()) };
+        let stated = self.how.log_start.max(first.base);
+        if !self.how.clean || self.corruption.redundancy != Redundancy::OtherReplicas || earliest.start >= stated {
+            return Ok(());
+        }
+        // Two sources outweigh one.
+        if self.how.log_start == first.base {
+            return Ok(());
+        }
+
+        tracing::warn!(log = %self.dir, from = %earliest.start, to = %stated, "records are missing at the start of a log");
+        self.how.log_start = earliest.start;
+        if earliest.start < first.base {
+            self.first_segment(earliest.start).await?;
+            files.insert(0, Files { base: earliest.start, index: false, time: false, aborted: false });
+        }
+        Ok(())
+    }
+
     /// Whether a corrupt batch in this segment may stay in the log.
     pub(super) fn may_keep_corruption(&self, found: &Found) -> bool {
         found.is_finished() || self.corruption.redundancy == Redundancy::OtherReplicas
@@ -122,7 +146,7 @@ impl Loader<'_> {
     }
 
     /// The first segment whose snapshots and transaction indexes an earlier process has derived without a batch.
-    pub(super) fn rebuild_from(&self) -> Option<Offset> {
+    pub(super) fn marked_for_rebuild(&self) -> Option<Offset> {
         self.markers.iter().find_map(|marker| match marker {
             Marker::Rebuild(base) => Some(*base),
             Marker::Corrupt(_) => None,
@@ -132,7 +156,8 @@ impl Loader<'_> {
     /// Takes the markers of an earlier process, and removes those that no longer apply.
     pub(super) async fn settle_markers(&mut self, segments: &[Segment]) -> Result<(), OpenError> {
         let exists = |base: &Offset| {
-            segments.binary_search_by_key(base, |segment| segment.base).is_ok_and(|index| segments[index].size > 0)
+            let index = segments.binary_search_by_key(base, |segment| segment.base);
+            index.is_ok_and(|index| segments[index].size > 0 || segments[index].is_incomplete)
         };
         self.corruption.segments.retain(exists);
 

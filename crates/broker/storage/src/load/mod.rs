@@ -163,9 +163,10 @@ impl Found {
 
 impl Loader<'_> {
     async fn load(&mut self, checkpointed: Offset) -> Result<Loaded, OpenError> {
-        let bases = self.files().await?;
-        let rebuild_from = self.rebuild_from();
+        let mut bases = self.files().await?;
+        let marked_from = self.marked_for_rebuild();
         let epoch_file = self.read_epochs().await?;
+        self.restore_log_start(&mut bases).await?;
         let mut segments = self.segments(&bases).await?;
         let first = segments.first().map_or(self.how.log_start, |segment| segment.base);
         let log_start = self.how.log_start.max(first);
@@ -186,6 +187,9 @@ impl Loader<'_> {
         }
         let end = segments.last().expect("just made sure").end;
         let epochs = self.load_epochs(epoch_file, &segments, log_start, end).await?;
+        // The missing batches of an incomplete segment may be markers, so its transaction index is not trusted either.
+        let incomplete = segments.iter().find(|segment| segment.is_incomplete).map(|segment| segment.base);
+        let rebuild_from = marked_from.into_iter().chain(incomplete).min();
         let (producers, met) = self.load_producers(&segments, end, rebuild_from).await?;
         let aborted = self.load_aborted(&mut segments, met, rebuild_from).await?;
         self.settle_markers(&segments).await?;
@@ -251,13 +255,12 @@ impl Loader<'_> {
                     self.drop_later(&files[number..]).await?;
                     break;
                 }
-                if !compacted {
+                if !compacted && self.corruption.redundancy != Redundancy::OtherReplicas {
                     self.recovery.missing.push((before.end, *base));
-                }
-                let may_be_repaired = self.corruption.redundancy == Redundancy::OtherReplicas && !self.config.compacted;
-                if !compacted && may_be_repaired && *base > self.how.log_start {
+                } else if !compacted && *base > self.how.log_start {
                     before.is_incomplete = true;
-                    self.note_corrupt(before.base, before.size, Flaw::Incomplete).await?;
+                    let flaw = Flaw::Missing { from: before.end, to: *base };
+                    self.note_corrupt(before.base, before.size, flaw).await?;
                 }
                 before.end = *base;
             }

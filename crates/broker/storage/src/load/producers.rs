@@ -95,7 +95,7 @@ impl Loader<'_> {
         position: u64,
         rebuild: &mut Rebuild,
     ) -> Result<u64, OpenError> {
-        if position >= segment.size {
+        if position >= segment.size && !segment.is_incomplete {
             return Ok(0);
         }
         let path = segment.path(self.dir);
@@ -103,10 +103,15 @@ impl Loader<'_> {
         let mut scan = VerifiedScan::new(self.disk, &file, Verifier::new(position..segment.size, segment.offsets()));
 
         let mut taken = 0;
+        let mut end = segment.base;
         while let Some(verified) = scan.next().await.map_err(failed("read", &path))? {
             match verified {
-                Verified::Sound(_, batch) => taken += u64::from(rebuild.take(&batch.span)),
+                Verified::Sound(_, batch) => {
+                    end = batch.span.end();
+                    taken += u64::from(rebuild.take(&batch.span));
+                }
                 Verified::Corrupt(range) => {
+                    end = range.offsets.end;
                     if let Some(undecided) = skip_corrupt_range(rebuild, &range) {
                         self.note_corrupt(segment.base, range.positions.start, range.flaw).await?;
                         self.note_misread(segment.base, undecided).await?;
@@ -116,6 +121,12 @@ impl Loader<'_> {
                     }
                 }
             }
+        }
+
+        if segment.is_incomplete
+            && let Some(undecided) = rebuild.skip(end..segment.end, None)
+        {
+            self.note_misread(segment.base, undecided).await?;
         }
         Ok(taken)
     }

@@ -4,6 +4,7 @@ use ::log::{BadBatch, Outcome};
 use protocol::{Chunks, Offset};
 
 use super::{Found, Loader, failed_at};
+use crate::corruption::Redundancy;
 use crate::error::OpenError;
 use crate::scan::Scan;
 
@@ -40,10 +41,16 @@ impl Loader<'_> {
                 if batch.span.base != found.walk.end {
                     self.restore_base(found, batch, next).await?;
                 }
-                let reaches_next = is_checked && next.is_some_and(|next| next < batch.span.end());
+                let reaches = |limit: Option<Offset>| is_checked && limit.is_some_and(|it| it < batch.span.end());
+                let reaches_next = reaches(next);
                 // The log would end with this batch. If its offsets are damaged, that end claims records that it lacks.
                 overlaps = reaches_next && found.next.is_none();
-                is_misplaced = reaches_next && may_keep && batch.span.base > found.walk.end;
+                // The next batch may have a raised base offset too, so the end of the segment is a second limit.
+                let reaches_end = reaches(found.next.or(self.stopped_at()));
+                is_misplaced = (reaches_next || reaches_end) && may_keep && batch.span.base > found.walk.end;
+                // Another replica can tell whether this batch or an earlier one is wrong.
+                is_misplaced |=
+                    reaches_end && found.is_finished() && self.corruption.redundancy == Redundancy::OtherReplicas;
             }
             if let Ok(batch) = &mut batch
                 && expected.is_none_or(|last| last == batch.span.last)
@@ -58,7 +65,7 @@ impl Loader<'_> {
                 // The CRC does not cover the base offset. Compaction never removes offsets before the newest batch, so
                 // only the copy of a compacted log may have such a gap. An offset more than 2^31 above the base cannot
                 // belong to this segment.
-                let leaps = is_last && span.base > found.walk.end && span.end() > self.how.high_watermark;
+                let leaps = (is_last || may_keep) && span.base > found.walk.end && span.end() > self.how.high_watermark;
                 let compacted = self.config.compacted || self.how.compacted(self.config);
                 let is_out_of_range = span.last.0 - found.segment.base.0 > i64::from(i32::MAX);
                 if (leaps && !found.trusted && !compacted) || is_out_of_range || is_misplaced {

@@ -1,5 +1,6 @@
 //! The one place where a log notes a corrupt segment, whichever operation has found it, and its part in the repair.
 
+use std::io;
 use std::ops::Range;
 
 use protocol::{Offset, Timestamp};
@@ -47,9 +48,20 @@ impl Log {
 
     /// Takes the error of a reader outside the log, such as a cleaning.
     pub fn note_read_error(&mut self, error: &DiskError) {
-        let segment = self.segments.iter().find(|segment| segment.path(&self.dir) == *error.path);
-        if let Some(segment) = segment.filter(|_| error.is_damage()) {
-            self.note_corrupt(segment.id, error);
+        let Some(segment) = self.segments.iter().find(|segment| segment.path(&self.dir) == *error.path) else { return };
+        self.note_failed_read(segment.id, error);
+    }
+
+    /// Notes the segment as corrupt, unless the error is one of the disk.
+    pub(super) fn note_failed_read(&mut self, id: SegmentId, error: &DiskError) {
+        let is_in_log = self.segments.iter().any(|segment| segment.id == id);
+        let is_lost = error.source.kind() == io::ErrorKind::NotFound && is_in_log;
+        if is_lost && self.redundancy() == Redundancy::OtherReplicas {
+            // An empty file is repaired like any segment whose end is missing.
+            self.io.submit(DiskOp::Open { path: error.path.to_string(), mode: OpenMode::CreateNew }, OpKind::Marker);
+        }
+        if is_lost || error.is_damage() {
+            self.note_corrupt(id, error);
         }
     }
 
@@ -102,7 +114,7 @@ impl Log {
             self.io
                 .submit(DiskOp::Remove { path: FileName::new(base, Kind::Snapshot).path(&self.dir) }, OpKind::Marker);
         }
-        if copied.is_compacted_differently {
+        if copied.has_other_batches {
             self.note_misread(copied.offsets.start, copied.offsets.clone());
         }
     }

@@ -57,7 +57,8 @@ impl Log {
         self.search().verifier.feed(chunks);
         loop {
             let search = self.search();
-            let (to, newest) = (search.to, search.newest);
+            let to = search.to;
+            let newest = search.newest;
             let verified = match search.verifier.step() {
                 Step::Found(verified) => verified,
                 Step::Needs { at, .. } => return self.read_for_search(at, 0),
@@ -86,7 +87,8 @@ impl Log {
                         search.newest = Some(TimeEntry { timestamp: span.max_timestamp, offset: span.last });
                     }
                     if span.end() == to {
-                        let (position, newest) = (search.verifier.position(), search.newest);
+                        let position = search.verifier.position();
+                        let newest = search.newest;
                         return self.shorten(position, to, newest);
                     }
                 }

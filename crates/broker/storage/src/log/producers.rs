@@ -138,7 +138,8 @@ impl Log {
     fn rebuild_next(&mut self) {
         while let Some(id) = self.cut().rebuilding().expect("the step").segments.front().copied() {
             let segment = self.segment(id).expect("segments stay during a cut");
-            let (size, offsets) = (segment.size, segment.offsets());
+            let size = segment.size;
+            let offsets = segment.offsets();
             let base = offsets.start;
             let rebuilding = self.cut().rebuilding().expect("the step");
             let Stage::Read(rebuild) = &mut rebuilding.stage else { unreachable!("batches are read at the end") };

@@ -312,9 +312,7 @@ impl Log {
     fn read_failed(&mut self, ticket: Ticket, error: impl FnOnce(String) -> DiskError) {
         let read = self.reads.0.remove(&ticket).expect("a read under way");
         let error = error(segment_of_read(&self.segments, &self.retired, read.segment).path(&self.dir));
-        if error.is_damage() {
-            self.note_corrupt(read.segment, &error);
-        }
+        self.note_failed_read(read.segment, &error);
         self.fail(ticket, error.into());
     }
 }
@@ -332,7 +330,9 @@ fn look(read: &mut Read, segment: &Segment, rules: ReadRules<'_>) -> Looked {
         match look_at_batch(read, segment, rules) {
             Ok(Some(looked)) => return looked,
             Ok(None) => {}
-            Err(flaw) if read.data.records.is_empty() => return Looked::Corrupt(at, flaw),
+            Err(flaw) if read.data.records.is_empty() || rules.doubts_earlier_batches(&flaw) => {
+                return Looked::Corrupt(at, flaw);
+            }
             Err(_) => return Looked::Done,
         }
     }
@@ -397,7 +397,9 @@ fn look_at_batch(read: &mut Read, segment: &Segment, rules: ReadRules<'_>) -> Re
         return Ok(Some(Looked::Done));
     }
     let wrong_epoch = rules.epochs.and_then(|epochs| check_epoch(&span, epochs).err());
-    if let Some(flaw) = wrong_epoch.filter(|_| rules.expects_repair) {
+    if rules.expects_repair
+        && let Some(flaw) = wrong_epoch
+    {
         return Err(flaw);
     }
     if read.part == FileUse::Maybe {

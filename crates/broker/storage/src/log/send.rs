@@ -8,7 +8,7 @@ use protocol::batch::{Checksum, HEADER_SIZE};
 
 use super::Log;
 use super::read::segment_of_read;
-use super::state::read::{FileUse, Read};
+use super::state::read::{FileUse, PassingBatch, Read};
 use crate::batches::peek;
 use crate::event::{LogEvent, Ticket};
 use crate::segment::{Segment, Slot};
@@ -49,11 +49,13 @@ impl Log {
     pub(super) fn check_until(&mut self, ticket: Ticket, to: u64, exhausted: bool) {
         let read = self.reads.0.get_mut(&ticket).expect("a read under way");
         let segment = segment_of_read(&self.segments, &self.retired, read.segment);
-        let checked = check(read, to, segment, self.corruption.read_rules(&self.epochs).epochs);
+        let rules = self.corruption.read_rules(&self.epochs);
+        let checked = check(read, to, segment, rules.epochs);
         let found = read.found.clone();
         let wanted = to.saturating_sub(read.position) + HEADER_SIZE as u64;
         match checked {
             Ok(false) if !exhausted => self.read_more(ticket, wanted.min(Scale::PieceBytes.limit(CHECK_BYTES))),
+            Err(flaw) if rules.doubts_earlier_batches(&flaw) => self.read_corrupt(ticket, found.end, flaw),
             _ if !found.is_empty() => self.send_found(ticket),
             Ok(_) => self.read_corrupt(ticket, found.start, Flaw::Incomplete),
             Err(flaw) => self.read_corrupt(ticket, found.start, flaw),
@@ -101,10 +103,10 @@ fn check(read: &mut Read, to: u64, segment: &Segment, epochs: Option<&LeaderEpoc
             if let Some(epochs) = epochs {
                 check_epoch(&span, epochs)?;
             }
-            read.checking = Some((span, ends, Checksum::new(span.magic)));
+            read.checking = Some(PassingBatch { span, ends, checksum: Checksum::new(span.magic) });
         }
 
-        let (span, ends, checksum) = read.checking.as_mut().expect("a batch has begun");
+        let PassingBatch { span, ends, checksum } = read.checking.as_mut().expect("a batch has begun");
         let beyond = read.position.saturating_sub(*ends) as usize;
         checksum.update(&read.rest.split_to(read.rest.len() - beyond));
         if read.position < *ends {

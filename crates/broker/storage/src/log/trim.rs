@@ -21,12 +21,17 @@ impl Log {
     /// Where the log should begin by its configured retention, and why; `None` if nothing is to be removed. Then call
     /// [`Log::raise_log_start`] and [`Log::trim`].
     pub fn expired(&mut self, high_watermark: Offset, now: Timestamp) -> Option<(Offset, Expiry)> {
+        let expects_repair = self.corruption.read_rules(&self.epochs).expects_repair;
         let facts: Vec<_> = (self.segments.iter_mut())
             .map(|segment| {
                 let touched = *segment.touched.get_or_insert(now);
                 // An empty segment, which compaction may leave, has nothing to keep.
                 let without = if segment.size == 0 { Timestamp(i64::MIN) } else { touched };
-                let newest = segment.time.largest().map_or(without, |largest| largest.timestamp);
+                let mut newest = segment.time.largest().map_or(without, |largest| largest.timestamp);
+                // Only the repair will tell how old the missing batches are.
+                if segment.is_incomplete && expects_repair {
+                    newest = now;
+                }
                 SegmentFacts { end: segment.end, size: segment.size, newest }
             })
             .collect();

@@ -1,9 +1,15 @@
 //! Why an attempt to repair a log has failed.
 
+use std::error::Error;
+use std::sync::Arc;
+
 use log::BadBatch;
 use protocol::Offset;
 
 use crate::error::DiskError;
+
+/// Why another replica has sent no batches.
+pub type SourceError = Arc<dyn Error + Send + Sync>;
 
 /// The log is unchanged after each of these.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -12,7 +18,7 @@ pub enum RepairError {
     #[error(transparent)]
     Disk(#[from] DiskError),
     #[error("cannot fetch offset {offset}: {why}")]
-    Unavailable { offset: Offset, why: String },
+    Unavailable { offset: Offset, why: SourceError },
     #[error("its batch at offset {offset} is corrupt too: {bad}")]
     SourceCorrupt { offset: Offset, bad: BadBatch },
     #[error("offset {0} is not known to be committed")]

@@ -8,6 +8,9 @@
 //!    each other, and it does not matter where they have rolled their segments.
 //! 3. The owner takes the new segment with [`Log::replace`](crate::Log::replace). Only then is the old one deleted.
 //!
+//! Corruption changes no sizes. If a range has another size at the source, a wrong base offset has misled the survey,
+//! or batches are missing, and the whole segment is copied instead.
+//!
 //! Replicas compact at different times. If the source has more records in a range, an old value could return whose
 //! tombstone this log has already dropped. If it has fewer, a tombstone could be missing whose old value is still here.
 //! So if a compacted range has another size at the source, all finished segments are copied from the source instead.
@@ -22,7 +25,7 @@ use log::{AbortedTransactions, LeaderEpochCache};
 use protocol::{LeaderEpoch, Offset};
 use runtime::{Disk, OpenMode};
 
-pub use self::error::RepairError;
+pub use self::error::{RepairError, SourceError};
 use self::source::{Digest, Download};
 pub use self::source::{Fetching, RepairSource};
 use crate::batches::Stored;
@@ -75,6 +78,8 @@ pub struct Copied {
     pub is_compacted_differently: bool,
     /// Whether the source's batches contradict the leader epoch checkpoint.
     pub(crate) has_other_epochs: bool,
+    /// Whether the new segments have other batches than those from which the producers and transactions were derived.
+    pub(crate) has_other_batches: bool,
     /// Whether the first new segment lacks batches below the log start that the old one had.
     pub(crate) drops_deleted_batches: bool,
 }
@@ -107,7 +112,8 @@ pub struct Repair {
 struct Output {
     writer: SegmentWriter,
     bytes: u64,
-    epoch: LeaderEpoch,
+    /// That of the last batch.
+    epoch: Option<LeaderEpoch>,
 }
 
 impl Output {
@@ -116,7 +122,7 @@ impl Output {
         if i32::try_from(self.bytes).is_err() {
             return Err(RepairError::TooLarge);
         }
-        self.epoch = self.epoch.max(batch.span.epoch);
+        self.epoch = Some(batch.span.epoch);
         self.writer.put(&batch.span, batch.bytes);
         if self.writer.unwritten_bytes() >= WRITE_BYTES {
             self.writer.write().await?;
@@ -133,10 +139,14 @@ impl Repair {
 
         let path = repair.corrupt_path();
         let mut scan = repair.scan(&path, whole.clone()).await?;
+        let may_have_gaps = repair.plan.how.compacted_below.is_some();
         let mut end = whole.offsets.start;
         while let Some(verified) = scan.next().await.map_err(read_failed(&path))? {
             match verified {
                 Verified::Sound(position, Stored { span, .. }) => {
+                    if span.base > end.max(repair.plan.log_start) && !may_have_gaps {
+                        repair.add_patch(Patch { positions: position..position, offsets: end..span.base });
+                    }
                     end = span.end();
                     if check_epoch(&span, &repair.plan.epochs).is_err() {
                         let positions = position..position + u64::from(span.size);
@@ -150,7 +160,7 @@ impl Repair {
             }
         }
 
-        if repair.plan.is_incomplete && end < whole.offsets.end {
+        if (repair.plan.is_incomplete || !may_have_gaps) && end < whole.offsets.end {
             let size = whole.positions.end;
             repair.add_patch(Patch { positions: size..size, offsets: end..whole.offsets.end });
         }
@@ -195,33 +205,67 @@ impl Repair {
             bytes: 0,
             is_compacted_differently: false,
             has_other_epochs: false,
+            has_other_batches: false,
             drops_deleted_batches: false,
         };
 
+        if let Some(patches) = self.compare_patches(source).await? {
+            self.write_segment(source, &corrupt, patches, &mut copied).await?;
+            return Ok(copied);
+        }
+
+        if self.plan.how.compacted_below.is_some() {
+            self.copy_finished_segments(source, &mut copied).await?;
+        } else {
+            self.copy_whole_segment(source, &mut copied).await?;
+        }
+
+        // The source may have aborted records that this log does not know of.
+        copied.has_other_batches = true;
+        let dir = &self.plan.staging.dir;
+        let marker = Marker::Rebuild(copied.offsets.start);
+        marker.write(&self.disk, dir).await.map_err(|error| DiskError::new("create", marker.path(dir), None, error))?;
+        Ok(copied)
+    }
+
+    /// What the source has for each patch; `None` unless its batches fit all of them exactly.
+    async fn compare_patches(&self, source: &dyn RepairSource) -> Result<Option<Vec<(Patch, Digest)>>, RepairError> {
+        let log_start = self.plan.log_start;
         let mut patches = Vec::new();
         for patch in self.patches.clone() {
-            let digest = Download::new(source, patch.offsets.clone(), self.plan.log_start).finish().await?;
-            let bytes = patch.positions.end - patch.positions.start;
-            let is_same = digest.bytes == bytes || patch.offsets.end <= self.plan.log_start || patch.offsets.is_empty();
-            if !is_same && self.plan.how.compacted_below.is_some() {
-                return self.copy_finished_segments(source, copied).await;
-            }
-            // Without compaction, a gap at the source is a hole. Corrupt bytes are worth more than that.
-            if !is_same && digest.has_gap && bytes > 0 {
-                return Err(RepairError::Differs(patch.offsets.start));
+            let digest = match Download::new(source, patch.offsets.clone(), log_start).finish().await {
+                Err(RepairError::Differs(_)) => return Ok(None),
+                digest => digest?,
+            };
+            let is_deleted = patch.offsets.start < log_start && patch.offsets.end <= log_start;
+            if digest.bytes != patch.positions.end - patch.positions.start && !is_deleted {
+                return Ok(None);
             }
             patches.push((patch, digest));
         }
+        Ok(Some(patches))
+    }
 
-        self.write_segment(source, &corrupt, patches, &mut copied).await?;
-        Ok(copied)
+    async fn copy_whole_segment(&mut self, source: &dyn RepairSource, copied: &mut Copied) -> Result<(), RepairError> {
+        let corrupt = self.plan.corrupt.clone();
+        let whole = Patch::whole(&corrupt);
+        if whole.offsets.end > self.plan.how.committed {
+            return Err(RepairError::Uncommitted(whole.offsets.end.plus(-1)));
+        }
+
+        let digest = Download::new(source, whole.offsets.clone(), self.plan.log_start).finish().await?;
+        // Without compaction, a gap at the source is a hole. Corrupt bytes are worth more than that.
+        if digest.has_gap && digest.bytes < corrupt.sizes.log {
+            return Err(RepairError::Differs(whole.offsets.start));
+        }
+        self.write_segment(source, &corrupt, vec![(whole, digest)], copied).await
     }
 
     async fn copy_finished_segments(
         &mut self,
         source: &dyn RepairSource,
-        mut copied: Copied,
-    ) -> Result<Copied, RepairError> {
+        copied: &mut Copied,
+    ) -> Result<(), RepairError> {
         let RepairHow { compacted_below, can_reopen, .. } = self.plan.how;
         let mut segments = self.plan.finished.clone();
         let end = segments.last().map_or(Offset::NONE, |last| last.sizes.end);
@@ -241,14 +285,9 @@ impl Repair {
             digests.push(Download::new(source, segment.offsets(), self.plan.log_start).finish().await?);
         }
         for (segment, digest) in segments.iter().zip(digests) {
-            self.write_segment(source, segment, vec![(Patch::whole(segment), digest)], &mut copied).await?;
+            self.write_segment(source, segment, vec![(Patch::whole(segment), digest)], copied).await?;
         }
-
-        // The source may have aborted records that this log has forgotten.
-        let dir = &self.plan.staging.dir;
-        let marker = Marker::Rebuild(copied.offsets.start);
-        marker.write(&self.disk, dir).await.map_err(|error| DiskError::new("create", marker.path(dir), None, error))?;
-        Ok(copied)
+        Ok(())
     }
 
     /// Writes a segment from the source's batches for `patches`, and the batches of the `old` segment between them.
@@ -261,7 +300,7 @@ impl Repair {
     ) -> Result<(), RepairError> {
         self.staged.push(old.sizes.base);
         let writer = SegmentWriter::create(&self.disk, &self.plan.staging, std::slice::from_ref(old)).await?;
-        let mut output = Output { writer, bytes: 0, epoch: LeaderEpoch::NONE };
+        let mut output = Output { writer, bytes: 0, epoch: None };
 
         let mut rest = Patch::whole(old);
         for (patch, digest) in patches {
@@ -283,7 +322,8 @@ impl Repair {
         }
         self.keep(rest, &mut output).await?;
 
-        output.writer.fill_gap(output.epoch);
+        let first_epoch = self.plan.epochs.epoch_of(old.sizes.base.max(self.plan.log_start));
+        output.writer.fill_gap(output.epoch.or(first_epoch).unwrap_or(LeaderEpoch::NONE));
         let mut new = output.writer.finish(self.plan.aborted.within(old.offsets()).copied().collect()).await?;
         // There may be more new segments than open files are allowed.
         new.segment.slot = Slot::Closed;

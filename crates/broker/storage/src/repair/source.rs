@@ -7,11 +7,11 @@ use log::BadBatch;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, Offset};
 
-use super::error::RepairError;
+use super::error::{RepairError, SourceError};
 use crate::batches::{Stored, peek};
 
 /// The response of a [`RepairSource`], or why there is none.
-pub type Fetching<'a> = Pin<Box<dyn Future<Output = Result<Chunks, String>> + Send + 'a>>;
+pub type Fetching<'a> = Pin<Box<dyn Future<Output = Result<Chunks, SourceError>> + Send + 'a>>;
 
 /// An in-sync replica from which a log is repaired.
 pub trait RepairSource: Sync {

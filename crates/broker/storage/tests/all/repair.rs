@@ -1,10 +1,12 @@
 //! Whichever operation meets a corrupt batch, no offset is skipped or lost, and another replica can repair it.
 
-use protocol::batch::{BatchBuilder, Codec, ControlRecord, HEADER_SIZE};
+use std::sync::Arc;
+
+use protocol::batch::{BatchBuilder, BatchHeader, Codec, ControlRecord, HEADER_SIZE};
 use protocol::{Chunks, LeaderEpoch, Offset};
 use storage::{
     Copied, Fetching, LogConfig, LogError, LogEvent, OpenHow, Opening, Redundancy, Repair, RepairError, RepairHow,
-    RepairSource,
+    RepairSource, SourceError,
 };
 
 use crate::support::disk::{MemDisk, sent};
@@ -27,7 +29,8 @@ impl RepairSource for Source {
             }
             bytes.extend(batch);
         }
-        let response = if bytes.is_empty() { Err("CORRUPT_MESSAGE".to_owned()) } else { Ok(Chunks::from(bytes)) };
+        let error: SourceError = Arc::new(std::io::Error::other("CORRUPT_MESSAGE"));
+        let response = if bytes.is_empty() { Err(error) } else { Ok(Chunks::from(bytes)) };
         Box::pin(async move { response })
     }
 }
@@ -121,6 +124,15 @@ impl Replica {
         self.driver.disk.corrupt(&segment(base), &bytes);
     }
 
+    /// Keeps so many bytes of a segment, or deletes its file.
+    fn shorten(&mut self, base: i64, kept_bytes: Option<usize>) {
+        let disk = self.driver.disk.clone();
+        match kept_bytes {
+            None => disk.block_on(&mut self.random, disk.disk().remove(&segment(base))).expect("it exists"),
+            Some(bytes) => disk.put(&segment(base), &disk.get(&segment(base)).expect("it exists")[..bytes]),
+        }
+    }
+
     fn close(&mut self) -> Opening {
         self.driver.log.close();
         self.settle();
@@ -132,7 +144,8 @@ impl Replica {
     }
 
     fn read(&mut self, from: i64, from_file: bool) -> Result<(Offset, Vec<u8>), LogError> {
-        let (from, upper) = (Offset(from), Offset(i64::MAX));
+        let from = Offset(from);
+        let upper = Offset(i64::MAX);
         let log = &mut self.driver.log;
         let reading =
             if from_file { log.read_to_send(from, upper, 400, true) } else { log.read(from, upper, 400, true) };
@@ -310,22 +323,98 @@ fn a_restart_remembers_the_corrupt_segment() {
 #[test]
 fn a_missing_or_shortened_segment_is_not_read_as_a_gap() {
     let source = Source::plain();
-    for kept_batches in [None, Some(1)] {
-        let mut replica = Replica::copy_of(&source, 2 * BATCH_BYTES);
-        let opening = replica.close();
-        let disk = replica.driver.disk.clone();
-        match kept_batches {
-            None => disk.block_on(&mut replica.random, disk.disk().remove(&segment(4))).expect("it exists"),
-            Some(batches) => {
-                disk.put(&segment(4), &source.bytes_below(END)[2 * BATCH_BYTES..][..batches * BATCH_BYTES])
-            }
+    for base in [0, 4] {
+        for kept_batches in [None, Some(0), Some(1)] {
+            let mut replica = Replica::copy_of(&source, 2 * BATCH_BYTES);
+            let opening = replica.close();
+            replica.shorten(base, kept_batches.map(|batches| batches * BATCH_BYTES));
+
+            replica.open(opening);
+            replica.read(base + 2, false).expect_err("the offset is missing");
+            assert_eq!(replica.driver.log.expired(Offset(END), NOW), None, "retention keeps what is being repaired");
+            replica.repair(&source);
+            assert!(replica.content() == source.bytes_below(END), "{kept_batches:?} batches of segment {base}");
         }
+    }
+}
+
+#[test]
+fn a_segment_that_is_deleted_under_an_open_log_is_repaired() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 2 * BATCH_BYTES);
+    let opening = replica.close();
+    replica.open(opening);
+    replica.shorten(4, None);
+
+    replica.read(4, false).expect_err("the file is missing");
+    replica.repair(&source);
+
+    assert!(replica.content() == source.bytes_below(END));
+}
+
+#[test]
+fn a_raised_log_start_checkpoint_deletes_nothing() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 2 * BATCH_BYTES);
+    replica.driver.log.raise_log_start(Offset(2));
+    replica.close();
+
+    let how = OpenHow { clean: true, recovery_point: Offset(END), log_start: Offset(10), ..OpenHow::UNKNOWN };
+    replica.open(Opening::new(how, Vec::new()));
+
+    assert_eq!(replica.driver.log.log_start_offset(), Offset(2));
+}
+
+#[test]
+fn a_repair_restores_the_aborted_transactions_of_missing_batches() {
+    let source = Source::transactional();
+    for kept_bytes in [None, Some(source.bytes_below(1).len())] {
+        let mut replica = Replica::copy_of(&source, source.bytes_below(4).len());
+        let opening = replica.close();
+        replica.shorten(0, kept_bytes);
 
         replica.open(opening);
-        replica.read(6, false).expect_err("the offset is missing");
+        assert_eq!(replica.driver.log.undecided_offsets(), Some(Offset(0)..Offset(4)));
         replica.repair(&source);
-        assert!(replica.content() == source.bytes_below(END));
+
+        assert_eq!((replica.aborted(), replica.driver.log.undecided_offsets()), (vec![(0, 1)], None));
     }
+}
+
+/// One wrong base offset can make the next one look right.
+#[test]
+fn a_repair_restores_any_two_neighbouring_base_offsets() {
+    const LOWEST_BYTE: usize = 7;
+    let source = Source::plain();
+    for first in 0..3 {
+        for (bit, next_bit) in (0..8).flat_map(|bit| (0..8).map(move |next_bit| (bit, next_bit))) {
+            let mut replica = Replica::copy_of(&source, 4 * BATCH_BYTES);
+            let opening = replica.close();
+            replica.flip(0, first * BATCH_BYTES + LOWEST_BYTE, bit);
+            replica.flip(0, (first + 1) * BATCH_BYTES + LOWEST_BYTE, next_bit);
+
+            replica.open(opening);
+            for from in 0..END {
+                drop(replica.read(from, false));
+            }
+            replica.repair(&source);
+
+            assert!(replica.content() == source.bytes_below(END), "bits {bit} and {next_bit} from batch {first}");
+        }
+    }
+}
+
+#[test]
+fn a_segment_that_the_source_has_compacted_away_keeps_its_leader_epoch() {
+    let source = Source::plain().without(&[6, 8]);
+    let mut replica = Replica::copy_of(&Source::plain(), 2 * BATCH_BYTES);
+    replica.flip(4, 100, 0);
+    replica.read(4, false).expect_err("the batch is corrupt");
+
+    replica.repair_segment(&source, Some(Offset(8))).expect("a repair");
+
+    let filler = replica.driver.disk.get(&segment(4)).expect("the segment stays");
+    assert_eq!(BatchHeader::parse(&filler).expect("an empty batch").leader_epoch, LeaderEpoch(2));
 }
 
 #[test]

@@ -142,7 +142,9 @@ impl HostedPartition {
                         return None;
                     }
                 }
-                if let Some(undecided) = self.log.undecided_offsets().filter(|_| part.from.read_committed) {
+                if part.from.read_committed
+                    && let Some(undecided) = self.log.undecided_offsets()
+                {
                     // Until the log is repaired, the response could lack an aborted transaction there.
                     if undecided.contains(&offset) {
                         *data = PartData { error: self.corruption_error(), ..PartData::unread(part) };

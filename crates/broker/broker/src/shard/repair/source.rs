@@ -3,17 +3,23 @@
 //! The requests have Kafka's replica id for debugging. Followers respond to them too, and a leader does not take them
 //! for this replica's progress.
 
+use std::sync::Arc;
+
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicIdPartition};
 use replication::FINAL_EPOCH;
-use storage::{Fetching, RepairSource};
+use storage::{Fetching, RepairSource, SourceError};
 use transport::client::Channel;
 
 use crate::shard::requests::fetch::DEBUGGING_REPLICA;
 
 /// The most bytes of a response, unless its first batch is larger.
 const FETCH_BYTES: i32 = 1 << 20;
+
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.name())]
+struct Refused(ErrorCode);
 
 pub struct Peer {
     pub node: NodeId,
@@ -55,14 +61,14 @@ impl Peer {
         request
     }
 
-    async fn send(&self, from: Offset) -> Result<Chunks, String> {
-        let mut response = self.channel.send(self.request(from)).await.map_err(|error| error.to_string())?;
-        let Some(data) = response.responses.pop().and_then(|mut topic| topic.partitions.pop()) else {
-            return Err(format!("the response has no partition, and the error code {}", response.error_code));
-        };
-        match ErrorCode::from_code(data.error_code) {
-            ErrorCode::None => Ok(data.records.unwrap_or_default()),
-            error => Err(error.name().to_owned()),
+    async fn send(&self, from: Offset) -> Result<Chunks, SourceError> {
+        let mut response =
+            self.channel.send(self.request(from)).await.map_err(|error| Arc::new(error) as SourceError)?;
+        let data = response.responses.pop().and_then(|mut topic| topic.partitions.pop());
+        match data {
+            Some(data) if data.error_code == ErrorCode::None.code() => Ok(data.records.unwrap_or_default()),
+            Some(data) => Err(Arc::new(Refused(ErrorCode::from_code(data.error_code)))),
+            None => Err(Arc::new(Refused(ErrorCode::from_code(response.error_code)))),
         }
     }
 }

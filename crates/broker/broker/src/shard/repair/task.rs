@@ -3,7 +3,7 @@
 use std::pin::pin;
 
 use futures_util::future::select;
-use protocol::TopicPartition;
+use protocol::{NodeId, TopicPartition};
 use runtime::{Disk, Env};
 use storage::{Copied, Repair, RepairError, RepairPlan};
 use tokio::sync::oneshot;
@@ -18,6 +18,26 @@ pub struct Attempt {
     pub shard: ShardPost,
     pub log: LogId,
     pub name: TopicPartition,
+}
+
+/// New segments that the log has not taken yet.
+struct Written {
+    repair: Repair,
+    copied: Copied,
+    source: NodeId,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Own(#[from] RepairError),
+    #[error("{}", describe(.0))]
+    Sources(Vec<(NodeId, RepairError)>),
+}
+
+fn describe(failures: &[(NodeId, RepairError)]) -> String {
+    let each: Vec<_> = failures.iter().map(|(node, error)| format!("from broker {node}: {error}")).collect();
+    each.join("; ")
 }
 
 impl Attempt {
@@ -43,12 +63,12 @@ impl Attempt {
         self.submit(RepairRequest::End { repaired });
     }
 
-    async fn repair(&self, disk: Disk, plan: RepairPlan, peers: Vec<Peer>) -> Result<Copied, String> {
-        let (mut repair, copied, source) = self.env.in_background(copy(disk, plan, peers)).await?;
+    async fn repair(&self, disk: Disk, plan: RepairPlan, peers: Vec<Peer>) -> Result<Copied, Failure> {
+        let Written { mut repair, copied, source } = self.env.in_background(copy(disk, plan, peers)).await?;
 
         if let Err(error) = self.replace(&mut repair, &copied).await {
             repair.abandon().await;
-            return Err(error.to_string());
+            return Err(error.into());
         }
         tracing::warn!(
             partition = %self.name, %source, from = %copied.offsets.start, to = %copied.offsets.end,
@@ -78,16 +98,16 @@ impl Attempt {
 }
 
 /// Writes the new segments with the help of the first peer that can provide the batches.
-async fn copy(disk: Disk, plan: RepairPlan, peers: Vec<Peer>) -> Result<(Repair, Copied, protocol::NodeId), String> {
-    let mut repair = Repair::survey(disk, plan).await.map_err(|error| error.to_string())?;
+async fn copy(disk: Disk, plan: RepairPlan, peers: Vec<Peer>) -> Result<Written, Failure> {
+    let mut repair = Repair::survey(disk, plan).await?;
 
     let mut failures = Vec::new();
     for peer in peers {
         match repair.copy_from(&peer).await {
-            Ok(copied) => return Ok((repair, copied, peer.node)),
-            Err(error) => failures.push(format!("from broker {}: {error}", peer.node)),
+            Ok(copied) => return Ok(Written { repair, copied, source: peer.node }),
+            Err(error) => failures.push((peer.node, error)),
         }
         repair.abandon().await;
     }
-    Err(failures.join("; "))
+    Err(Failure::Sources(failures))
 }

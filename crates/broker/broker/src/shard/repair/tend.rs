@@ -49,7 +49,9 @@ impl Shard {
 
         match &mut repair.stage {
             Stage::Running { preparing, .. } => {
-                if let Some(reply) = preparing.take_if(|_| !hosted.cleaning.waits_for_checkpoint()) {
+                if !hosted.cleaning.waits_for_checkpoint()
+                    && let Some(reply) = preparing.take()
+                {
                     let _ = reply.send(());
                 }
             }

@@ -38,8 +38,16 @@ pub(crate) struct Read {
     pub part: FileUse,
     /// The positions of the batches that will be sent from the file. `data` has their first bytes and their offsets.
     pub found: Range<u64>,
-    /// The batch whose bytes are passing by, and the position of its end.
-    pub checking: Option<(BatchSpan, u64, Checksum)>,
+    /// The batch whose bytes are passing by.
+    pub checking: Option<PassingBatch>,
+}
+
+#[derive(Debug)]
+pub(crate) struct PassingBatch {
+    pub span: BatchSpan,
+    /// The position of its end.
+    pub ends: u64,
+    pub checksum: Checksum,
 }
 
 /// Whether the records can stay in their file.

@@ -40,7 +40,10 @@ pub fn repair<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>, copying:
             sound = Some(other.name());
         }
     }
-    let Some(sound) = sound.filter(|_| node.has_read(log.registered.changed)) else { return };
+    let Some(sound) = sound else { return };
+    if !node.has_read(log.registered.changed) {
+        return;
+    }
 
     let worker = log.worker.with_peers(&peers).not_before(reached_from);
     let worker = worker.in_state(&[log.registered.changed.0, log.maintenance.repaired_at.0.cast_signed()]);
