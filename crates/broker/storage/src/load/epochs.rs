@@ -26,6 +26,10 @@ impl Loader<'_> {
         if instrument::planted!(no_fsync_epoch_file) && self.stored_epochs.is_none() {
             return Err(OpenError::Malformed { path, why: "cannot read `leader-epoch-checkpoint`".to_owned() });
         }
+        // Another replica has shown that the file is wrong.
+        if self.epochs_contradicted {
+            self.stored_epochs = None;
+        }
         Ok(Some(text))
     }
 
@@ -38,7 +42,7 @@ impl Loader<'_> {
         end: Offset,
     ) -> Result<LeaderEpochCache, OpenError> {
         let stored = self.stored_epochs.take();
-        let read = if self.epochs_contradicted { None } else { stored };
+        let (read, contradicted) = if self.epochs_contradicted { (None, stored) } else { (stored, None) };
         // Epochs that begin behind the first batch are incomplete, unless this batch has a format without epochs.
         let covers = |epochs: &LeaderEpochCache| epochs.earliest().map_or(end, |first| first.start) <= start;
         let all = match &read {
@@ -53,9 +57,19 @@ impl Loader<'_> {
             }
             _ if end == segments[0].base => LeaderEpochCache::new(),
             _ => {
-                self.recovery.epochs_rebuilt = true;
-                self.all_epochs(segments).await?;
-                LeaderEpochCache::new()
+                let is_in_order = self.all_epochs(segments).await?;
+                match contradicted {
+                    // Batches that contradict each other are corrupt, so they do not outweigh the file.
+                    Some(epochs) if !is_in_order && covers(&epochs) => {
+                        let known = if self.how.clean { end } else { self.how.recovery_point };
+                        self.epochs.retain(|(epoch, base)| *base >= known && *epoch > epochs.latest_epoch());
+                        epochs
+                    }
+                    _ => {
+                        self.recovery.epochs_rebuilt = true;
+                        LeaderEpochCache::new()
+                    }
+                }
             }
         };
         for (epoch, base) in std::mem::take(&mut self.epochs) {
@@ -90,8 +104,10 @@ impl Loader<'_> {
         Ok(matches!(batch, Some(Ok(batch)) if batch.span.magic < 2))
     }
 
-    async fn all_epochs(&mut self, segments: &[Segment]) -> Result<(), OpenError> {
+    /// Reads the epochs of all batches, and returns whether they are in order.
+    async fn all_epochs(&mut self, segments: &[Segment]) -> Result<bool, OpenError> {
         self.epochs.clear();
+        let mut is_in_order = true;
         let mut previous = segments[0].base;
         for segment in segments {
             let path = segment.path(self.dir);
@@ -111,6 +127,7 @@ impl Loader<'_> {
                     && span.epoch < before
                     && !span.epoch.is_none()
                 {
+                    is_in_order = false;
                     let flaw = BadBatch::Epoch { epoch: span.epoch, before }.into();
                     self.note_doubtful(segment.base, position, flaw).await?;
                     self.note_doubtful(previous, 0, flaw).await?;
@@ -119,6 +136,6 @@ impl Loader<'_> {
                 previous = segment.base;
             }
         }
-        Ok(())
+        Ok(is_in_order)
     }
 }

@@ -35,7 +35,7 @@ use crate::names::{FileName, Kind};
 use crate::rewrite::{CleanedSegment, SegmentWriter, Source, Staging};
 use crate::scan::VerifiedScan;
 use crate::segment::Slot;
-use crate::verify::{Verified, Verifier, check_epoch};
+use crate::verify::{Flaw, Verified, Verifier, check_epoch};
 
 /// How many bytes are written at once.
 const WRITE_BYTES: usize = 1 << 20;
@@ -140,6 +140,7 @@ impl Repair {
         let path = repair.corrupt_path();
         let mut scan = repair.scan(&path, whole.clone()).await?;
         let may_have_gaps = repair.plan.how.compacted_below.is_some();
+        let mut has_wrong_offsets = false;
         let mut end = whole.offsets.start;
         while let Some(verified) = scan.next().await.map_err(read_failed(&path))? {
             match verified {
@@ -155,6 +156,7 @@ impl Repair {
                 }
                 Verified::Corrupt(range) => {
                     end = range.offsets.end;
+                    has_wrong_offsets |= matches!(range.flaw, Flaw::Misplaced { .. });
                     repair.add_patch(Patch { positions: range.positions, offsets: range.offsets });
                 }
             }
@@ -164,9 +166,10 @@ impl Repair {
             let size = whole.positions.end;
             repair.add_patch(Patch { positions: size..size, offsets: end..whole.offsets.end });
         }
-        // Recovery has found a contradiction, and only another replica can tell which side of it is right.
-        if repair.patches.is_empty() {
-            repair.patches.push(whole);
+        // Without a patch, recovery has found a contradiction, and only another replica can tell which side is right.
+        // The same holds for the base offsets of a compacted segment, which can move unnoticed within its gaps.
+        if repair.patches.is_empty() || (may_have_gaps && has_wrong_offsets) {
+            repair.patches = vec![whole];
         }
 
         match repair.patches.last() {

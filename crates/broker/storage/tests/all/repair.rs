@@ -405,6 +405,19 @@ fn a_repair_restores_any_two_neighbouring_base_offsets() {
 }
 
 #[test]
+fn a_repair_also_restores_a_base_offset_that_has_moved_within_a_gap() {
+    let source = Source::plain().without(&[2]);
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.flip(0, 7, 1);
+    replica.flip(0, 3 * BATCH_BYTES, 0);
+    replica.read(8, false).expect_err("the batch is corrupt");
+
+    replica.repair_segment(&source, Some(Offset(8))).expect("a repair");
+
+    assert!(replica.content() == source.bytes_below(END));
+}
+
+#[test]
 fn a_segment_that_the_source_has_compacted_away_keeps_its_leader_epoch() {
     let source = Source::plain().without(&[6, 8]);
     let mut replica = Replica::copy_of(&Source::plain(), 2 * BATCH_BYTES);
@@ -444,6 +457,23 @@ fn a_source_without_the_batch_leaves_the_log_as_it_is() {
         assert_eq!(files(&replica), before);
         assert_eq!(replica.read(4, false).expect("the next batch is sound").0, Offset(4));
     }
+}
+
+/// A leader with the epochs of these batches would make its followers truncate their sound logs.
+#[test]
+fn batches_whose_epochs_are_out_of_order_do_not_outweigh_the_checkpoint() {
+    const LOWEST_BYTE: usize = 15;
+    let mut replica = Replica::copy_of(&Source::plain(), 1 << 20);
+    let opening = replica.close();
+    let checkpoint = |replica: &Replica| replica.driver.disk.get(&format!("{DIR}/leader-epoch-checkpoint"));
+    let before = checkpoint(&replica);
+    for batch in 0..8 {
+        replica.flip(0, batch * BATCH_BYTES + LOWEST_BYTE, 7 - batch as u8 % 3);
+    }
+
+    replica.open(opening);
+
+    assert_eq!((checkpoint(&replica), replica.driver.log.corrupt_segments()), (before, 1));
 }
 
 #[test]

@@ -195,6 +195,9 @@ impl HostedPartition {
                     Err(error) => {
                         tracing::warn!(partition = %self.name, %error, "append refused");
                         self.append_error = Some(append_error(&error));
+                        if let Some(repair) = &mut self.repair {
+                            repair.blocked_in = Some(self.view.leader_epoch);
+                        }
                         self.later(Event::AppendFailed { from: base });
                     }
                 }

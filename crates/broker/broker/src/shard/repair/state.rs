@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::{Monotonic, Offset, PartitionEpoch};
+use protocol::{LeaderEpoch, Monotonic, Offset, PartitionEpoch};
 use storage::Opening;
 use tokio::sync::oneshot;
 
@@ -17,6 +17,8 @@ pub struct RepairState {
     pub failures: usize,
     /// The state of the partition at the last attempt. A new ISR or leader is a reason to try again at once.
     pub tried_in: PartitionEpoch,
+    /// The leader epoch in which the log has last refused the batches of a leader that had found no divergence.
+    pub blocked_in: Option<LeaderEpoch>,
     pause: Duration,
 }
 
@@ -40,6 +42,7 @@ impl RepairState {
             stage: Stage::Waiting(None),
             failures: 0,
             tried_in: PartitionEpoch::NONE,
+            blocked_in: None,
             pause: FIRST_PAUSE,
         }
     }

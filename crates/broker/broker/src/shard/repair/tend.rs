@@ -76,8 +76,11 @@ impl Shard {
         let (Some(Slot::Open(hosted, _)), Some(image)) = (self.slots.get_mut(&id), &self.image) else { return };
         let ctx = &self.ctx;
         let view = &hosted.view;
-        // Only members of the ISR are known to have the same committed records.
-        let has_source = view.isr.contains(&ctx.node) && view.isr.len() > 1 && view.role != Role::Offline;
+        // Members of the ISR are known to have the same committed records. So is a follower that has got batches from
+        // its leader, which matters if a corrupt leader epoch keeps it from appending them.
+        let is_blocked = hosted.repair.as_ref().is_some_and(|repair| repair.blocked_in == Some(view.leader_epoch));
+        let is_matching = view.isr.contains(&ctx.node) || is_blocked;
+        let has_source = is_matching && view.isr.iter().any(|node| *node != ctx.node) && view.role != Role::Offline;
         if !has_source || hosted.cleaning.is_running || self.stopping.is_some() {
             return;
         }
