@@ -290,6 +290,13 @@ fn a_follower_must_copy_new_records_below_its_own_log_start() {
 }
 
 #[test]
+fn an_append_waits_until_a_lower_first_dirty_offset_is_stored() {
+    for seed in ["1", "2", "3"] {
+        holds("regressions/restart-below-cleaned-offset", seed);
+    }
+}
+
+#[test]
 fn a_corrupt_log_that_is_trusted_or_never_repaired_is_found() {
     for seed in ["1", "2", "3"] {
         finds("truncation_trusts_header", "regressions/corrupt-header-before-truncation", seed, "acked-durable");

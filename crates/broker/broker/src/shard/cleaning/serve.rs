@@ -44,6 +44,7 @@ impl Shard {
     pub fn lowered_stored(&mut self, log: LogId) {
         let Some(hosted) = hosted(&mut self.slots, log) else { return };
         hosted.cleaning.lowered_stored();
+        hosted.release_appends(&mut self.ctx);
         hosted.retry(&mut self.ctx);
         hosted.settle(&mut self.ctx);
     }

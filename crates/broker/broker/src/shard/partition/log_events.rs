@@ -78,11 +78,7 @@ impl HostedPartition {
                 self.cleaning.cut(end);
                 // A log that was emptied may start at a lower offset than before.
                 self.store_start(ctx);
-                if !self.is_cutting() {
-                    for (effect, mut incoming) in std::mem::take(&mut self.behind_cut) {
-                        self.carry_out(ctx, effect, &mut incoming);
-                    }
-                }
+                self.release_appends(ctx);
                 self.assign_again();
             }
             LogEvent::EpochStored { ticket, epoch, .. } => {

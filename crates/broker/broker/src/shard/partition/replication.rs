@@ -44,7 +44,8 @@ impl HostedPartition {
         // Only committed records are compacted.
         let may_have_gaps = self.log.config().compacted && fetched.offset < fetched.high_watermark;
         let gaps_end = if may_have_gaps { end_of_gaps(fetched.offset, &records) } else { Offset::ZERO };
-        self.run_with(ctx, Event::Fetched(fetched), Incoming::Copied(records));
+        let incoming = Incoming::Copied(records, fetched.leader_epoch);
+        self.run_with(ctx, Event::Fetched(fetched), incoming);
         // The leader may have dropped markers or tombstones there.
         self.machine.note_dropped_below(gaps_end);
         self.append_error.take()

@@ -48,8 +48,8 @@ pub struct HostedPartition {
     pub lags: bool,
     /// The high watermark in the last fetch response. A fetch session repeats it only when it changes.
     pub leader_high_watermark: Option<Offset>,
-    /// Effects that wait until the log has been truncated.
-    pub behind_cut: VecDeque<(Effect, Option<Incoming>)>,
+    /// Appends that wait until the log has been truncated and its first dirty offset is in the cleaner's checkpoint.
+    pub held_appends: VecDeque<(Effect, Option<Incoming>)>,
     /// An epoch that the log could not store because the disk was full, or that waits for the cleaner's checkpoint.
     pub unassigned: Option<LeaderEpoch>,
     /// Whether the failure to store that epoch was logged. The attempt is repeated twice a second.
@@ -133,7 +133,7 @@ impl HostedPartition {
             append_error: None,
             lags: true,
             leader_high_watermark: None,
-            behind_cut: VecDeque::new(),
+            held_appends: VecDeque::new(),
             unassigned: None,
             has_warned_of_full_disk: false,
             retry_at: None,

@@ -139,14 +139,27 @@ impl HostedPartition {
     }
 
     pub fn carry_out(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
-        if matches!(effect, Effect::Append { .. }) && self.is_cutting() {
-            self.behind_cut.push_back((effect, incoming.take()));
+        if matches!(effect, Effect::Append { .. }) && self.must_hold_appends() {
+            self.held_appends.push_back((effect, incoming.take()));
             return;
         }
         let point = point(&effect);
         ctx.env.before(point);
         self.carry_out_now(ctx, effect, incoming);
         ctx.env.after(point);
+    }
+
+    /// Whether the log is being truncated, or the cleaner's checkpoint would count new records as clean. The first
+    /// dirty offset may fall after a Fetch was sent, or because of its response.
+    fn must_hold_appends(&self) -> bool {
+        self.is_cutting() || self.cleaning.waits_for_checkpoint()
+    }
+
+    /// Carries out the appends that were held, if they need not wait any longer.
+    pub fn release_appends(&mut self, ctx: &mut Context) {
+        for (effect, mut incoming) in std::mem::take(&mut self.held_appends) {
+            self.carry_out(ctx, effect, &mut incoming);
+        }
     }
 
     /// Tells simulated thread pools that Kafka would hold the lock of this log for the work that follows.
@@ -158,7 +171,6 @@ impl HostedPartition {
     fn carry_out_now(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
         match effect {
             Effect::Append { base, next, stamp, .. } => {
-                assert!(!self.cleaning.waits_for_checkpoint(), "{}: an append that would count as clean", self.name);
                 let records = usize::try_from(next.0 - base.0).unwrap_or(0);
                 self.enter_log(ctx);
                 let assigned = match (incoming.take(), stamp) {
@@ -174,9 +186,9 @@ impl HostedPartition {
                         }
                         self.log.append_produced(epoch, &[batch], ctx.now.wall)
                     }
-                    (Some(Incoming::Copied(bytes)), None) => {
+                    (Some(Incoming::Copied(bytes, epoch)), None) => {
                         ctx.env.charge_for(Work::Copy, records, bytes.len());
-                        self.log.append_as_follower(bytes, self.view.leader_epoch, ctx.now.wall)
+                        self.log.append_as_follower(bytes, epoch, ctx.now.wall)
                     }
                     _ => unreachable!("an append is ordered in the step that brought its batches"),
                 };

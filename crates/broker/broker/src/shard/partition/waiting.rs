@@ -146,8 +146,9 @@ pub struct UnverifiedBatch {
 pub enum Incoming {
     /// The batch of a producer.
     Produced(Batch),
-    /// Batches from the leader. The last one may be incomplete.
-    Copied(Chunks),
+    /// Batches from the leader. The last one may be incomplete. The epoch is that of the Fetch, which may be over
+    /// when a held append is carried out.
+    Copied(Chunks, LeaderEpoch),
 }
 
 /// How far the start of the log is durable.
