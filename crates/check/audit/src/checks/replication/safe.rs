@@ -21,6 +21,10 @@ check::rules! {
         "an in-sync replica truncated committed records", tags: [DataLoss];
     INCOMPLETE_MEMBER = "high-watermark-safe/incomplete-member",
         "a replica joined the ISR without all committed records";
+    /// A member's log may start above its leader's only if a replica has deleted up to there since the committed
+    /// records below were written. After an unclean election, an earlier deletion covered other records.
+    SKIPPED_RECORDS = "high-watermark-safe/skipped-records",
+        "a replica joined the ISR with a log that starts above committed records which nobody deleted";
 }
 
 check::reasons! {
@@ -150,6 +154,28 @@ impl Replication {
                         .at(event)
                 });
             }
+            self.check_member_start(event, partition, *node, *replica.start.now());
+        }
+    }
+
+    /// Checks that a new member of the ISR lacks only deleted records below its log start. As a leader it would have
+    /// the others deleted on all replicas.
+    fn check_member_start(&mut self, event: &Stamped, partition: &Partition, node: NodeId, start: Offset) {
+        let known = &partition.committed;
+        let Some(leader) = known.leader().and_then(|leader| partition.replica(leader)) else { return };
+        let leader_start = *leader.start.now();
+        if start <= leader_start {
+            return;
+        }
+        let Some(newest) = known.last_committed_below(start) else { return };
+
+        if newest.last >= leader_start && !self.starts.has_reached(&partition.name, start, newest.at) {
+            self.safe.record_violation(|| {
+                Violation::of(SKIPPED_RECORDS)
+                    .with("member", format!("{partition}: {}", HostOf(node.0)))
+                    .with("log", format!("starts at {start}, but that of the leader starts at {leader_start}"))
+                    .at(event)
+            });
         }
     }
 }

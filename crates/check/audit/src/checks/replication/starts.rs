@@ -81,6 +81,12 @@ impl Starts {
         known::of(&mut self.moves, partition).falls.entry(node).or_default().push(fall);
     }
 
+    /// Whether any replica has moved its log start to `offset` or above since this time.
+    pub(super) fn has_reached(&self, partition: &TopicPartition, offset: Offset, since: Time) -> bool {
+        let Some(moves) = self.moves.get(partition) else { return false };
+        moves.raises.iter().rev().take_while(|raise| raise.at >= since).any(|raise| raise.to >= offset)
+    }
+
     /// The node no longer has its logs of the partitions that are `gone`.
     pub(super) fn forget(&mut self, node: NodeId, at: Time, gone: impl Fn(&TopicPartition) -> bool) {
         let starts = self.known.entry(node).or_default();

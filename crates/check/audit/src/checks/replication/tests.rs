@@ -1,12 +1,12 @@
 //! C-ACK1, C-READ-HW, C-HWMONO and C-START find each violation, and report nothing where there is none.
 
 use check::Judgement;
-use history::{Deletion, Keep, Loss, SendOutcome};
+use history::{Deletion, Keep, Loss, SendOutcome, Setup};
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
 
-use crate::tests::{StreamFixture, committed, orders};
+use crate::tests::{StreamFixture, committed, orders, with_a_commit};
 
 fn held(fixture: StreamFixture, id: &str) -> bool {
     matches!(fixture.judge(id), Judgement::Held { .. })
@@ -57,6 +57,46 @@ fn a_replica_that_was_removed_in_a_later_epoch_may_have_a_new_log() {
     };
     assert_eq!(claim(2), None);
     assert_eq!(claim(1).as_deref(), Some("high-watermark-safe/passed-member"));
+}
+
+/// A leader, whose epoch is its id, commits without a follower.
+fn committed_alone(leader: i32, to: i64) -> Observation {
+    Observation::HighWatermark {
+        partition: orders(),
+        role: ReplicaRole::Leader,
+        leader_epoch: LeaderEpoch(leader),
+        from: Offset(to - 1),
+        to: Offset(to),
+        maximal_isr: vec![NodeId(leader)],
+        committed_isr: vec![NodeId(leader)],
+        min_isr: 1,
+    }
+}
+
+#[test]
+fn a_new_member_may_start_above_its_leader_only_if_the_records_between_were_deleted() {
+    let join = |is_elected_uncleanly: bool| {
+        let mut fixture = with_a_commit(StreamFixture::allowing(Setup::default(), true));
+        fixture.commit(1, 1, if is_elected_uncleanly { &[1] } else { &[1, 2] });
+        fixture.append(1, 1, 1, 0xbb);
+        if !is_elected_uncleanly {
+            fixture.append(2, 1, 1, 0xbb);
+        }
+        fixture.emit(1, committed_alone(1, 2));
+        fixture.emit(1, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(2) });
+
+        fixture.commit(2, 2, &[2]);
+        fixture.role(2, ReplicaRole::Leader, 2, if is_elected_uncleanly { 1 } else { 2 });
+        if is_elected_uncleanly {
+            fixture.append(2, 1, 2, 0xcc);
+            fixture.emit(2, committed_alone(2, 2));
+        }
+        fixture.role(1, ReplicaRole::Follower, 2, 2);
+        fixture.commit(2, 3, &[1, 2]);
+        fixture.violated_rule("C-HWSAFE")
+    };
+    assert_eq!(join(false), None);
+    assert_eq!(join(true).as_deref(), Some("high-watermark-safe/skipped-records"));
 }
 
 // C-READ-HW

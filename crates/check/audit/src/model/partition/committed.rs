@@ -129,6 +129,12 @@ impl CommittedLog {
             .map(|(id, seen)| (*id, *seen))
     }
 
+    /// The last committed batch that begins below this offset, also if it is compacted or deleted.
+    pub fn last_committed_below(&self, offset: Offset) -> Option<FirstAppend> {
+        let mut seen = self.first_seen.range(..(offset.min(self.committed_end.0), LeaderEpoch::NONE));
+        seen.rfind(|((base, epoch), _)| self.origins.epoch_at(*base) == Some(*epoch)).map(|(_, seen)| *seen)
+    }
+
     /// Whether a node was neither in sync nor eligible before this epoch.
     pub fn is_outsider(&self, node: NodeId, epoch: LeaderEpoch) -> bool {
         self.electable.range(..epoch).next_back().is_some_and(|(_, electable)| !electable.contains(&node))
