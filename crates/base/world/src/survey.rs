@@ -76,6 +76,12 @@ impl World {
         self.with(|inner| inner.host(host).net.listeners.len())
     }
 
+    /// Whether the process of a host has closed a listener, and has opened none since.
+    #[doc(hidden)]
+    pub fn has_closed_listener(&self, host: HostId) -> bool {
+        self.with(|inner| inner.host(host).net.has_closed_listener)
+    }
+
     /// The pairs of these hosts between which a fault may have struck a message since a time, an attempt to connect
     /// has to be repeated, or bytes wait for a link or a network card. A pair may be there in one order or in both.
     #[doc(hidden)]

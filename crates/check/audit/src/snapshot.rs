@@ -31,6 +31,8 @@ pub struct HostSnapshot {
     pub wall_clock: Timestamp,
     /// At how many ports it listens.
     pub listeners: usize,
+    /// Whether its process has closed a listener. No earlier state snapshot need have shown that listener.
+    pub has_closed_listener: bool,
     /// Whether its open files are limited.
     pub has_file_limit: bool,
     /// In the order of their paths.
@@ -82,6 +84,7 @@ impl HostSnapshot {
             properties,
             wall_clock,
             listeners: 0,
+            has_closed_listener: false,
             has_file_limit: false,
             files: Vec::new(),
             checkpoints: BTreeMap::new(),

@@ -45,6 +45,7 @@ pub(crate) fn listen(world: &World, host: HostId, start: u32, at: &Address) -> i
         let number = state.net.next_listener;
         let listening = Listening { number, start, half_open: 0, queue: VecDeque::new(), waker: None };
         state.net.listeners.insert(port, listening);
+        state.net.has_closed_listener = false;
         let local = Address { host: Arc::clone(&state.name), port };
         Ok(Box::new(SimListener { world: world.clone(), host, local, number }) as Box<dyn RawListener>)
     })
@@ -167,6 +168,7 @@ impl Drop for SimListener {
             if self.listening(inner).is_some()
                 && let Some(listening) = inner.host_mut(self.host).net.listeners.remove(&self.local.port)
             {
+                inner.host_mut(self.host).net.has_closed_listener = true;
                 inner.close_listening(listening, true);
             }
         });

@@ -195,6 +195,7 @@ impl Inner {
     }
 
     pub fn close_listeners(&mut self, host: HostId, machine_stays: bool) {
+        self.host_mut(host).net.has_closed_listener = false;
         let listeners = std::mem::take(&mut self.host_mut(host).net.listeners);
         for (_, listening) in listeners {
             self.close_listening(listening, machine_stays);

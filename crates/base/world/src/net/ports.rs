@@ -44,6 +44,8 @@ pub(crate) struct HostNet {
     pub ephemeral: SortedSet<u16>,
     pub next_ephemeral: u16,
     pub next_listener: u64,
+    /// Whether the running process has closed a listener, and has opened none since.
+    pub has_closed_listener: bool,
     /// Faults that refuse every new connection from other hosts.
     pub refusing: Vec<FaultId>,
     /// Faults that keep arriving data from a process, each with the number of the process start that it affects.

@@ -80,6 +80,7 @@ impl Surveyor {
                 let mut host = HostSnapshot::new(Arc::clone(name), Arc::clone(properties), world.wall_clock(id));
                 host.has_file_limit = self.has_file_limit;
                 host.listeners = world.listeners(id);
+                host.has_closed_listener = world.has_closed_listener(id);
                 disks.survey(world, id, &mut host);
                 survey.hosts.push(host);
             }

@@ -101,7 +101,8 @@ impl<'a> Upkeep<'a> {
     }
 
     pub fn delete_files(&self, log: &Log<'_>) {
-        delete_marked(&log.worker, log.directory, log.settings.delete_delay);
+        // A truncation neither delays the deletion of a file nor repeats one that has failed.
+        delete_marked(&self.node.worker.on(log.partition), log.directory, log.settings.delete_delay);
         for file in log.directory.files {
             if file.path.ends_with(".cleaned") || file.path.ends_with(".swap") {
                 let worker = log.by_settings().in_state(&[file.id]).tried_once_in(log.directory.name);

@@ -212,7 +212,9 @@ impl Host {
         }
 
         if let Some(process) = &mut self.process {
-            process.listens_at(snapshot.listeners);
+            if snapshot.has_closed_listener {
+                process.note_closed_listener();
+            }
             process.prune(partitions);
         }
     }

@@ -96,7 +96,6 @@ pub struct Process {
     pub started_at: Time,
     pub running: Option<Running>,
     pub stage: Stage,
-    listeners: usize,
     /// The last offset of its metadata.
     pub applied: Offset,
     pub quorum_high_watermark: Offset,
@@ -126,7 +125,6 @@ impl Process {
             started_at,
             running: None,
             stage: Stage::Working,
-            listeners: 0,
             applied: Offset::NONE,
             quorum_high_watermark: Offset::ZERO,
             quorum_start: Offset::ZERO,
@@ -148,11 +146,10 @@ impl Process {
         self.cleaned.as_ref().filter(|(last, _)| last != partition).map_or(self.cleaned_other_at, |(_, at)| *at)
     }
 
-    pub fn listens_at(&mut self, ports: usize) {
-        if ports < self.listeners && self.stage == Stage::Working {
+    pub fn note_closed_listener(&mut self) {
+        if self.stage == Stage::Working {
             self.stage = Stage::Stopping;
         }
-        self.listeners = ports;
     }
 
     /// `replica` is the one that the event is about, unless this process is superseded.

@@ -57,7 +57,7 @@ pub struct Lab {
     pub properties: BTreeMap<String, String>,
     /// By the broker's id, less one.
     pub disks: [Disk; 2],
-    pub listeners: usize,
+    pub has_closed_listener: bool,
     pub is_cut: bool,
     pub are_logs_held: bool,
     pub metadata_end: i64,
@@ -79,7 +79,7 @@ impl Lab {
             now: Time(1),
             properties: usual.iter().chain(properties).map(|(name, value)| ((*name).into(), (*value).into())).collect(),
             disks: Default::default(),
-            listeners: 1,
+            has_closed_listener: false,
             is_cut: false,
             are_logs_held: false,
             metadata_end: 0,
@@ -238,7 +238,7 @@ impl Lab {
         let properties = Arc::new(self.properties.clone());
         for (name, disk) in ["b1", "b2"].into_iter().zip(&self.disks) {
             let mut host = HostSnapshot::new(name.into(), Arc::clone(&properties), Timestamp(self.wall_ms()));
-            host.listeners = self.listeners;
+            host.has_closed_listener = self.has_closed_listener;
             host.files.extend(disk.files.iter().map(|(path, (id, size))| FileSnapshot::new(path.clone(), *id, *size)));
             for (path, line) in &disk.checkpoints {
                 host.checkpoints.insert(path.clone(), format!("0\n1\n{line}\n").into_bytes().into());

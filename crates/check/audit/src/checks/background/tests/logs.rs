@@ -52,7 +52,7 @@ fn a_pause_delays_a_pending_work_by_its_length() {
 fn a_process_that_stops_needs_only_its_end() {
     let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "1000"), ("broker.session.timeout.ms", "1000")]);
     lab.file(1, MARKED, 5);
-    lab.listeners = 0;
+    lab.has_closed_listener = true;
     lab.breaks_after(8_000, "work-done/stop");
 }
 
@@ -107,6 +107,19 @@ fn a_file_may_stay_only_if_the_disk_has_failed_at_its_time() {
     lab.wait(1_000);
     lab.file(1, MARKED, 5);
     lab.breaks_after(1_000, UNUSED);
+}
+
+#[test]
+fn a_truncation_does_not_make_a_failed_deletion_due_again() {
+    let mut lab = with_marked_file();
+    lab.event(1, Observation::DiskFault { fault: "write_error".to_owned(), path: MARKED.to_owned(), error: true });
+    lab.wait(3_000);
+
+    let end = Offset(10);
+    lab.event(1, Observation::Truncating { partition: orders(), to: end });
+    lab.event(1, Observation::Truncated { partition: orders(), from: end, to: end, leader_epoch: LeaderEpoch(0) });
+    lab.wait(3_000);
+    assert_eq!(count(&lab, ReasonKind::Exemption), 1);
 }
 
 #[test]
