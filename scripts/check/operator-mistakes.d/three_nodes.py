@@ -7,6 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Self
 
 from cluster import READY, ROOT, Command, Process, StartError, is_free
 from plain_client import RequestError, describe
@@ -49,7 +50,7 @@ class Nodes(ABC):
         self.ports = dict(zip(NODES, range(first_port, first_port + len(NODES)), strict=True))
         self.processes: dict[int, Process] = {}
 
-    def __enter__(self) -> "Nodes":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
