@@ -306,6 +306,59 @@ fn a_corrupt_log_that_is_trusted_or_never_repaired_is_found() {
 }
 
 #[test]
+fn a_corrupt_header_that_is_believed_is_found() {
+    for (plant, scenario) in [
+        ("future_epoch_kept", "regressions/corrupt-epochs-of-follower"),
+        ("impossible_offsets_are_gap", "regressions/corrupt-offsets-of-leader"),
+        ("damaged_length_is_torn_end", "regressions/corrupt-length-in-closed-segment"),
+        ("damaged_batch_opens_transaction", "regressions/corrupt-producer-ids"),
+    ] {
+        // The seed chooses the bits, and not every bit has the effect.
+        let seeds = ["1", "2", "3"];
+        for seed in seeds {
+            holds(scenario, seed);
+        }
+        let is_found = seeds.iter().any(|seed| run(scenario, seed, Some(plant)).status.code() == Some(1));
+        assert!(is_found, "{scenario} passes with {plant}");
+    }
+}
+
+#[test]
+fn a_follower_backs_off_from_a_leader_that_sends_corrupt_epochs() {
+    let reach = "expect.reach=['follower_backs_off_from_later_epoch']";
+    for seed in ["1", "2", "3"] {
+        let output = run_with("regressions/corrupt-epochs-of-leader", seed, Some("damaged_epoch_believed"), &[reach]);
+        assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
+    }
+}
+
+/// A broker withholds the records whose outcome it cannot tell, so this bug breaks no guarantee.
+#[test]
+fn a_transaction_index_that_is_needlessly_rebuilt_leaves_fewer_records_readable() {
+    let consumed = |plant: Option<&str>| -> f64 {
+        let mut sum = 0.0;
+        for seed in 1..=8 {
+            let out = tempfile::tempdir().expect("a folder");
+            let mut command = crate::program::with_full_output();
+            command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/regressions"));
+            command.args(["run", "corrupt-batch-and-time-index.toml", "--seed", &seed.to_string()]);
+            command.arg("--out").arg(out.path());
+            command.args(plant.iter().flat_map(|plant| ["--plant", *plant]));
+            let output = command.output().expect("the program was built");
+
+            // A run is inconclusive if the corrupt batch is in the first transaction, so that nothing is consumed.
+            let report = String::from_utf8_lossy(&output.stdout);
+            assert!(matches!(output.status.code(), Some(0 | 4)), "{report}");
+            let result = std::fs::read_to_string(out.path().join("latest/result.json")).expect(&report);
+            let result: serde_json::Value = serde_json::from_str(&result).expect("JSON");
+            sum += result["metrics"]["consumed"]["value"].as_f64().expect("a rate");
+        }
+        sum
+    };
+    assert!(consumed(Some("aborts_from_damaged_markers")) < consumed(None));
+}
+
+#[test]
 fn the_swarm_finds_bugs_of_each_part() {
     let out = tempfile::tempdir().expect("a folder");
     let mut command = crate::program::with_full_output();
