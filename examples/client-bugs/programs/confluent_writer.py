@@ -9,7 +9,7 @@ from service import BROKERS, orders
 def delivered(error: KafkaError | None, record: Message) -> None:
     if error:
         raise KafkaException(error)
-    print("stored", record.key().decode(), flush=True)
+    print("stored", (record.key() or b"").decode(), flush=True)
 
 
 producer = Producer({"bootstrap.servers": BROKERS, "enable.idempotence": True})
