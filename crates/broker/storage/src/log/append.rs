@@ -118,7 +118,12 @@ impl Log {
             if instrument::planted!(copy_needs_first_sequence) && self.lacks_predecessor(&span, &batches) {
                 return Err(bad(BadBatch::Offsets { base: span.base, last: span.last, expected: walk.end }));
             }
-            walk.step(&span).map_err(bad)?;
+            if let Err(error) = walk.step(&span) {
+                if batches.is_empty() && matches!(error, BadBatch::Epoch { .. }) {
+                    self.doubt_latest_epoch(error);
+                }
+                return Err(bad(error));
+            }
             let batch = Stored::new(span, records.split_to(span.size as usize));
             batch.check_crc().map_err(bad)?;
             batches.push((batch.span, batch.bytes));

@@ -3,6 +3,7 @@
 use std::io;
 use std::ops::Range;
 
+use ::log::BadBatch;
 use protocol::{Offset, Timestamp};
 use runtime::{DiskOp, DiskOutput, DiskResult, OpenMode};
 
@@ -143,6 +144,18 @@ impl Log {
         }
         let marker = self.corruption.note_segment(segment.base);
         self.write_marker(marker);
+    }
+
+    /// The leader's next batch has a lower epoch than this log's last one, so the log's latest epoch stems from a corrupt
+    /// batch.
+    pub(super) fn doubt_latest_epoch(&mut self, error: BadBatch) {
+        let Some(latest) = self.epochs.latest() else { return };
+        let Some(segment) = self.segments.iter().find(|segment| segment.offsets().contains(&latest.start)) else {
+            return;
+        };
+        if self.redundancy() == Redundancy::OtherReplicas {
+            self.note_corrupt(segment.id, &DiskError::corrupt(segment.path(&self.dir), 0, &error));
+        }
     }
 
     /// Notes that the producers were derived without a batch of the segment `base`.

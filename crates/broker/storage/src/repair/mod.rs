@@ -141,6 +141,7 @@ impl Repair {
         let mut scan = repair.scan(&path, whole.clone()).await?;
         let may_have_gaps = repair.plan.how.compacted_below.is_some();
         let mut has_wrong_offsets = false;
+        let mut epoch = LeaderEpoch::NONE;
         let mut end = whole.offsets.start;
         while let Some(verified) = scan.next().await.map_err(read_failed(&path))? {
             match verified {
@@ -149,7 +150,9 @@ impl Repair {
                         repair.add_patch(Patch { positions: position..position, offsets: end..span.base });
                     }
                     end = span.end();
-                    if check_epoch(&span, &repair.plan.epochs).is_err() {
+                    if check_epoch(&span, &repair.plan.epochs).is_ok() && span.epoch >= epoch {
+                        epoch = span.epoch;
+                    } else {
                         let positions = position..position + u64::from(span.size);
                         repair.add_patch(Patch { positions, offsets: span.base..end });
                     }

@@ -477,6 +477,22 @@ fn batches_whose_epochs_are_out_of_order_do_not_outweigh_the_checkpoint() {
 }
 
 #[test]
+fn a_follower_whose_last_epoch_was_raised_is_repaired_and_goes_on() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source.clone().without(&[6, 8, 10, 12, 14, 16]), 1 << 20);
+    replica.flip(0, BATCH_BYTES + 15, 0);
+    replica.open(Opening::new(OpenHow::UNKNOWN, Vec::new()));
+    let next = || Chunks::from(source.batches[2].1.clone());
+
+    replica.driver.log.append_as_follower(next(), LeaderEpoch(9), NOW).expect_err("the epoch goes back");
+    replica.repair(&source);
+
+    replica.driver.log.append_as_follower(next(), LeaderEpoch(9), NOW).expect("the log is whole");
+    replica.settle();
+    assert!(replica.content() == source.bytes_below(6));
+}
+
+#[test]
 fn a_wrong_epoch_is_corrected_when_no_repair_comes() {
     let source = Source::plain();
     let mut replica = Replica::copy_of(&source, 1 << 20);
