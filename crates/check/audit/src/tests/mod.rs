@@ -406,6 +406,30 @@ fn a_late_full_isr_breaks_c_live() {
 }
 
 #[test]
+fn an_isr_that_only_the_leader_has_reported_counts_for_c_live() {
+    let checked = |reported: &[i32], heard: &[i32], partition_epoch: i32| {
+        let mut fixture = StreamFixture::new(Keep::Committed);
+        fixture.run.progress_bound_ns = 50;
+        fixture.read_back(&[]);
+        fixture.commit(1, 1, reported);
+        fixture.role(1, ReplicaRole::Leader, 1, 0);
+        let isr: Vec<NodeId> = heard.iter().copied().map(NodeId).collect();
+        let what = Observation::Isr {
+            partition: orders(),
+            leader_epoch: LeaderEpoch(1),
+            partition_epoch: PartitionEpoch(partition_epoch),
+            committed: isr.clone(),
+            maximal: isr,
+        };
+        fixture.emit(1, what);
+        fixture.judge("C-LIVE")
+    };
+    assert!(!violated(&checked(&[1, 2], &[1, 2, 3], 2)));
+    assert!(violated(&checked(&[1, 2], &[1, 2, 3], 1)));
+    assert!(violated(&checked(&[1, 2, 3], &[1, 2], 2)));
+}
+
+#[test]
 fn a_late_acknowledgement_breaks_a_kept_service() {
     let checked = |keep, outcome, done_ns, ended_ns| {
         let mut fixture = StreamFixture::new(keep);

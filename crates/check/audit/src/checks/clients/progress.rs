@@ -6,11 +6,13 @@ use std::time::Duration;
 use check::{Judgement, Tally};
 use history::Seconds;
 use protocol::run_time::Time;
-use protocol::{NodeId, TopicPartition};
+use protocol::{NodeId, PartitionEpoch, TopicPartition};
+use runtime::observation::ReplicaRole;
 
 use crate::checker::{Checker, Visit};
 use crate::event::nodes;
 use crate::model::Model;
+use crate::model::partition::Partition;
 use crate::model::partition::committed::CommittedState;
 use crate::run_end::RunEnd;
 
@@ -31,6 +33,22 @@ impl CommittedState {
 /// another leader at any time (`leader.imbalance.check.interval.seconds`).
 fn well_since(states: &[CommittedState], unbootable: &[NodeId]) -> Option<Time> {
     states.iter().rev().take_while(|state| state.is_well(unbootable)).last().map(|state| state.at)
+}
+
+/// A later state than the controller has reported, if the leader has heard of one. A controller may be stopped between
+/// a commit and its report.
+fn unreported_state(partition: &Partition) -> Option<CommittedState> {
+    let known = &partition.committed;
+    let last = known.states.last().filter(|last| last.partition_epoch.0 < known.heard_epoch)?;
+    let leader = partition.replica(last.leader)?;
+    let is_leading = leader.current_role() == ReplicaRole::Leader && leader.stored.leader_epoch == last.leader_epoch;
+    is_leading.then(|| CommittedState {
+        at: leader.isr.since(),
+        partition_epoch: PartitionEpoch(known.heard_epoch),
+        isr: leader.isr.now().to_vec(),
+        replicas: last.replicas.clone(),
+        ..*last
+    })
 }
 
 #[derive(Default)]
@@ -63,7 +81,11 @@ fn problem(model: &Model, run: &RunEnd, partition: &TopicPartition) -> Option<St
     if state.leader.is_none() {
         return Some(format!("has had no leader since {}", Seconds(state.at.0)));
     }
-    match well_since(states, &run.spoilt) {
+
+    let unreported = model.partitions.get(partition).and_then(unreported_state);
+    let state = unreported.as_ref().unwrap_or(state);
+    let since = state.is_well(&run.spoilt).then(|| well_since(states, &run.spoilt).unwrap_or(state.at));
+    match since {
         None => Some(format!("has ISR {} of replicas {}", nodes(&state.isr), nodes(&state.replicas))),
         Some(at) if at > Time(run.healed_ns) + Duration::from_nanos(run.progress_bound_ns) => {
             Some(format!("recovered only at {}", Seconds(at.0)))
