@@ -58,7 +58,7 @@ impl Loader<'_> {
         let is_file_current =
             is_durable || self.stored_epochs.as_ref().is_some_and(|it| span.epoch <= it.latest_epoch());
         let is_first_contradiction = !is_wrong && is_file_current && !self.epochs_contradicted;
-        if is_first_contradiction || is_wrong && !is_durable {
+        if is_first_contradiction || is_wrong {
             self.note_doubtful(found.segment.base, found.walk.position, flaw).await?;
         }
         if !is_wrong {

@@ -239,10 +239,19 @@ impl Repair {
         let log_start = self.plan.log_start;
         let mut patches = Vec::new();
         for patch in self.patches.clone() {
-            let digest = match Download::new(source, patch.offsets.clone(), log_start).finish().await {
-                Err(RepairError::Differs(_)) => return Ok(None),
-                digest => digest?,
-            };
+            let mut download = Download::new(source, patch.offsets.clone(), log_start);
+            loop {
+                match download.next().await {
+                    // The survey has judged the other batches by the same wrong checkpoint.
+                    Ok(Some(batch)) if check_epoch(&batch.span, &self.plan.epochs).is_err() => return Ok(None),
+                    Ok(Some(_)) => {}
+                    Ok(None) => break,
+                    Err(RepairError::Differs(_)) => return Ok(None),
+                    Err(error) => return Err(error),
+                }
+            }
+
+            let digest = download.finish().await?;
             let is_deleted = patch.offsets.start < log_start && patch.offsets.end <= log_start;
             if digest.bytes != patch.positions.end - patch.positions.start && !is_deleted {
                 return Ok(None);

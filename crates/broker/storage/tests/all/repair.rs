@@ -493,6 +493,30 @@ fn a_follower_whose_last_epoch_was_raised_is_repaired_and_goes_on() {
 }
 
 #[test]
+fn a_repair_does_not_keep_a_wrong_epoch_that_the_checkpoint_has_taken_over() {
+    let source = Source::plain();
+    // Either recovery or a read finds that the last batch contradicts the checkpoint.
+    for is_found_by_read in [false, true] {
+        let mut replica = Replica::copy_of(&source.clone().without(&[10, 12, 14, 16]), 1 << 20);
+        let opening = replica.close();
+        replica.flip(0, 2 * BATCH_BYTES + 15, 0);
+        replica.driver.disk.put(&format!("{DIR}/leader-epoch-checkpoint"), b"0\n2\n2 0\n3 4\n");
+        if is_found_by_read {
+            replica.flip(0, 3 * BATCH_BYTES + 15, 0);
+        }
+
+        replica.open(opening);
+        if is_found_by_read {
+            replica.flip(0, 3 * BATCH_BYTES + 15, 0);
+            replica.read(6, false).expect_err("the epoch goes back");
+        }
+        replica.repair(&source);
+
+        assert!(replica.content() == source.bytes_below(8), "found by a read: {is_found_by_read}");
+    }
+}
+
+#[test]
 fn a_wrong_epoch_is_corrected_when_no_repair_comes() {
     let source = Source::plain();
     let mut replica = Replica::copy_of(&source, 1 << 20);
