@@ -276,13 +276,12 @@ fn what_a_superseded_leader_was_seen_to_commit_may_be_read() {
 }
 
 #[test]
-fn damage_exempts_only_its_own_log() {
+fn neither_corruption_nor_a_crash_exempts_an_uncommitted_read() {
     let rot = |path: &str| {
         let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
         uncommitted(|fixture| fixture.emit(2, what))
     };
-    assert_eq!(rot("orders-0/00000000000000000000.log"), Some(vec!["corrupt-file-read"]));
-    assert_eq!(rot("orders-1/00000000000000000000.log"), None);
+    assert_eq!(rot("orders-0/00000000000000000000.log"), None);
     assert_eq!(uncommitted(|fixture| reopen(fixture, 2, ProcessEnd::PowerLost, 1)), None);
 }
 
