@@ -22,6 +22,7 @@ impl Loader<'_> {
         let mut scan = Scan::new(self.disk, &file, found.walk.position, found.len);
         let mut expected = first;
         let may_keep = self.may_keep_corruption(found);
+        let mut has_gap = false;
         loop {
             let position = found.walk.position;
             let mut batch = match scan.next().await.map_err(failed_at("read", &path, position))? {
@@ -57,6 +58,7 @@ impl Loader<'_> {
             {
                 self.restore_epoch(found, batch).await?;
             }
+            let due = found.walk.end;
             let checked = batch.as_ref().map_err(|bad| *bad).and_then(|batch| {
                 let span = batch.span;
                 if (crc || overlaps || may_keep) && !instrument::planted!(recovery_skips_crc) {
@@ -80,6 +82,7 @@ impl Loader<'_> {
             match checked {
                 Ok(span) if expected.take().is_some_and(|last| last != span.last) => return Ok(false),
                 Ok(span) => {
+                    has_gap |= span.base > due;
                     self.recovery.batches += u64::from(crc);
                     if found.rebuilt {
                         found.segment.note(&span, position, self.config.index_interval_bytes);
@@ -97,6 +100,10 @@ impl Loader<'_> {
                     let mut unread = batch.map_or_else(|_| Chunks::new(), |batch| batch.bytes);
                     unread.append(scan.into_unread());
                     if !self.skip_corruption(found, bad, unread).await? {
+                        // A raised base offset passes for a gap, and makes the batches behind it look misplaced.
+                        if has_gap && matches!(bad, BadBatch::Offsets { .. }) {
+                            self.note_doubtful(found.segment.base, position, bad.into()).await?;
+                        }
                         found.bad = Some(bad);
                         break;
                     }

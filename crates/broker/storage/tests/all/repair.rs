@@ -418,6 +418,22 @@ fn a_repair_also_restores_a_base_offset_that_has_moved_within_a_gap() {
 }
 
 #[test]
+fn a_raised_base_offset_that_ends_a_compacted_log_leaves_no_hole() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.config.compacted = true;
+    replica.flip(0, 2 * BATCH_BYTES + 7, 6);
+    replica.flip(0, 3 * BATCH_BYTES + 5, 0);
+    replica.open(Opening::new(OpenHow::UNKNOWN, Vec::new()));
+
+    replica.driver.log.truncate(Offset(END));
+    replica.settle();
+    replica.repair_segment(&source, Some(Offset::ZERO)).expect("a repair");
+
+    assert!(replica.content() == source.bytes_below(END));
+}
+
+#[test]
 fn a_segment_that_the_source_has_compacted_away_keeps_its_leader_epoch() {
     let source = Source::plain().without(&[6, 8]);
     let mut replica = Replica::copy_of(&Source::plain(), 2 * BATCH_BYTES);
