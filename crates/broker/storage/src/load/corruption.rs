@@ -19,9 +19,9 @@ use crate::segment::Segment;
 use crate::verify::{CorruptRange, Flaw, Verified, Verifier};
 
 impl Loader<'_> {
-    /// Lowers the log start offset to where the leader epoch checkpoint begins. After a clean shutdown the two are equal,
-    /// unless the first segments were lost or the log start checkpoint is corrupt. As leader, this replica would then
-    /// make the others delete their records. As follower, it takes a higher log start offset from its leader.
+    /// Lowers the log start offset to where the leader epoch checkpoint begins. After a clean shutdown the two are
+    /// equal, unless the first segments were lost or the log start checkpoint is corrupt. As leader, this replica would
+    /// then make the others delete their records. As follower, it takes a higher log start offset from its leader.
     pub(super) async fn restore_log_start(&mut self, files: &mut Vec<Files>) -> Result<(), OpenError> {
         let earliest = self.stored_epochs.as_ref().and_then(|epochs| epochs.earliest());
         let (Some(earliest), Some(first)) = (earliest, files.first()) else { return Ok(()) };
@@ -29,7 +29,7 @@ impl Loader<'_> {
         if !self.how.clean || self.corruption.redundancy != Redundancy::OtherReplicas || earliest.start >= stated {
             return Ok(());
         }
-        // Two sources outweigh one.
+        // The log start checkpoint and the first segment agree, so the leader epoch checkpoint is the wrong one.
         if self.how.log_start == first.base {
             return Ok(());
         }

@@ -146,8 +146,7 @@ impl Log {
         self.write_marker(marker);
     }
 
-    /// The leader's next batch has a lower epoch than this log's last one, so the log's latest epoch stems from a corrupt
-    /// batch.
+    /// The leader's next batch has a lower epoch than this log's latest, which therefore stems from a corrupt batch.
     pub(super) fn doubt_latest_epoch(&mut self, error: BadBatch) {
         let Some(latest) = self.epochs.latest() else { return };
         let Some(segment) = self.segments.iter().find(|segment| segment.offsets().contains(&latest.start)) else {
