@@ -334,6 +334,7 @@ fn a_follower_backs_off_from_a_leader_that_sends_corrupt_epochs() {
 
 /// A broker withholds the records whose outcome it cannot tell, so this bug breaks no guarantee.
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the test reads files that the program wrote")]
 fn a_transaction_index_that_is_needlessly_rebuilt_leaves_fewer_records_readable() {
     let consumed = |plant: Option<&str>| -> f64 {
         let mut sum = 0.0;
