@@ -50,7 +50,9 @@ impl Loader<'_> {
         }
         let before = self.epochs.last().map_or(LeaderEpoch::NONE, |last| last.0);
         let after = self.epoch_at(found, found.walk.position + u64::from(span.size)).await?;
-        let in_order = before..=after.unwrap_or(self.how.epoch_max);
+        // No batch limits the epoch of the last one. The file does, if another replica can confirm the result.
+        let is_limited = is_durable && self.corruption.redundancy == Redundancy::OtherReplicas;
+        let in_order = before..=after.unwrap_or(if is_limited { due } else { self.how.epoch_max });
         let is_wrong = !in_order.contains(&span.epoch) && in_order.contains(&due) && (is_durable || after.is_some());
 
         let flaw = Flaw::Epoch { base: span.base, stated: span.epoch, due };

@@ -532,6 +532,19 @@ fn a_repair_does_not_keep_a_wrong_epoch_that_the_checkpoint_has_taken_over() {
     }
 }
 
+/// With that epoch, a follower would have to truncate a committed batch.
+#[test]
+fn a_raised_epoch_of_the_last_batch_does_not_outweigh_the_checkpoint() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    let opening = replica.close();
+    replica.flip(0, 7 * BATCH_BYTES + 15, 6);
+
+    replica.open(opening);
+
+    assert!(replica.content() == source.bytes_below(END));
+}
+
 #[test]
 fn a_wrong_epoch_is_corrected_when_no_repair_comes() {
     let source = Source::plain();
