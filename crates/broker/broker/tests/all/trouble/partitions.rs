@@ -202,7 +202,8 @@ fn a_follower_copies_only_what_lies_before_offsets_that_go_back() {
         }
         damage(&leader, FIRST, 2, (7, 0)).await;
         rig.restart(3, &[], true);
-        rig.sleep(5_000).await;
+        // Either side of the overlap may be wrong, so the leader sends nothing until its repair is overdue.
+        rig.sleep(40_000).await;
         assert_eq!(rig.metadata(1).await.topics[0].partitions[0].isr_nodes, [2]);
         let log = rig.file(2, FIRST);
         assert_eq!((rig.file(3, FIRST), rig.failure()), (log[..log.len() / 5 * 2].to_vec(), None));
