@@ -193,7 +193,8 @@ fn a_node_serves_without_the_reserve_that_it_cannot_write() {
 #[test]
 fn a_follower_copies_only_what_lies_before_offsets_that_go_back() {
     run(1, &[], async |rig| {
-        let leader = rig.restart(2, &[], true);
+        // Either side of the overlap may be wrong, so the leader sends nothing until its repair is overdue.
+        let leader = rig.restart(2, &[("replica.lag.time.max.ms", "2000")], true);
         rig.sleep(4_000).await;
         let id = rig.create(&[2, 3]).await;
         rig.shut_down(3).await;
@@ -202,8 +203,7 @@ fn a_follower_copies_only_what_lies_before_offsets_that_go_back() {
         }
         damage(&leader, FIRST, 2, (7, 0)).await;
         rig.restart(3, &[], true);
-        // Either side of the overlap may be wrong, so the leader sends nothing until its repair is overdue.
-        rig.sleep(40_000).await;
+        rig.sleep(8_000).await;
         assert_eq!(rig.metadata(1).await.topics[0].partitions[0].isr_nodes, [2]);
         let log = rig.file(2, FIRST);
         assert_eq!((rig.file(3, FIRST), rig.failure()), (log[..log.len() / 5 * 2].to_vec(), None));
