@@ -11,10 +11,11 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    pub(crate) GONE = "acked-durable/gone", "an acknowledged record was lost", tags: [DataLoss], also_in: ["acks-one"];
+    pub(crate) GONE = "acked-durable/gone", "an acknowledged record was lost",
+        tags: [ClientHarm, DataLoss], also_in: ["acks-one"];
     pub(crate) DELETED_EARLY = "acked-durable/deleted-early",
         "an acknowledged record was deleted before the topic's retention limit",
-        tags: [DataLoss], also_in: ["acks-one"];
+        tags: [ClientHarm, DataLoss], also_in: ["acks-one"];
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {

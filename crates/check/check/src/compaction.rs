@@ -19,11 +19,12 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    GONE_EARLY = "tombstones/gone-early",
-        "a tombstone was removed before delete.retention.ms had passed", tags: [DataLoss];
+    GONE_EARLY = "tombstones/gone-early", "a tombstone was removed before delete.retention.ms had passed",
+        tags: [Critical, DataLoss];
     LAST_RECORD_GONE = "compaction-keeps-last/last-record-gone",
-        "the latest record for a key is missing from a compacted topic", tags: [DataLoss];
-    OLD_VALUE_BACK = "tombstones/old-value-back", "an old value of a deleted key reappeared", tags: [DataLoss];
+        "the latest record for a key is missing from a compacted topic", tags: [ClientHarm, DataLoss];
+    OLD_VALUE_BACK = "tombstones/old-value-back", "an old value of a deleted key reappeared",
+        tags: [ClientHarm, DataLoss];
 }
 
 reasons! {

@@ -20,7 +20,7 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    WRITTEN_TWICE = "no-duplicate/written-twice", "a record {} was written twice", tags: [DataLoss];
+    WRITTEN_TWICE = "no-duplicate/written-twice", "a record {} was written twice", tags: [ClientHarm, DataLoss];
 }
 
 fn is_guaranteed_once(run: &Run<'_>, send: SendRef<'_>) -> bool {

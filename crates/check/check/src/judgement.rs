@@ -16,6 +16,12 @@ pub const RULE_LABEL: &str = "rule name";
 /// The label of an evidence line that holds a `Clue`.
 pub const CLUE_LABEL: &str = "clue";
 
+/// The label of an evidence line that names another rule of the same check, which was violated later in the run.
+pub const LATER_RULE_LABEL: &str = "later";
+
+/// The clue that marks the violation of a critical rule.
+const CRITICAL: &str = "critical";
+
 /// Whether an evidence line with this label is text for the reader.
 pub fn is_shown(label: &str) -> bool {
     label != RULE_LABEL && label != CLUE_LABEL
@@ -82,7 +88,20 @@ impl Violation {
     #[doc(hidden)]
     #[track_caller]
     pub fn of(rule: &Rule) -> Self {
-        Self::new(rule.message).with(RULE_LABEL, rule.name)
+        let violation = Self::new(rule.message).with(RULE_LABEL, rule.name);
+        if rule.is_critical() { violation.with(CLUE_LABEL, CRITICAL) } else { violation }
+    }
+
+    /// Whether it was made from a critical rule.
+    pub(crate) fn is_critical(&self) -> bool {
+        self.evidence.iter().any(|(label, text)| *label == CLUE_LABEL && text == CRITICAL)
+    }
+
+    /// Notes that its check has also found this later violation, if that is the first one of its rule.
+    pub(crate) fn followed_by(self, later: &Self) -> Self {
+        let name = later.rule_name();
+        let is_noted = self.evidence.iter().any(|(label, text)| *label == LATER_RULE_LABEL && text == name);
+        if is_noted || name.is_empty() || name == self.rule_name() { self } else { self.with(LATER_RULE_LABEL, name) }
     }
 
     /// Fills in the next `{}` of the rule's message.

@@ -15,17 +15,17 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    TWO_RECORDS = "one-value-per-offset/two-records",
-        "two different records were observed at the same offset", tags: [DataLoss, Offsets];
-    pub(crate) STEP_BACK = "no-gap-no-step-back/step-back",
-        "a consumer's position moved backwards without a seek", tags: [DataLoss];
-    GAP = "no-gap-no-step-back/gap", "a consumer skipped offsets without a seek", tags: [DataLoss];
+    TWO_RECORDS = "one-value-per-offset/two-records", "two different records were observed at the same offset",
+        tags: [ClientHarm, DataLoss, Offsets];
+    pub(crate) STEP_BACK = "no-gap-no-step-back/step-back", "a consumer's position moved backwards without a seek",
+        tags: [ClientHarm, DataLoss];
+    GAP = "no-gap-no-step-back/gap", "a consumer skipped offsets without a seek", tags: [ClientHarm, DataLoss];
     READ_BACK_STEP_BACK = "no-gap-no-step-back/read-back-step-back",
-        "offsets went backwards when the log was read at the end of the run", tags: [DataLoss];
+        "offsets went backwards when the log was read at the end of the run", tags: [ClientHarm, DataLoss];
     READ_BACK_GAP = "no-gap-no-step-back/read-back-gap",
-        "offsets were missing when the log was read at the end of the run", tags: [DataLoss];
+        "offsets were missing when the log was read at the end of the run", tags: [ClientHarm, DataLoss];
     FORBIDDEN_RECORD = "no-phantom/forbidden-record",
-        "a record was read that no producer could have written to that partition", tags: [DataLoss];
+        "a record was read that no producer could have written to that partition", tags: [ClientHarm, DataLoss];
 }
 
 reasons! {

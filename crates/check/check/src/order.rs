@@ -21,7 +21,7 @@ use crate::tally::Tally;
 
 rules! {
     OTHER_ORDER = "producer-order/other-order",
-        "a producer's records are stored in a different order than they were sent", tags: [DataLoss];
+        "a producer's records are stored in a different order than they were sent", tags: [ClientHarm, DataLoss];
 }
 
 /// Whether the producers of a load are guaranteed an order.

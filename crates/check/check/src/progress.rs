@@ -23,6 +23,10 @@ use crate::tally::Tally;
 
 rules! {
     NO_RECOVERY = "progress/no-recovery", "the cluster did not recover after the faults";
+    /// Follows `progress/no-recovery`. A replica counts only if no fault has corrupted its log.
+    UNREADABLE = "progress/unreadable",
+        "committed records cannot be read at the end of the run although a running replica has them",
+        tags: [ClientHarm];
     LATE_ACKNOWLEDGEMENT = "progress/late-acknowledgement",
         "a record was not acknowledged in time although enough replicas were reachable";
     CORE = "progress/core", "enough nodes were healthy, but they did not recover while the other nodes were frozen";
@@ -46,12 +50,20 @@ reasons! {
     STALL_ALLOWED_BY_HISTORY: Exemption = "stall-allowed-by-history", "the history file marks this stall as allowed";
 }
 
-pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    judge_with(run, tally, |_| None)
+/// What the events of a run say about a partition at its end.
+#[derive(Default)]
+pub struct PartitionEnd {
+    /// What speaks against its recovery.
+    pub problem: Option<String>,
+    /// Whether it has committed records, and a running replica has all of them.
+    pub is_held: bool,
 }
 
-/// `problem` says what else is known against the recovery of a partition.
-pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicPartition) -> Option<String>) -> Judgement {
+pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    judge_with(run, tally, |_| PartitionEnd::default())
+}
+
+pub fn judge_with(run: &Run<'_>, tally: &mut Tally, end_of: impl Fn(&TopicPartition) -> PartitionEnd) -> Judgement {
     let Some(recovery) = run.recovery else {
         return Judgement::NothingToJudge { why: "no recovery time limit was given".to_owned() };
     };
@@ -84,18 +96,24 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
             ),
         };
     }
+    let exemption_of = |partition: &TopicPartition| class(partition).and_then(exemption).or_else(|| overload(partition));
     let mut judge = |partition: &TopicPartition, problem: Option<String>| {
         tally.judged += 1;
         let Some(problem) = problem else { return };
-        let exemption = class(partition).and_then(exemption).or_else(|| overload(partition));
-        tally.violation_unless(exemption, || not_recovered(run, recovery, partition, &problem, class(partition)));
+        let violation = || not_recovered(run, recovery, partition, &problem, class(partition));
+        tally.violation_unless(exemption_of(partition), violation);
     };
+    let mut unreadable = Vec::new();
     for partition in run.setup.partitions().filter(|it| !denied.contains(it)) {
-        let problem = problem(&partition).or_else(|| match run.read_back.partitions.get(&partition) {
+        let end = end_of(&partition);
+        let read_problem = match run.read_back.partitions.get(&partition) {
             None => Some("could not be read at the end".to_owned()),
             Some(read) => read.incomplete.as_ref().map(|why| format!("could not be read to its end: {why}")),
-        });
-        judge(&partition, problem);
+        };
+        if read_problem.is_some() && end.is_held && exemption_of(&partition).is_none() {
+            unreadable.push(partition.clone());
+        }
+        judge(&partition, end.problem.or(read_problem));
     }
     let without_topic = without_topic(run);
     let mut waiting = 0;
@@ -109,6 +127,9 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         judge(send.partition, is_late.then(|| format!("a send started at {} never completed", Seconds(send.sent_ns))));
     }
     tally.exempt(waiting, NO_TOPIC);
+    for partition in unreadable {
+        tally.record_violation(|| Violation { partition: Some(partition), ..Violation::of(UNREADABLE) });
+    }
     tally.verdict("there was no topic and no send")
 }
 

@@ -14,10 +14,24 @@ pub struct Rule {
     pub also_in: &'static [&'static str],
 }
 
-/// What a rule is about. Except for `DataLoss`, the tags select what the failure timeline shows.
+impl Rule {
+    /// Whether one violation of it makes a nightly sweep red. Other rules must repeat.
+    pub fn is_critical(&self) -> bool {
+        self.tags.contains(&Tag::ClientHarm) || self.tags.contains(&Tag::Critical)
+    }
+}
+
+/// What a rule is about. The first three tags say how serious a violation is, and the others select what the failure
+/// timeline shows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Tag {
+    /// For a client, committed records, offsets or metadata are lost, changed, duplicated, wrongly visible or
+    /// unreadable at the end of the run. Or a client got access without authorization.
+    ClientHarm,
+    /// The same damage as `ClientHarm`, seen inside the cluster. Also a crash, and a run without a reliable result. A
+    /// wrong step that can only lead to such damage is not critical: if it does, another rule reports that.
+    Critical,
     /// A record is lost, changed or invented. A known-failure file may list this only after permitted data loss.
     DataLoss,
     /// A consumer group or a share group.
@@ -43,7 +57,7 @@ pub fn name_in_check(name: &str, slug: &str) -> String {
 /// ```text
 /// check::rules! {
 ///     /// Details that the message leaves out. They appear in docs/reference/generated/rules.md.
-///     GONE = "commit-durable/gone", "a committed offset is gone", tags: [DataLoss, Offsets];
+///     GONE = "commit-durable/gone", "a committed offset is gone", tags: [ClientHarm, DataLoss, Offsets];
 /// }
 /// ```
 ///

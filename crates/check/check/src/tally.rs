@@ -24,15 +24,24 @@ pub struct Tally {
     pub excused: ExemptionCounts,
     broken: u64,
     first: Option<Violation>,
+    has_critical_violation: bool,
 }
 
 impl Tally {
-    /// Counts a violation. Only the first one is described.
+    /// Counts a violation. Only the first one is described. It also names the rules of the later ones up to the first
+    /// critical rule, so that a harmless violation cannot hide a loss.
     pub fn record_violation(&mut self, violation: impl FnOnce() -> Violation) {
         self.broken += 1;
-        if self.first.is_none() {
-            self.first = Some(violation());
+        if self.first.is_some() && self.has_critical_violation {
+            return;
         }
+
+        let violation = violation();
+        self.has_critical_violation = violation.is_critical();
+        self.first = Some(match self.first.take() {
+            Some(first) => first.followed_by(&violation),
+            None => violation,
+        });
     }
 
     /// Counts items that are not checked.

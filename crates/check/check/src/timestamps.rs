@@ -16,8 +16,8 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    CHANGED = "timestamps/changed",
-        "a record was read back with a different timestamp than it was written with", tags: [DataLoss];
+    CHANGED = "timestamps/changed", "a record was read back with a different timestamp than it was written with",
+        tags: [ClientHarm, DataLoss];
     LOOKUP = "timestamps/lookup", "ListOffsets did not return the first record at or after the requested timestamp";
 }
 

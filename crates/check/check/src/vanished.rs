@@ -12,7 +12,7 @@ use crate::tally::Tally;
 
 rules! {
     pub(crate) READ_RECORD_GONE = "reads-below-high-watermark/read-record-gone",
-        "a record was lost after a consumer had read it", tags: [DataLoss];
+        "a record was lost after a consumer had read it", tags: [ClientHarm, DataLoss];
 }
 
 /// Checks that every record that a consumer has read is in the log at the end, or was there when the log's start passed

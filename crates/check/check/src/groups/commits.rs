@@ -14,9 +14,9 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    NEVER_COMMITTED = "commit-durable/never-committed",
-        "OffsetFetch returned an offset that the group never committed", tags: [DataLoss, Group, Offsets];
-    GONE = "commit-durable/gone", "a group's committed offset was lost", tags: [DataLoss, Offsets];
+    NEVER_COMMITTED = "commit-durable/never-committed", "OffsetFetch returned an offset that the group never committed",
+        tags: [ClientHarm, DataLoss, Group, Offsets];
+    GONE = "commit-durable/gone", "a group's committed offset was lost", tags: [ClientHarm, DataLoss, Offsets];
 }
 
 /// A commit that may have been written.

@@ -17,7 +17,7 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    PASSED_OVER = "at-least-once/passed-over", "a consumer group skipped a record", tags: [DataLoss, Group];
+    PASSED_OVER = "at-least-once/passed-over", "a consumer group skipped a record", tags: [ClientHarm, DataLoss, Group];
     COMMIT_BEYOND_END = "at-least-once/commit-beyond-end",
         "a group committed an offset beyond the log end offset", tags: [Group, Offsets];
 }

@@ -26,17 +26,18 @@ pub use model::{FOREIGN, Log, Observed, Reading, Run, Writer};
 
 rules! {
     TWO_COUNTED_RECORDS = "one-value-per-offset/two-counted-records",
-        "two different records were observed at the same offset", tags: [DataLoss, Offsets];
-    READ_ABOVE = "reads-below-high-watermark/read-above",
-        "a consumer read a record above the high watermark", tags: [DataLoss];
-    SKIPPED_OFFSETS = "no-gap-no-step-back/skipped-offsets", "a consumer skipped offsets", tags: [DataLoss, Offsets];
-    NEVER_SENT = "no-phantom/never-sent",
-        "a record was read that no producer had sent to that partition", tags: [DataLoss];
-    FAILED_SEND = "no-phantom/failed-send",
-        "a record was read although its send had definitely failed", tags: [DataLoss];
-    THERE_TWICE = "no-duplicate/there-twice", "a record appears twice in the log", tags: [DataLoss];
+        "two different records were observed at the same offset", tags: [ClientHarm, DataLoss, Offsets];
+    READ_ABOVE = "reads-below-high-watermark/read-above", "a consumer read a record above the high watermark",
+        tags: [ClientHarm, DataLoss];
+    SKIPPED_OFFSETS = "no-gap-no-step-back/skipped-offsets", "a consumer skipped offsets",
+        tags: [ClientHarm, DataLoss, Offsets];
+    NEVER_SENT = "no-phantom/never-sent", "a record was read that no producer had sent to that partition",
+        tags: [ClientHarm, DataLoss];
+    FAILED_SEND = "no-phantom/failed-send", "a record was read although its send had definitely failed",
+        tags: [ClientHarm, DataLoss];
+    THERE_TWICE = "no-duplicate/there-twice", "a record appears twice in the log", tags: [ClientHarm, DataLoss];
     BEHIND_LATER_RECORD = "producer-order/behind-later-record",
-        "a record is stored after a record that its producer sent later", tags: [DataLoss];
+        "a record is stored after a record that its producer sent later", tags: [ClientHarm, DataLoss];
 }
 
 reasons! {

@@ -15,28 +15,24 @@ use crate::reason::{Reason, reasons};
 use crate::rule::rules;
 
 rules! {
-    STAYS_BEHIND = "lso-advances/stays-behind",
-        "hanging transaction: the last stable offset does not advance",
-        tags: [Offsets, Transaction], also_in: ["version-1-hole"];
+    STAYS_BEHIND = "lso-advances/stays-behind", "hanging transaction: the last stable offset does not advance",
+        tags: [ClientHarm, Offsets, Transaction], also_in: ["version-1-hole"];
     HIDDEN_LATER = "txn-atomic/hidden-later",
         "a transactional record was visible to read_committed consumers, and later hidden",
-        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    TORN = "txn-atomic/torn",
-        "a transaction is not atomic: only some of its records are visible",
-        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    ABORTED_VISIBLE = "txn-atomic/aborted-visible",
-        "an aborted transaction is visible to read_committed consumers",
-        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    COMMITTED_LOST = "txn-atomic/committed-lost",
-        "a committed transaction was lost", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    GROUP_OFFSET = "txn-atomic/group-offset",
-        "a group's committed offset does not match the outcome of a transaction",
-        tags: [DataLoss, Group, Offsets, Transaction], also_in: ["version-1-hole"];
+        tags: [ClientHarm, DataLoss, Transaction], also_in: ["version-1-hole"];
+    TORN = "txn-atomic/torn", "a transaction is not atomic: only some of its records are visible",
+        tags: [ClientHarm, DataLoss, Transaction], also_in: ["version-1-hole"];
+    ABORTED_VISIBLE = "txn-atomic/aborted-visible", "an aborted transaction is visible to read_committed consumers",
+        tags: [ClientHarm, DataLoss, Transaction], also_in: ["version-1-hole"];
+    COMMITTED_LOST = "txn-atomic/committed-lost", "a committed transaction was lost",
+        tags: [ClientHarm, DataLoss, Transaction], also_in: ["version-1-hole"];
+    GROUP_OFFSET = "txn-atomic/group-offset", "a group's committed offset does not match the outcome of a transaction",
+        tags: [ClientHarm, DataLoss, Group, Offsets, Transaction], also_in: ["version-1-hole"];
     NO_NEW_EPOCH = "producer-fenced/no-new-epoch",
         "the producer epoch was not bumped at the end of a transaction", tags: [Transaction];
     RECORD_TAKEN = "producer-fenced/record-taken",
         "a leader accepted a record from a fenced producer", tags: [DataLoss];
-    COMMITTED = "producer-fenced/committed", "a fenced producer committed a transaction", tags: [DataLoss];
+    COMMITTED = "producer-fenced/committed", "a fenced producer committed a transaction", tags: [ClientHarm, DataLoss];
 }
 
 reasons! {

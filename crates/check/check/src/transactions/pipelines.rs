@@ -19,14 +19,13 @@ use crate::reason::{Reason, reasons};
 use crate::rule::rules;
 
 rules! {
-    COPIED_TWICE = "exactly-once/copied-twice",
-        "an exactly-once pipeline wrote two outputs for one input record",
-        tags: [DataLoss], also_in: ["version-1-hole"];
+    COPIED_TWICE = "exactly-once/copied-twice", "an exactly-once pipeline wrote two outputs for one input record",
+        tags: [ClientHarm, DataLoss], also_in: ["version-1-hole"];
     COPY_WITHOUT_OFFSET = "exactly-once/copy-without-offset",
         "an exactly-once pipeline committed an output without its input offset",
-        tags: [DataLoss, Offsets], also_in: ["version-1-hole"];
+        tags: [ClientHarm, DataLoss, Offsets], also_in: ["version-1-hole"];
     OFFSET_WITHOUT_COPY = "exactly-once/offset-without-copy",
-        "an exactly-once pipeline committed an input offset without its output", tags: [DataLoss, Offsets];
+        "an exactly-once pipeline committed an input offset without its output", tags: [ClientHarm, DataLoss, Offsets];
 }
 
 reasons! {

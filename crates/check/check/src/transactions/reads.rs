@@ -19,15 +19,13 @@ use crate::rule::rules;
 
 rules! {
     PLAIN_RECORD_HIDDEN = "read-committed/plain-record-hidden",
-        "read_committed did not return a non-transactional record", tags: [DataLoss, Transaction];
-    ABORTED_READ = "read-committed/aborted-read",
-        "read_committed returned a record from an aborted transaction",
-        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    OPEN_READ = "read-committed/open-read",
-        "read_committed returned a record from an open transaction",
-        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    SKIPPED = "read-committed/skipped",
-        "a consumer skipped a record that is visible at its isolation level", tags: [DataLoss];
+        "read_committed did not return a non-transactional record", tags: [ClientHarm, DataLoss, Transaction];
+    ABORTED_READ = "read-committed/aborted-read", "read_committed returned a record from an aborted transaction",
+        tags: [ClientHarm, DataLoss, Transaction], also_in: ["version-1-hole"];
+    OPEN_READ = "read-committed/open-read", "read_committed returned a record from an open transaction",
+        tags: [ClientHarm, DataLoss, Transaction], also_in: ["version-1-hole"];
+    SKIPPED = "read-committed/skipped", "a consumer skipped a record that is visible at its isolation level",
+        tags: [ClientHarm, DataLoss];
     CYCLE = "no-cycle/cycle", "transactions have a dependency cycle";
 }
 

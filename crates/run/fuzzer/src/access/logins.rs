@@ -14,7 +14,8 @@ use crate::caller::{Caller, To};
 use crate::verdict::{default, demand};
 
 check::rules! {
-    WRONG_PASSWORD = "api-conduct/wrong-password", "SASL authentication succeeded with a wrong password";
+    WRONG_PASSWORD = "api-conduct/wrong-password", "SASL authentication succeeded with a wrong password",
+        tags: [ClientHarm];
 }
 
 pub struct Logins {

@@ -24,7 +24,8 @@ check::rules! {
     TOPIC_CONFIG_DESCRIPTION = "api-conduct/topic-config-description", "DescribeConfigs failed for an existing topic";
     CONFIG_ERROR = "api-conduct/config-error", "a config change did not return the expected error code";
     CONFIG_DESCRIPTION = "api-conduct/config-description", "DescribeConfigs failed for a valid resource";
-    REFUSED_CONFIG_SET = "api-conduct/refused-config-set", "a rejected or validate-only config change took effect";
+    REFUSED_CONFIG_SET = "api-conduct/refused-config-set", "a rejected or validate-only config change took effect",
+        tags: [ClientHarm];
     RESOURCE_ERROR = "api-conduct/resource-error",
         "a request for a config resource did not return the expected error code";
 }

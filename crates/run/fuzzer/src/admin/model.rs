@@ -11,9 +11,10 @@ use runtime::surprise::Excuse;
 use crate::verdict::{Unless, Verdict, demand, same};
 
 check::rules! {
-    TOPIC_CONFIG = "api-conduct/topic-config", "a topic's configuration does not match the acknowledged changes";
+    TOPIC_CONFIG = "api-conduct/topic-config", "a topic's configuration does not match the acknowledged changes",
+        tags: [ClientHarm];
     PARTITION_COUNT = "api-conduct/partition-count",
-        "a topic's partition count does not match the acknowledged changes";
+        "a topic's partition count does not match the acknowledged changes", tags: [ClientHarm];
 }
 
 /// The property that has the number of the last change, above a size that no log reaches.

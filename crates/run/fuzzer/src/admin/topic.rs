@@ -26,10 +26,11 @@ check::rules! {
     UNKNOWN_TOPIC_DELETED = "api-conduct/unknown-topic-deleted",
         "DeleteTopics did not return the expected error code for an unknown topic";
     REFUSED_TOPIC_EXISTS = "api-conduct/refused-topic-exists",
-        "a rejected or validate-only CreateTopics request created the topic";
-    TOPIC_GONE = "api-conduct/topic-gone", "a successfully created topic no longer exists", tags: [DataLoss];
+        "a rejected or validate-only CreateTopics request created the topic", tags: [ClientHarm];
+    TOPIC_GONE = "api-conduct/topic-gone", "a successfully created topic no longer exists",
+        tags: [ClientHarm, DataLoss];
     TOPIC_NOT_DELETED = "api-conduct/topic-not-deleted", "DeleteTopics failed for an existing topic";
-    DELETED_TOPIC_BACK = "api-conduct/deleted-topic-back", "a deleted topic reappeared";
+    DELETED_TOPIC_BACK = "api-conduct/deleted-topic-back", "a deleted topic reappeared", tags: [ClientHarm];
     MORE_PARTITIONS_ERROR = "api-conduct/more-partitions-error",
         "CreatePartitions did not return the expected error code";
     TOPIC_DESCRIPTION = "api-conduct/topic-description", "describing an existing topic failed";

@@ -10,8 +10,9 @@ use crate::verdict::{COMMITTED, Unless, Verdict, default, demand};
 
 check::rules! {
     FETCHED_OFFSET = "api-conduct/fetched-offset",
-        "OffsetFetch returned an offset other than the last committed offset", tags: [DataLoss, Offsets];
-    OFFSET_GONE = "api-conduct/offset-gone", "a group's committed offset was lost", tags: [DataLoss, Offsets];
+        "OffsetFetch returned an offset other than the last committed offset", tags: [ClientHarm, DataLoss, Offsets];
+    OFFSET_GONE = "api-conduct/offset-gone", "a group's committed offset was lost",
+        tags: [ClientHarm, DataLoss, Offsets];
 }
 
 /// What a commit stores. No two commits have the same offset.

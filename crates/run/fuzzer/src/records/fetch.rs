@@ -25,7 +25,7 @@ check::rules! {
     FETCH_SIZE = "api-conduct/fetch-size", "a Fetch response exceeds the request's size limit";
     FETCHED_BATCHES = "api-conduct/fetched-batches",
         "fetched batches are not contiguous from the fetch offset, or pass the high watermark",
-        tags: [DataLoss, Offsets];
+        tags: [ClientHarm, DataLoss, Offsets];
     SESSIONLESS_FETCH = "api-conduct/sessionless-fetch", "a sessionless Fetch returned an unexpected top-level error";
     UNKNOWN_PARTITION_FETCH = "api-conduct/unknown-partition-fetch",
         "Fetch did not return the expected error code for an unknown partition";

@@ -11,14 +11,16 @@ use crate::plain::Plain;
 use crate::verdict::{Unless, Verdict, demand, same};
 
 check::rules! {
-    REFUSED_BATCH_STORED = "api-conduct/refused-batch-stored",
-        "a log contains a record from a rejected batch", tags: [DataLoss];
-    RECORD_CHANGED = "api-conduct/record-changed", "the record at an offset changed", tags: [DataLoss, Offsets];
-    LOG_END_BELOW_COMMIT = "api-conduct/log-end-below-commit",
-        "a log ends before its last committed record", tags: [DataLoss];
-    RECORDS_MISSING = "api-conduct/records-missing",
-        "a log is missing records that were never deleted", tags: [DataLoss];
-    DELETED_RECORDS_BACK = "api-conduct/deleted-records-back", "deleted records reappeared", tags: [DataLoss];
+    REFUSED_BATCH_STORED = "api-conduct/refused-batch-stored", "a log contains a record from a rejected batch",
+        tags: [ClientHarm, DataLoss];
+    RECORD_CHANGED = "api-conduct/record-changed", "the record at an offset changed",
+        tags: [ClientHarm, DataLoss, Offsets];
+    LOG_END_BELOW_COMMIT = "api-conduct/log-end-below-commit", "a log ends before its last committed record",
+        tags: [ClientHarm, DataLoss];
+    RECORDS_MISSING = "api-conduct/records-missing", "a log is missing records that were never deleted",
+        tags: [ClientHarm, DataLoss];
+    DELETED_RECORDS_BACK = "api-conduct/deleted-records-back", "deleted records reappeared",
+        tags: [ClientHarm, DataLoss];
     LOOKUP_BY_TIME = "api-conduct/lookup-by-time", "ListOffsets by timestamp did not return the first matching record";
     EPOCH_END = "api-conduct/epoch-end", "the end offset of a leader epoch does not match the epoch's last record";
 }

@@ -27,7 +27,7 @@ check::rules! {
     BATCH_FORGOTTEN = "api-conduct/batch-forgotten",
         "a leader did not recognize a retry of one of the producer's last five batches";
     REPEATED_BATCH_OFFSET = "api-conduct/repeated-batch-offset",
-        "a retried batch was not acknowledged with its original offset", tags: [Offsets];
+        "a retried batch was not acknowledged with its original offset", tags: [ClientHarm, Offsets];
     OUT_OF_ORDER_ERROR = "api-conduct/out-of-order-error",
         "Produce did not return the expected error code for an out-of-order batch";
 }

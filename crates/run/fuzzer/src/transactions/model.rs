@@ -8,16 +8,17 @@ use crate::plain::Plain;
 use crate::verdict::{COMMITTED, Unless, Verdict, demand, same};
 
 check::rules! {
-    OFFSET_REUSED = "api-conduct/offset-reused",
-        "a new record was assigned an offset that had already been read", tags: [DataLoss, Offsets];
+    OFFSET_REUSED = "api-conduct/offset-reused", "a new record was assigned an offset that had already been read",
+        tags: [ClientHarm, DataLoss, Offsets];
     ACKNOWLEDGED_RECORD_CHANGED = "api-conduct/acknowledged-record-changed",
-        "the record at an offset differs from the record that was acknowledged there", tags: [DataLoss, Offsets];
-    UNCOMMITTED_VISIBLE = "api-conduct/uncommitted-visible",
-        "a record from an uncommitted transaction is visible", tags: [DataLoss];
-    COMMITTED_ABORTED = "api-conduct/committed-aborted",
-        "a record from a committed transaction is reported as aborted", tags: [DataLoss, Transaction];
-    TRANSACTION_RECORD_GONE = "api-conduct/transaction-record-gone",
-        "an acknowledged transactional record was lost", tags: [DataLoss, Transaction];
+        "the record at an offset differs from the record that was acknowledged there",
+        tags: [ClientHarm, DataLoss, Offsets];
+    UNCOMMITTED_VISIBLE = "api-conduct/uncommitted-visible", "a record from an uncommitted transaction is visible",
+        tags: [ClientHarm, DataLoss];
+    COMMITTED_ABORTED = "api-conduct/committed-aborted", "a record from a committed transaction is reported as aborted",
+        tags: [ClientHarm, DataLoss, Transaction];
+    TRANSACTION_RECORD_GONE = "api-conduct/transaction-record-gone", "an acknowledged transactional record was lost",
+        tags: [ClientHarm, DataLoss, Transaction];
 }
 
 /// The bits of a record's number that count within its transaction. The others are the transaction's number.

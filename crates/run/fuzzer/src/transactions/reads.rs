@@ -24,7 +24,7 @@ use crate::verdict::{COMMITTED, IN_MEMORY, PROMPT, Unless, among, default, deman
 check::rules! {
     HANGING_TRANSACTION = "api-conduct/hanging-transaction",
         "hanging transaction: the coordinator ended it, but it still blocks the last stable offset",
-        tags: [Transaction];
+        tags: [ClientHarm, Transaction];
     OFFSET_OF_ENDED_TRANSACTION = "api-conduct/offset-of-ended-transaction",
         "OffsetFetch returned UNSTABLE_OFFSET_COMMIT after the transaction had ended", tags: [Offsets, Transaction];
     PENDING_OFFSET_SERVED = "api-conduct/pending-offset-served",

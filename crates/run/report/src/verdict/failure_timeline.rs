@@ -3,7 +3,7 @@
 use audit::event::{Stamped, is_milestone, partition_of};
 use check::premise;
 use check::rule::name_in_check;
-use check::{Finding, Judgement, RULE_LABEL, StoryLine, Violation};
+use check::{Finding, Judgement, LATER_RULE_LABEL, RULE_LABEL, StoryLine, Violation};
 use collections::StableSort;
 
 use crate::result::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
@@ -48,11 +48,12 @@ pub fn check_rows(
         .collect()
 }
 
-/// The lines of evidence. The rule gets the name that it has in the check `slug`.
+/// The lines of evidence. Each rule gets the name that it has in the check `slug`.
 fn evidence(violation: &Violation, slug: &str) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     for (label, text) in &violation.evidence {
-        let text = if *label == RULE_LABEL { name_in_check(text, slug) } else { text.clone() };
+        let is_rule_name = [RULE_LABEL, LATER_RULE_LABEL].contains(label);
+        let text = if is_rule_name { name_in_check(text, slug) } else { text.clone() };
         lines.push(((*label).to_owned(), text));
     }
     lines

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use check::progress::PartitionEnd;
 use check::{Judgement, Tally};
 use history::Seconds;
 use protocol::run_time::Time;
@@ -63,8 +64,10 @@ impl Checker for Progress {
 
     fn finish(&mut self, model: &Model, run: &RunEnd) -> Vec<Judgement> {
         let tally = &mut self.tally;
-        let judgement =
-            check::progress::judge_with(&run.black_box(), tally, |partition| problem(model, run, partition));
+        let judgement = check::progress::judge_with(&run.black_box(), tally, |partition| PartitionEnd {
+            problem: problem(model, run, partition),
+            is_held: model.partitions.get(partition).is_some_and(|partition| is_held(model, partition)),
+        });
         let states = run.setup.partitions().filter_map(|partition| model.committed_log(&partition)?.states.last());
         let without = states.filter(|state| state.is_well(&run.spoilt) && !state.is_well(&[]));
         for _ in without {
@@ -72,6 +75,16 @@ impl Checker for Progress {
         }
         vec![judgement]
     }
+}
+
+/// Whether the partition has committed records, and a running replica with a sound log has all of them.
+fn is_held(model: &Model, partition: &Partition) -> bool {
+    let committed_end = partition.committed.committed_end.0;
+    partition.replicas.iter().any(|(node, replica)| {
+        let is_running = replica.is_open && !model.is_down(*node);
+        let has_records = *replica.start.now() < committed_end && committed_end <= *replica.end.now();
+        is_running && has_records && !replica.stored.is_damaged()
+    })
 }
 
 /// What the committed states of a partition say against its recovery.

@@ -17,12 +17,13 @@ use crate::run_end::RunEnd;
 use crate::words::Listed;
 
 check::rules! {
-    LOG_UNREADABLE = "metadata-same/log-unreadable", "the metadata log cannot be read";
+    LOG_UNREADABLE = "metadata-same/log-unreadable", "the metadata log cannot be read", tags: [Critical];
     CONTRADICTION = "metadata-same/contradiction", "a metadata record contradicts earlier records";
-    SNAPSHOT = "metadata-same/snapshot", "a metadata snapshot does not match the metadata log";
-    INSIDE_BATCH = "metadata-same/inside-batch", "a node applied only part of a metadata batch";
-    IMAGE = "metadata-same/image", "a node's metadata image does not match the metadata log";
-    HALF_CREATED_TOPIC = "metadata-same/half-created-topic", "a topic was created with some of its partitions missing";
+    SNAPSHOT = "metadata-same/snapshot", "a metadata snapshot does not match the metadata log", tags: [Critical];
+    INSIDE_BATCH = "metadata-same/inside-batch", "a node applied only part of a metadata batch", tags: [Critical];
+    IMAGE = "metadata-same/image", "a node's metadata image does not match the metadata log", tags: [Critical];
+    HALF_CREATED_TOPIC = "metadata-same/half-created-topic", "a topic was created with some of its partitions missing",
+        tags: [Critical];
 }
 
 /// Why a snapshot does not hold what the log says.

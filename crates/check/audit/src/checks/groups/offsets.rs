@@ -36,7 +36,7 @@ rules! {
         "a group coordinator rejected OffsetFetch with the correct member epoch", tags: [Member];
     /// Applies to OffsetFetch. Checks the offset.
     FETCHED_OFFSET = "responses-match-state/fetched-offset",
-        "OffsetFetch returned an offset other than the last committed offset", tags: [DataLoss, Offsets];
+        "OffsetFetch returned an offset other than the last committed offset", tags: [ClientHarm, DataLoss, Offsets];
     /// Applies to OffsetFetch with `RequireStable`.
     PENDING_OFFSET = "committed-first/pending-offset",
         "OffsetFetch did not return UNSTABLE_OFFSET_COMMIT during a transactional offset commit",

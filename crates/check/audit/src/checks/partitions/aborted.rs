@@ -17,14 +17,15 @@ use crate::reasons::REMOVED;
 rules! {
     /// Applies to Fetch with `read_committed`. Checks the header of each batch, and each marker.
     UNREADABLE_BATCH = "responses-match-state/unreadable-batch",
-        "a Fetch response contains a batch that cannot be decoded", tags: [DataLoss];
+        "a Fetch response contains a batch that cannot be decoded", tags: [ClientHarm, DataLoss];
     /// Applies to Fetch. Checks the aborted transactions, each by its marker in the replica's log.
     COMMITTED_LISTED_ABORTED = "responses-match-state/committed-listed-aborted",
-        "a Fetch response lists a committed transaction as aborted", tags: [DataLoss, Transaction];
+        "a Fetch response lists a committed transaction as aborted", tags: [ClientHarm, DataLoss, Transaction];
     /// Applies to Fetch. Checks the aborted transactions: for each transaction of the response, by its marker in the
     /// replica's log.
     ABORTED_NOT_LISTED = "responses-match-state/aborted-not-listed",
-        "a Fetch response omits an aborted transaction from AbortedTransactions", tags: [DataLoss, Transaction];
+        "a Fetch response omits an aborted transaction from AbortedTransactions",
+        tags: [ClientHarm, DataLoss, Transaction];
 }
 
 check::reasons! {

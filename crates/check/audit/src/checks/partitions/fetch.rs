@@ -59,7 +59,7 @@ rules! {
     FETCH_SIZE = "responses-match-state/fetch-size", "a Fetch response exceeds the request's size limit";
     /// Applies to Fetch. Checks the last batch.
     BEYOND_LAST_STABLE = "responses-match-state/beyond-last-stable",
-        "a read_committed Fetch returned records beyond the last stable offset", tags: [DataLoss, Offsets];
+        "a read_committed Fetch returned records beyond the last stable offset", tags: [ClientHarm, DataLoss, Offsets];
     /// Due as soon as records are available.
     WAITING_FETCH = "answered-in-time/waiting-fetch", "a delayed Fetch was not completed when records became available";
 }

@@ -13,12 +13,12 @@ use crate::model::metadata::logs::QuorumBatch;
 use crate::run_end::RunEnd;
 
 check::rules! {
-    TWO_BATCHES = "quorum-logs-equal/two-batches",
-        "two different metadata batches have the same offset and epoch", tags: [DataLoss, Offsets];
-    LOGS_DIFFER = "quorum-logs-equal/logs-differ",
-        "two nodes' metadata logs differ below both high watermarks", tags: [DataLoss, Quorum];
+    TWO_BATCHES = "quorum-logs-equal/two-batches", "two different metadata batches have the same offset and epoch",
+        tags: [Critical, DataLoss, Offsets];
+    LOGS_DIFFER = "quorum-logs-equal/logs-differ", "two nodes' metadata logs differ below both high watermarks",
+        tags: [Critical, DataLoss, Quorum];
     CUT_BELOW_HIGH_WATERMARK = "quorum-logs-equal/cut-below-high-watermark",
-        "a node truncated its metadata log below its own high watermark", tags: [DataLoss];
+        "a node truncated its metadata log below its own high watermark", tags: [Critical, DataLoss];
 }
 
 #[derive(Debug, Default)]

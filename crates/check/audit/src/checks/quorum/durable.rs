@@ -14,9 +14,10 @@ use crate::words::hosts;
 
 check::rules! {
     NOT_ON_MAJORITY = "quorum-durable/not-on-majority",
-        "a committed metadata record is not persisted on a majority of voters", tags: [DataLoss];
+        "a committed metadata record is not persisted on a majority of voters", tags: [Critical, DataLoss];
     MISSING_AT_END = "quorum-durable/missing-at-end",
-        "a committed metadata record is missing from the voters' disks at the end of the run", tags: [DataLoss];
+        "a committed metadata record is missing from the voters' disks at the end of the run",
+        tags: [Critical, DataLoss];
 }
 
 #[derive(Default)]

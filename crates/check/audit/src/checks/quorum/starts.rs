@@ -15,12 +15,13 @@ use crate::run_end::{RunEnd, is_metadata_dir};
 use crate::words::Listed;
 
 check::rules! {
-    MISSING = "snapshot-at-start/missing",
-        "no snapshot covers the records before the start of a metadata log", tags: [DataLoss];
+    MISSING = "snapshot-at-start/missing", "no snapshot covers the records before the start of a metadata log",
+        tags: [Critical, DataLoss];
     LEADER_REPLACED_LOG = "snapshot-at-start/leader-replaced-log",
         "the quorum leader replaced its own log with a snapshot", tags: [Quorum];
     MISSING_AT_END = "snapshot-at-start/missing-at-end",
-        "at the end of the run, no snapshot covers the records before the start of a metadata log", tags: [DataLoss];
+        "at the end of the run, no snapshot covers the records before the start of a metadata log",
+        tags: [Critical, DataLoss];
 }
 
 check::reasons! {

@@ -16,10 +16,10 @@ use crate::model::Model;
 use crate::model::partition::Partition;
 
 check::rules! {
-    NOT_IN_LOG = "acks-one/not-in-log",
-        "a leader acknowledged an acks=1 batch that was not in its log", tags: [DataLoss];
+    NOT_IN_LOG = "acks-one/not-in-log", "a leader acknowledged an acks=1 batch that was not in its log",
+        tags: [ClientHarm, DataLoss];
     GONE_WITHOUT_REASON = "acks-one/gone-without-reason",
-        "an acknowledged acks=1 record was lost, and no leader change explains the loss", tags: [DataLoss];
+        "an acknowledged acks=1 record was lost, and no leader change explains the loss", tags: [ClientHarm, DataLoss];
 }
 
 check::reasons! {

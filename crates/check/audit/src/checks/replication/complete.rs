@@ -11,9 +11,10 @@ use crate::model::partition::committed::Contradiction;
 use crate::model::partition::data_loss::Elected;
 
 check::rules! {
-    LACKS_RECORDS = "leader-complete/lacks-records", "a new leader is missing committed records", tags: [DataLoss];
-    OTHER_RECORDS = "leader-complete/other-records",
-        "a new leader's log differs from the committed records", tags: [DataLoss];
+    LACKS_RECORDS = "leader-complete/lacks-records", "a new leader is missing committed records",
+        tags: [Critical, DataLoss];
+    OTHER_RECORDS = "leader-complete/other-records", "a new leader's log differs from the committed records",
+        tags: [Critical, DataLoss];
 }
 
 impl Replication {

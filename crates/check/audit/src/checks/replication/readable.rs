@@ -16,11 +16,11 @@ use crate::model::partition::committed::Contradiction;
 
 check::rules! {
     SERVED_ABOVE = "reads-below-high-watermark/served-above",
-        "a replica served a consumer records above its high watermark", tags: [DataLoss];
-    UNCOMMITTED = "reads-below-high-watermark/uncommitted",
-        "a consumer received records that no leader had committed", tags: [DataLoss];
+        "a replica served a consumer records above its high watermark", tags: [ClientHarm, DataLoss];
+    UNCOMMITTED = "reads-below-high-watermark/uncommitted", "a consumer received records that no leader had committed",
+        tags: [ClientHarm, DataLoss];
     OTHER_RECORDS = "reads-below-high-watermark/other-records",
-        "a consumer received records that differ from the committed records", tags: [DataLoss];
+        "a consumer received records that differ from the committed records", tags: [ClientHarm, DataLoss];
 }
 
 impl Replication {

@@ -17,8 +17,8 @@ check::rules! {
         "the high watermark passed the log end offset of a current or pending ISR member";
     BELOW_MIN_ISR = "high-watermark-safe/below-min-isr",
         "the high watermark advanced with fewer in-sync replicas than min.insync.replicas";
-    COMMITTED_CUT = "high-watermark-safe/committed-cut",
-        "an in-sync replica truncated committed records", tags: [DataLoss];
+    COMMITTED_CUT = "high-watermark-safe/committed-cut", "an in-sync replica truncated committed records",
+        tags: [Critical, DataLoss];
     INCOMPLETE_MEMBER = "high-watermark-safe/incomplete-member",
         "a replica joined the ISR without all committed records";
     /// A member's log may start above its leader's only if a replica has deleted up to there since the committed

@@ -33,9 +33,10 @@ check::rules! {
         "a log start offset decreased across a clean restart";
     ABOVE_HIGH_WATERMARK = "log-start-monotone/above-high-watermark",
         "a log start offset is above the replica's high watermark";
-    DELETED_RECORDS_BACK = "log-start-monotone/deleted-records-back", "deleted records reappeared", tags: [DataLoss];
+    DELETED_RECORDS_BACK = "log-start-monotone/deleted-records-back", "deleted records reappeared",
+        tags: [Critical, DataLoss];
     DELETION_FORGOTTEN = "log-start-monotone/deletion-forgotten",
-        "a leader lost the log start offset that it had acknowledged in DeleteRecords", tags: [DataLoss];
+        "a leader lost the log start offset that it had acknowledged in DeleteRecords", tags: [Critical, DataLoss];
     BACK = "log-start-monotone/back", "a log start offset decreased";
 }
 

@@ -22,14 +22,16 @@ use crate::words::Listed;
 rules! {
     /// A request between SaslHandshake and the end of authentication must get ILLEGAL_SASL_STATE.
     DURING_LOGIN = "authenticated/during-login",
-        "a node served a request while SASL authentication was still in progress";
+        "a node served a request while SASL authentication was still in progress", tags: [ClientHarm];
     /// Only ApiVersions and the SASL APIs are allowed before authentication.
-    WITHOUT_LOGIN = "authenticated/without-login", "a node served a request on an unauthenticated connection";
+    WITHOUT_LOGIN = "authenticated/without-login", "a node served a request on an unauthenticated connection",
+        tags: [ClientHarm];
     /// Only ApiVersions and the SASL APIs are allowed once `connections.max.reauth.ms` has passed.
     AFTER_SESSION = "authenticated/after-session",
-        "a node served a request after the connection's SASL session had expired";
+        "a node served a request after the connection's SASL session had expired", tags: [ClientHarm];
     /// SCRAM must use the users and salts in the node's metadata.
-    CREDENTIAL = "authenticated/credential", "a node used a SCRAM credential that differs from its metadata";
+    CREDENTIAL = "authenticated/credential", "a node used a SCRAM credential that differs from its metadata",
+        tags: [Critical];
 }
 
 /// SASL on one connection, as its messages show it.

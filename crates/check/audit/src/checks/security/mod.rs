@@ -43,9 +43,11 @@ rules! {
     /// The connection must stay muted for the throttle time.
     SERVED_EARLY = "quotas-kept/served-early", "a throttled connection was served before its throttle time had passed";
     /// A broker must have applied the metadata log up to its own registration.
-    BEFORE_ACLS = "authorized/before-acls", "a starting broker served a client before it had loaded the ACLs";
+    BEFORE_ACLS = "authorized/before-acls", "a starting broker served a client before it had loaded the ACLs",
+        tags: [ClientHarm];
     /// Applies to Produce with acks=0, which has no response to check.
-    FORBIDDEN_APPEND = "authorized/forbidden-append", "a leader appended a batch that the ACLs forbid";
+    FORBIDDEN_APPEND = "authorized/forbidden-append", "a leader appended a batch that the ACLs forbid",
+        tags: [ClientHarm];
 }
 
 type UserOn = Box<dyn Fn(&str) -> Str + Send>;

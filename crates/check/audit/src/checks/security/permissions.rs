@@ -14,7 +14,8 @@ rules! {
     /// A resource in a request may be denied only if a permission is missing.
     DENIED = "authorized/denied", "a node denied an operation that its ACLs allow";
     /// The user must have permission for each resource that is served, and for each name that a listing returns.
-    FORBIDDEN_REQUEST = "authorized/forbidden-request", "a node allowed an operation that the ACLs forbid";
+    FORBIDDEN_REQUEST = "authorized/forbidden-request", "a node allowed an operation that the ACLs forbid",
+        tags: [ClientHarm];
 }
 
 check::reasons! {

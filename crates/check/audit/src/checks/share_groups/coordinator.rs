@@ -23,7 +23,8 @@ rules! {
     NO_SNAPSHOT = "share-replay/no-snapshot", "a ShareUpdate record has no preceding ShareSnapshot record";
     /// Each DeleteShareGroupState request allows the process that received it to write one tombstone. Not checked after
     /// a timeout.
-    DELETED = "share-replay/deleted", "share-partition state for an existing topic was deleted without a request";
+    DELETED = "share-replay/deleted", "share-partition state for an existing topic was deleted without a request",
+        tags: [Critical];
     /// See KAFKA-19456.
     LEADER_EPOCH = "share-replay/leader-epoch",
         "a share-partition's leader epoch changed without a ReadShareGroupState that raises it";
@@ -38,12 +39,14 @@ rules! {
     /// An offset reset to `latest` is binding only from the first state write.
     PASSED = "share-start/passed",
         "a share-partition's stored start offset passed a record whose delivery was not finished",
-        tags: [DataLoss, Offsets];
+        tags: [ClientHarm, DataLoss, Offsets];
     /// A gap that the lock holder reports counts as a rejection.
     FINISHED_EARLY = "share-complete/finished-early",
-        "a share group stored a record as finished before an accept, reject or final delivery", tags: [DataLoss];
+        "a share group stored a record as finished before an accept, reject or final delivery",
+        tags: [ClientHarm, DataLoss];
     /// The last committed snapshot of each share-partition must be kept.
-    PRUNED = "share-replay/pruned", "__share_group_state was pruned past a snapshot that is still needed";
+    PRUNED = "share-replay/pruned", "__share_group_state was pruned past a snapshot that is still needed",
+        tags: [Critical];
     /// The expected state comes from replaying all records, including pruned records.
     READ = "share-replay/read", "a share coordinator returned state that does not match its log";
     /// Applies to the leader epoch and the state epoch.

@@ -23,7 +23,7 @@ rules! {
     /// A leader of an earlier epoch than the confirming one may deliver it. Records below the log's start, and those
     /// whose last lock had ended, are confirmed without a write and do not count.
     DELIVERED_AGAIN = "share-done/delivered-again",
-        "a share group record was redelivered after it was successfully accepted or rejected";
+        "a share group record was redelivered after it was successfully accepted or rejected", tags: [ClientHarm];
     /// Applies until the share-partition is reloaded. Lock time is measured on the leader's clock.
     LOCKED = "share-exclusive/locked",
         "a share group record was redelivered while a member still held its acquisition lock", tags: [Member];

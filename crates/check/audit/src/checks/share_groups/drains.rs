@@ -27,8 +27,8 @@ check::rules! {
     NOT_DRAINED = "share-complete/not-drained",
         "a share group's lag did not reach 0 after the faults ended", tags: [Group];
     /// Checked together with `share-complete/not-drained`.
-    LEFT_OVER = "share-complete/left-over",
-        "a share group reports no lag although a record's delivery is not finished", tags: [DataLoss, Group];
+    LEFT_OVER = "share-complete/left-over", "a share group reports no lag although a record's delivery is not finished",
+        tags: [ClientHarm, DataLoss, Group];
 }
 
 /// What is known at the end of a run.

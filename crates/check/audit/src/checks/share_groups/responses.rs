@@ -20,20 +20,20 @@ rules! {
     NOT_ACQUIRED = "share-exclusive/not-acquired",
         "ShareFetch returned records that were not acquired for the requesting member", tags: [Member];
     /// The high watermark is that of the partition's leader.
-    UNCOMMITTED = "share-true/uncommitted",
-        "ShareFetch returned a record at or above the high watermark", tags: [DataLoss, Group];
+    UNCOMMITTED = "share-true/uncommitted", "ShareFetch returned a record at or above the high watermark",
+        tags: [ClientHarm, DataLoss, Group];
     /// Batches are compared by base offset and checksum.
-    OTHER_BATCH = "share-true/other-batch",
-        "ShareFetch returned a batch that differs from the batch in the log", tags: [DataLoss, Group, Offsets];
+    OTHER_BATCH = "share-true/other-batch", "ShareFetch returned a batch that differs from the batch in the log",
+        tags: [ClientHarm, DataLoss, Group, Offsets];
     /// The member would report a gap (KAFKA-19808).
-    ABSENT = "share-true/absent",
-        "a ShareFetch response lists a record as acquired but does not contain it", tags: [DataLoss];
+    ABSENT = "share-true/absent", "a ShareFetch response lists a record as acquired but does not contain it",
+        tags: [ClientHarm, DataLoss];
     /// Only acquired batches count.
-    UNSTABLE = "share-true/unstable",
-        "a read_committed share group received a record beyond the last stable offset", tags: [Group, Offsets];
+    UNSTABLE = "share-true/unstable", "a read_committed share group received a record beyond the last stable offset",
+        tags: [ClientHarm, Group, Offsets];
     /// Only acquired batches count.
-    ABORTED = "share-true/aborted",
-        "a read_committed share group received an aborted record", tags: [DataLoss, Group, Transaction];
+    ABORTED = "share-true/aborted", "a read_committed share group received an aborted record",
+        tags: [ClientHarm, DataLoss, Group, Transaction];
 }
 
 /// A later delivery may have taken the records before the response leaves.

@@ -11,11 +11,11 @@ check::rules! {
     /// A broker must apply each configuration change, including one that restores an earlier value. Not checked: the
     /// first cleaner pass after a change.
     COMPACTION_WITHOUT_POLICY = "work-done/compaction-without-policy",
-        "a log was compacted although its cleanup.policy does not include compact";
+        "a log was compacted although its cleanup.policy does not include compact", tags: [Critical];
     /// Not checked: the first 0.5 s after a change; deletions after a DeleteRecords, and those of a share coordinator
     /// (`share-replay`); which of two short retentions applies (`acked-durable` takes the shorter).
     DELETION_WITHOUT_LIMIT = "work-done/deletion-without-limit",
-        "a leader deleted records although no retention limit applies to the topic";
+        "a leader deleted records although no retention limit applies to the topic", tags: [Critical];
     /// Not checked: the first 0.5 s after a change, and batches of transactions and of coordinators.
     BATCH_LIMIT = "work-done/batch-limit", "a leader accepted a batch larger than max.message.bytes";
     /// Not checked: the first 0.5 s after a change.

@@ -33,9 +33,8 @@ check::rules! {
     NO_MARKER = "lso-advances/no-marker",
         "hanging transaction: no commit or abort marker follows a transactional batch",
         tags: [Transaction], also_in: ["version-1-hole"];
-    WRONG_OUTCOME = "markers/wrong-outcome",
-        "a commit or abort marker contradicts the transaction's outcome",
-        tags: [DataLoss, Transaction], also_in: ["compaction-keeps-view", "version-1-hole"];
+    WRONG_OUTCOME = "markers/wrong-outcome", "a commit or abort marker contradicts the transaction's outcome",
+        tags: [Critical, DataLoss, Transaction], also_in: ["compaction-keeps-view", "version-1-hole"];
     IMPOSSIBLE_STEP = "markers/impossible-step",
         "__transaction_state contains an invalid state transition", tags: [Transaction];
     /// Not checked: a transaction that was prepared in the last second of the run.

@@ -24,7 +24,7 @@ use crate::model::coordinators::revocations::Revocations;
 use crate::model::coordinators::table::{Item, Key, StoredOffset, Table, value};
 
 check::rules! {
-    EARLY = "offsets-expire/early", "{} expired too early", tags: [DataLoss];
+    EARLY = "offsets-expire/early", "{} expired too early", tags: [Critical, DataLoss];
     LATE = "offsets-expire/late", "{} did not expire when it was due", also_in: ["ids-expire"];
     ID_EARLY = "ids-expire/early", "{} expired too early";
 }

@@ -51,8 +51,8 @@ check::rules! {
         "a log was compacted above the high watermark", tags: [DataLoss];
     MARKER_EXPIRES = "tombstones/marker-expires",
         "compaction set a delete horizon on a transaction marker whose records still exist", tags: [Transaction];
-    OLD_VALUE_LEFT = "tombstones/old-value-left",
-        "compaction left an old value of a deleted key in the log", tags: [DataLoss];
+    OLD_VALUE_LEFT = "tombstones/old-value-left", "compaction left an old value of a deleted key in the log",
+        tags: [Critical, DataLoss];
     REPLACED_RECORD_LEFT = "compaction-keeps-last/replaced-record-left",
         "compaction kept a record although a later record has the same key";
 }
