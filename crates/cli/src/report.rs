@@ -11,7 +11,7 @@ use search::sweep::engine::Ending;
 use search::sweep::merge::{absent_scenarios, join, missing_shards, read_all};
 use server::paths::typed;
 
-use crate::arguments::nightly::NightlyOptions;
+use crate::arguments::nightly::SweepNightlyOptions;
 use crate::arguments::values::time;
 use crate::shared::terminal::Terminal;
 use crate::sweep::conclusion::{Conclusion, claim_files};
@@ -29,7 +29,7 @@ pub enum ReportCommand {
   simctl report merge shard-1 shard-2 --out night    the tables and the page of the whole sweep
   simctl report merge s1 s2 s3                       the shards of `simctl run --on kafka:`
   simctl report merge artefacts --shrink 2m          also shrink each distinct failure
-  simctl report merge shards --known my.known.toml   fail only on new failures
+  simctl report merge shards --suspects              fail only on losses and repeated failures
 
 The exit code is that of the whole sweep. If every run passed, it is 4 if a shard or a scenario
 is missing, and 124 if a shard did not run all of its seeds.")]
@@ -44,7 +44,7 @@ pub struct MergeArguments {
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub shrink: Option<Duration>,
     #[command(flatten)]
-    pub night: NightlyOptions,
+    pub night: SweepNightlyOptions,
     /// Print the full tables, and the coverage gaps
     #[arg(short, long)]
     pub verbose: bool,

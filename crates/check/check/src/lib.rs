@@ -49,7 +49,9 @@ pub mod transactions;
 pub mod vanished;
 
 pub use judge::{ExemptItems, Findings, Judge, judge, judge_of};
-pub use judgement::{CLUE_LABEL, Event, Finding, Judgement, LATER_RULE_LABEL, RULE_LABEL, StoryLine, Violation, is_shown};
+pub use judgement::{
+    CLUE_LABEL, Event, Finding, Judgement, LATER_RULE_LABEL, RULE_LABEL, StoryLine, Violation, is_shown,
+};
 pub use reason::{DocumentedReason, Reason, ReasonKind, reasons};
 pub use rule::{Rule, Tag, rules};
 pub use table::{CHECKS, Check, Input, NAMES};

@@ -96,7 +96,8 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, end_of: impl Fn(&TopicPartit
             ),
         };
     }
-    let exemption_of = |partition: &TopicPartition| class(partition).and_then(exemption).or_else(|| overload(partition));
+    let exemption_of =
+        |partition: &TopicPartition| class(partition).and_then(exemption).or_else(|| overload(partition));
     let mut judge = |partition: &TopicPartition, problem: Option<String>| {
         tally.judged += 1;
         let Some(problem) = problem else { return };

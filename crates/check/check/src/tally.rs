@@ -91,3 +91,30 @@ impl Tally {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::judgement::LATER_RULE_LABEL;
+    use crate::rule::{Rule, Tag};
+
+    const fn rule(name: &'static str, tags: &'static [Tag]) -> Rule {
+        Rule { name, message: "", doc: "", tags, also_in: &[] }
+    }
+
+    #[test]
+    fn the_first_violation_names_the_later_rules_up_to_a_critical_one() {
+        let late = rule("a/late", &[]);
+        let large = rule("a/large", &[]);
+        let lost = rule("a/lost", &[Tag::ClientHarm]);
+        let mut tally = Tally::default();
+        for rule in [&late, &late, &large, &large, &lost, &rule("a/other", &[])] {
+            tally.record_violation(|| Violation::of(rule));
+        }
+
+        let first = tally.first().unwrap();
+        assert_eq!((first.rule_name(), first.count), ("a/late", 6));
+        let later = ["a/large", "a/lost"].map(|name| (LATER_RULE_LABEL, name.to_owned()));
+        assert_eq!(Vec::from_iter(first.details().cloned()), later);
+    }
+}

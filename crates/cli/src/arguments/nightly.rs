@@ -1,13 +1,14 @@
-//! The options that check a sweep against a file of known failures.
+//! The options that let a sweep tolerate known failures and suspects.
 
 use std::path::{Path, PathBuf};
 
 use chrono::NaiveDate;
-use clap::Args;
+use clap::{ArgGroup, Args};
 use computer::exit::USAGE;
 use computer::machine::today;
 use report::shell_word;
 use search::nightly::known::KnownFailures;
+use search::nightly::policy::Policy;
 use search::nightly::read::read;
 use search::nightly::trend::Trend;
 use server::paths::typed;
@@ -16,38 +17,60 @@ use super::values::day;
 use crate::shared::terminal::Terminal;
 
 #[derive(Args, Clone, Debug, Default)]
+#[command(group = ArgGroup::new("nightly").multiple(true))]
 pub struct NightlyOptions {
     /// Fail only on failures that this file does not list
-    #[arg(long, value_name = "FILE", value_parser = typed())]
+    #[arg(long, value_name = "FILE", value_parser = typed(), group = "nightly")]
     pub known: Option<PathBuf>,
-    /// With --known: the sweep history file to read and update
-    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "known")]
+    /// The history of nightly sweeps, a file to read and update
+    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "nightly")]
     pub nights: Option<PathBuf>,
-    /// With --known: today's date, like 2027-01-30 [default: UTC]
-    #[arg(long, value_name = "DAY", value_parser = day, requires = "known")]
+    /// The date of a nightly sweep, like 2027-01-30 [default: UTC]
+    #[arg(long, value_name = "DAY", value_parser = day, requires = "nightly")]
     pub today: Option<NaiveDate>,
+}
+
+/// The options of `sweep` and `report merge`. The failures of `simctl test` are a program's, and so never suspects.
+#[derive(Args, Clone, Debug, Default)]
+pub struct SweepNightlyOptions {
+    /// Only list a rare failure, unless it is a crash or a loss
+    #[arg(long, group = "nightly")]
+    pub suspects: bool,
+    #[command(flatten)]
+    pub common: NightlyOptions,
 }
 
 /// What a nightly sweep is evaluated by.
 pub struct NightlyFiles {
-    pub known: KnownFailures,
+    pub policy: Policy,
     pub trend: Trend,
     /// The options that check another sweep in the same way, each after a blank.
     pub options: String,
 }
 
-impl NightlyOptions {
-    /// `None` without `--known`. Problems are reported, and the error is an exit code.
+impl SweepNightlyOptions {
     pub fn read(&self, terminal: &mut Terminal) -> Result<Option<NightlyFiles>, u8> {
-        let Some(file) = &self.known else { return Ok(None) };
-        let known = read_known(file, self.today, terminal).ok_or(USAGE)?;
+        self.common.read(self.suspects, terminal)
+    }
+}
+
+impl NightlyOptions {
+    /// `None` if the sweep tolerates no failure. Problems are reported, and the error is an exit code.
+    pub fn read(&self, has_suspects: bool, terminal: &mut Terminal) -> Result<Option<NightlyFiles>, u8> {
+        let known = match &self.known {
+            Some(file) => read_known(file, self.today, terminal).ok_or(USAGE)?,
+            None if has_suspects => KnownFailures::none(self.today.unwrap_or_else(today)),
+            None => return Ok(None),
+        };
         let trend = match &self.nights {
             Some(file) => Trend::read(file).map_err(|error| terminal.refuse(&error))?,
             None => Trend::default(),
         };
-        let mut options = format!(" --known {}", shell_word(&file.display().to_string()));
+
+        let mut options = String::from(if has_suspects { " --suspects" } else { "" });
+        options.extend(self.known.as_ref().map(|file| format!(" --known {}", shell_word(&file.display().to_string()))));
         options.extend(self.today.map(|day| format!(" --today {day}")));
-        Ok(Some(NightlyFiles { known, trend, options }))
+        Ok(Some(NightlyFiles { policy: Policy::new(known, has_suspects), trend, options }))
     }
 }
 

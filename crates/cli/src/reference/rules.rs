@@ -10,7 +10,8 @@ use super::markdown::{inline, paragraph, table};
 
 const RULES_INTRODUCTION: &str = "Each [check](docs/internals/checks.md) consists of rules. Search this page for the \
     rule name or the message that a report prints. Rule names are stable across releases; messages may change. `!` \
-    marks a rule that detects a lost, changed or phantom record. For a \
+    marks a rule that detects a lost, changed or phantom record. One violation of a *critical* rule makes a \
+    [nightly sweep](docs/guides/ci.md#red-or-suspect) red. For a \
     [program rule](docs/reference/program-checks.md), the message is advice on how to fix the program.";
 
 const DEADLINE_TERMS: &str = "Deadlines are measured on a fault-adjusted clock, which stops while a fault holds up the \
@@ -44,7 +45,8 @@ fn rule_table(includes: impl Fn(&NamedRule) -> bool) -> String {
     for rule in NamedRule::all().iter().filter(|rule| includes(rule)) {
         let mark = if rule.has_tag(Tag::DataLoss) { " !" } else { "" };
         let message = inline(&rule.declaration.message.replace("{}", "…"));
-        rows.push(vec![format!("`{}`{mark}", rule.name), message, doc_text(rule.declaration.doc)]);
+        let critical = if rule.declaration.is_critical() { " *critical*" } else { "" };
+        rows.push(vec![format!("`{}`{mark}{critical}", rule.name), message, doc_text(rule.declaration.doc)]);
     }
     table(&["rule", "message", "details"], &rows)
 }

@@ -120,8 +120,10 @@ fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, ShardError> {
 
 /// Runs the command, for folders that have [`files`].
 pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<u8> {
-    if arguments.night.known.is_some() {
-        return Ok(terminal.refuse("these are shards of one run on real brokers; --known applies only to sweeps"));
+    if arguments.night.suspects || arguments.night.common.known.is_some() {
+        return Ok(
+            terminal.refuse("these are shards of one run on real brokers; --known and --suspects apply only to sweeps")
+        );
     }
     let meter = Meter::start();
     let mut shards = match read(arguments) {

@@ -9,7 +9,7 @@ use search::seeds::{Seeds, Shard};
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
-use crate::arguments::nightly::NightlyOptions;
+use crate::arguments::nightly::SweepNightlyOptions;
 use crate::arguments::target::{Generator, HEADING, TargetArguments};
 use crate::arguments::values::{AtMost, at_least_one, at_most, set, share, time};
 
@@ -22,7 +22,7 @@ use crate::arguments::values::{AtMost, at_least_one, at_most, set, share, time};
   simctl sweep FILE --seeds 1..51 --plant trunc_to_hw        how many seeds find an injected bug?
   simctl sweep FILE --seeds 10000 --shard 2/8 --budget 30m   one shard, for `simctl report merge`
   simctl sweep FILE --seeds 10000 --resume --shrink 2m       continue, and shrink the failures
-  simctl sweep FILE --seeds 10000 --known FILE.known.toml    fail only on new failures
+  simctl sweep FILE --seeds 10000 --suspects                 fail on losses and repeated failures
   simctl sweep FILE --set load.writers.rate=1k/s,2k/s,4k/s   a table and a plot over the values
   simctl sweep FILE --set KEY=A,B,C --set OTHER=X,Y          a grid, with a curve for X and for Y
   simctl sweep FILE --set KEY=A,B,C --seeds 3 --on local     on real brokers, with the spread
@@ -83,7 +83,7 @@ pub struct SweepArguments {
     #[arg(long, value_name = "DIR", hide = true)]
     pub corpus: Option<PathBuf>,
     #[command(flatten)]
-    pub night: NightlyOptions,
+    pub night: SweepNightlyOptions,
     /// Omit CPU time and memory use, so that result files can be diffed
     #[arg(long)]
     pub no_cost: bool,

@@ -10,6 +10,7 @@ use computer::{folder, interrupt, lock};
 use pages::page;
 use report::{words_of, wrap};
 use search::nightly::past_sweeps::NightlySweep;
+use search::nightly::show::{nightly_verdict_line, nightly_verdict_word};
 use search::shrink::Shrunk;
 use search::sweep::canary::Canary;
 use search::sweep::engine::Ending;
@@ -17,7 +18,7 @@ use search::sweep::groups::Member;
 use search::sweep::overview::Overview;
 use search::sweep::part::Part;
 use search::sweep::table;
-use search::sweep::totals::{SweepCost, Totals, WIDTH, verdict_line, verdict_word};
+use search::sweep::totals::{SweepCost, Totals, WIDTH, verdict_line};
 use serde_json::{Value, json};
 
 use super::plots;
@@ -42,7 +43,7 @@ pub struct Conclusion<'a> {
     pub shrink: Option<Duration>,
     pub jobs: Option<usize>,
     pub verbose: bool,
-    /// With it, only failures that are not known fail the sweep.
+    /// With it, known failures and suspects do not fail the sweep.
     pub night: Option<&'a NightlyFiles>,
 }
 
@@ -70,7 +71,7 @@ impl Conclusion<'_> {
         let mut overview = Overview::of(parts);
         let lacks_parts = !ending.absent.is_empty();
         let mut nightly =
-            self.night.map(|files| NightlySweep::of(&files.known, parts, lacks_parts, files.trend.clone()));
+            self.night.map(|files| NightlySweep::of(&files.policy, parts, lacks_parts, files.trend.clone()));
         let mut errors = Vec::new();
         let mut plots = Vec::new();
         for part in parts {
@@ -98,7 +99,8 @@ impl Conclusion<'_> {
             code => code,
         };
         let shown = if worst == 0 { code } else { worst };
-        let mut data = overview.json(verdict_word(shown), if parts.len() == 1 { "../" } else { "" });
+        let mut data =
+            overview.json(nightly_verdict_word(shown, nightly.as_ref()), if parts.len() == 1 { "../" } else { "" });
         data["checks"] = totals.checks.json();
         if let Some(nightly) = &nightly {
             data["night"] = nightly.json();
@@ -116,9 +118,12 @@ impl Conclusion<'_> {
         };
         let tables = |out: &Path, all: bool| {
             let mode = Part::whose(parts).map(|mode| wrap("  mode     ", &words_of(&mode), " ", WIDTH));
-            [totals.verdicts(), mode.unwrap_or_default(), failures(out, all), totals.details(all)].concat()
+            let with_suspects = nightly.iter().filter(|nightly| nightly.has_suspects);
+            let first = with_suspects.map(|nightly| format!("the night is {}", nightly.headline())).collect();
+            [first, totals.verdicts(), mode.unwrap_or_default(), failures(out, all), totals.details(all)].concat()
         };
-        let summary = format!("{}\n{}\n", tables(Path::new(""), true).join("\n"), verdict_line(shown));
+        let summary =
+            format!("{}\n{}\n", tables(Path::new(""), true).join("\n"), nightly_verdict_line(shown, nightly.as_ref()));
         errors.extend(folder::save_as(&page_path(self.out, parts, SUMMARY), SUMMARY, summary.as_bytes()).err());
         for error in &errors {
             terminal.error(&format!("error: {error}"));
@@ -141,7 +146,9 @@ impl Conclusion<'_> {
             let mut lines = tables(self.out, self.verbose);
             lines.extend(ending.cost.as_ref().map(SweepCost::line));
             lines.push(match &nightly {
-                Some(nightly) => format!("{}   the night is {}", verdict_line(shown), nightly.headline()),
+                Some(nightly) => {
+                    format!("{}   the night is {}", nightly_verdict_line(shown, Some(nightly)), nightly.headline())
+                }
                 None => verdict_line(shown),
             });
             lines.extend(ending.notes.iter().chain(&ending.absent).cloned());
@@ -197,7 +204,7 @@ impl Conclusion<'_> {
         footer.add_list(lines);
     }
 
-    /// Shrinks a run of each failure that makes the nightly sweep red: first one of each cause.
+    /// Shrinks a run of each red failure and each suspect: first one of each cause.
     fn shrink_failures(&self, nightly: &mut NightlySweep<'_>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) {
         let failures = &mut nightly.alarms;
         let mut order: Vec<usize> =

@@ -98,8 +98,8 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         ..ChildRun::new(&files[file], seed, arguments.timeout)
     };
     let max_fail = arguments.max_fail.0;
-    let known = night.map(|night| &night.known);
-    let engine = Engine { child: &child, room: at_once.into(), max_fail, known, budget, no_cost };
+    let policy = night.map(|night| &night.policy);
+    let engine = Engine { child: &child, room: at_once.into(), max_fail, policy, budget, no_cost };
     let ending = engine.run(&mut parts, &mut appenders, &mut Printer::new(terminal, verbose).with_commands(true))?;
     drop(appenders);
     Ok(Conclusion { out, shrink, jobs, verbose, night }.draw(&parts, &ending, terminal))
@@ -169,7 +169,7 @@ pub fn several(
         child: &|file, seed| arguments.child(&arguments.files[file], seed),
         room: pool::jobs(None).into(),
         max_fail: None,
-        known: None,
+        policy: None,
         budget: None,
         no_cost: false,
     };

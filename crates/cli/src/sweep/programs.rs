@@ -46,7 +46,7 @@ pub fn of_programs(
         child: &|_, seed| ChildRun { seed, ..child.clone() },
         room,
         max_fail: None,
-        known: None,
+        policy: None,
         budget: None,
         no_cost: false,
     };

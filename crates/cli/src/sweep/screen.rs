@@ -5,13 +5,14 @@ use std::path::Path;
 use collections::StableSort;
 use history::counted;
 use search::nightly::past_sweeps::{NightlySweep, Status};
+use search::nightly::show::nightly_verdict_line;
 use search::shrink::Shrunk;
 use search::sweep::engine::Ending;
 use search::sweep::groups::{Member, distinct};
 use search::sweep::overview::Overview;
 use search::sweep::part::Part;
 use search::sweep::summary::{Summary, SummaryRow};
-use search::sweep::totals::{Totals, verdict_line};
+use search::sweep::totals::Totals;
 
 use crate::shared::answers::batch::describe_mode;
 use crate::shared::answers::screen::{MAX_FAILURE_LINES, MAX_LINES, Screen, paragraph};
@@ -33,7 +34,7 @@ impl SweepResult<'_> {
     /// `footer` has the files and the commands.
     pub fn render(&self, footer: Screen) -> String {
         let mut screen = Screen::default();
-        screen.add_verdict(&verdict_line(self.code), &self.title());
+        screen.add_verdict(&nightly_verdict_line(self.code, self.nightly), &self.title());
         screen.add_lines(paragraph("", &self.totals.short_verdicts()));
         screen.add_sentences(&self.ending.notes);
         screen.add_names("note", "incomplete", &self.ending.absent);
@@ -89,11 +90,11 @@ impl SweepResult<'_> {
             match failure.status {
                 Status::Known => known.push(format!("{} ({runs})", failure.scope)),
                 Status::Gone => gone.push(failure.scope.to_string()),
-                Status::New | Status::Above | Status::Expired => {
+                Status::New | Status::Above | Status::Expired | Status::Suspect => {
                     let head = format!("  {:<4} ", failure.status.word());
                     let mut lines = paragraph(&head, &format!("{runs}: {}", failure.title()));
-                    if let Some(limits) = failure.entry_limits() {
-                        lines.extend(paragraph("       ", &limits));
+                    for text in [failure.entry_limits(), failure.assessment()].into_iter().flatten() {
+                        lines.extend(paragraph("       ", &text));
                     }
                     if let Some(run) = failure.simplest() {
                         lines.extend(self.reproduction(run, failure.shrunk.as_ref()));
@@ -104,7 +105,12 @@ impl SweepResult<'_> {
         }
 
         screen.add_list(items);
-        screen.add_names("known", &format!("accepted by {}", nightly.known.file.display()), &known);
+        if nightly.suspect_runs() > 0 {
+            screen.add_text("note", "a suspect is a false positive or a rare bug; it violated no critical rule");
+        }
+        if let Some(file) = &nightly.known.file {
+            screen.add_names("known", &format!("accepted by {}", file.display()), &known);
+        }
         screen.add_names("gone", "not seen in this sweep", &gone);
         if nightly.has_proposals() {
             screen

@@ -4,7 +4,7 @@ use computer::folder::marked;
 use search::child::{ChildRun, Report};
 
 use super::arguments::{MessageFormat, SweepArguments};
-use crate::arguments::nightly::NightlyOptions;
+use crate::arguments::nightly::{NightlyOptions, SweepNightlyOptions};
 use crate::arguments::target::RealArguments;
 use crate::grid::answer::Answer;
 use crate::grid::model::List;
@@ -102,13 +102,13 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
         corpus: None,
         situations: false,
         double_run: 0,
-        night: NightlyOptions { known: None, .. },
+        night: SweepNightlyOptions { suspects: false, common: NightlyOptions { known: None, .. } },
         ..
     } = arguments
     else {
         return Err(CommandError::Usage(
             "a sweep over values does not support --shard, --budget, --resume, --shrink, --corpus, --known, \
-             --situations or --double-run"
+             --suspects, --situations or --double-run"
                 .to_owned(),
         ));
     };

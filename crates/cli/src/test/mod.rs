@@ -39,7 +39,7 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         return Ok(terminal
             .refuse("--known applies only to several runs of a scenario; add --seeds or --repeat, or use `allow`"));
     }
-    let nightly = match arguments.night.read(terminal) {
+    let nightly = match arguments.night.read(false, terminal) {
         Ok(nightly) => nightly,
         Err(code) => return Ok(code),
     };

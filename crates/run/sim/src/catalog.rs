@@ -56,6 +56,11 @@ impl NamedRule {
         ["objective", "inconclusive"].contains(&check) || scenario::PROGRAM_CHECKS.iter().any(|it| it.slug == check)
     }
 
+    /// Whether a nightly sweep with `--suspects` only lists its rare violations.
+    pub fn can_be_suspect(&self) -> bool {
+        !self.declaration.is_critical() && (!self.is_of_user() || self.check() == "inconclusive")
+    }
+
     /// Whether its fingerprints go on with a text.
     pub fn has_detail(&self) -> bool {
         ["crash", "objective", "inconclusive"].contains(&self.check())

@@ -10,7 +10,7 @@ use explain::diagnosis::Diagnosis;
 use protocol::run_time::Time;
 use report::measure::{FaultSpan, Totals};
 use report::metrics::{self, Amount, Amounts, MetricValues};
-use report::symptom::{CRASH, Symptom, fingerprint, symptoms};
+use report::symptom::{CRASH, Symptom, fingerprint, later_fingerprints, symptoms};
 use report::{
     CaseRow, CheckOutcome, Contention, Cost, Fingerprint, KafkaRisk, ProgramClock, RunResult, SloRow, SloVerdict,
     Verdict, rules,
@@ -116,6 +116,9 @@ pub struct RunSummary {
     pub why: String,
     /// What went wrong, the earliest first.
     pub symptoms: Vec<Symptom>,
+    /// The rules that a check found violated after its symptom.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub later_rules: Vec<Fingerprint>,
     /// The faults before the first symptom; none if there is no symptom.
     pub struck: Vec<Struck>,
     /// The explanation of the failure, if the run wrote a report.
@@ -246,6 +249,7 @@ impl RunSummary {
             doubts: doubts(result),
             why,
             symptoms,
+            later_rules: later_fingerprints(result),
             struck,
             diagnosis: None,
             not_judged: crate::checked_items::not_checked(result),

@@ -117,6 +117,22 @@ pub fn symptoms(result: &RunResult) -> Vec<Symptom> {
     list
 }
 
+/// The rules that checks found violated after their first violation. Each has the mark of that first one.
+pub fn later_fingerprints(result: &RunResult) -> Vec<Fingerprint> {
+    let mut list = Vec::new();
+    for check in &result.checks {
+        if let CheckOutcome::Violated(violation) = &check.outcome
+            && !violation.allowed
+        {
+            let mark = result.marks.get(&check.slug).copied();
+            for rule in violation.later_rule_names() {
+                list.push(Fingerprint { rule: rule.to_owned(), mark, detail: String::new() });
+            }
+        }
+    }
+    list
+}
+
 /// That of the first symptom, or else of the verdict. `None` if the run has passed.
 pub fn fingerprint(result: &RunResult) -> Option<Fingerprint> {
     let inconclusive = |rule| Some(Fingerprint::with_detail(rule, &result.scenario));

@@ -1,7 +1,10 @@
-// The part of a sweep's page that says what is new, known and gone.
+// The part of a sweep's page that says what is new, suspect, known and gone.
 
 /** @type {Record<string, string>} */
-const TONES = { new: "bad", above: "bad", expired: "bad", known: "warn", gone: "good", red: "bad", incomplete: "warn", green: "good" };
+const TONES = { new: "bad", above: "bad", expired: "bad", suspect: "warn", known: "warn", gone: "good", red: "bad", incomplete: "warn", green: "good" };
+
+/** @type {Record<string, string>} */
+const TILE_NAMES = { above: "above the allowed share", suspect: "suspects" };
 
 /** A cell for each night. @param {Row} night @param {Row} alarm @returns {HTMLElement} */
 function trendStrip(night, alarm) {
@@ -22,6 +25,7 @@ function alarmCard(alarm, index) {
     html("h2", {}, `${alarm.status}${alarm.cause ? ` #${alarm.cause}` : ""}: ${alarm.fingerprint}`),
     facts([
       ["violation", alarm.claim],
+      ["assessment", alarm.assessment],
       ["known", entry?.about],
       ["allowed share of runs", entry?.share],
       ["known until", entry?.until],
@@ -40,15 +44,15 @@ function alarmCard(alarm, index) {
 const nightFigures = (night) => Object.entries(night.counts)
   .filter(([name, number]) => number > 0 || ["new", "known", "gone"].includes(name))
   .sort(([one], [two]) => Object.keys(TONES).indexOf(one) - Object.keys(TONES).indexOf(two))
-  .map(([name, number]) => ({ name: name === "above" ? "above the allowed share" : name, value: count(number), is_bad: number > 0 && TONES[name] === "bad" }));
+  .map(([name, number]) => ({ name: TILE_NAMES[name] ?? name, value: count(number), is_bad: number > 0 && TONES[name] === "bad" }));
 
 /** @param {Row} night */
 function nightSections(night) {
   /** @type {Record<string, Row[]>} */
   const { alarms, nights } = night;
   section("Failures", table("", alarms, 4, [
-    ["status", "new: not in the known-failures file; failures with the same number probably share a cause. above: more frequent than its entry allows. expired: its entry has expired. gone: known or seen in the previous sweep, but not seen in this sweep",
-      (row) => toned(`${row.status}${row.cause ? `\u00a0#${row.cause}` : ""}`, TONES[row.status])],
+    ["status", "new: not in the known-failures file; failures with the same number probably share a cause. above: more frequent than its entry allows. expired: its entry has expired. suspect: rare, and violates no critical rule; one that recurs is marked for triage. gone: known or seen in the previous sweep, but not seen in this sweep",
+      (row) => toned(`${row.status}${row.cause ? `\u00a0#${row.cause}` : ""}${row.needs_triage ? ",\u00a0triage" : ""}`, TONES[row.status])],
     ["fingerprint", "The rule that was violated first, with a suffix for earlier events such as disk corruption", (row) => (row.count > 0 ? html("a", { href: `#alarm-${alarms.indexOf(row)}` }, row.fingerprint) : row.fingerprint)],
     ["about", "The description in the known-failures file, or else the rule's message", (row) => row.entry?.about ?? row.claim],
     ["trend", "The number of failing runs in recent nightly sweeps, oldest first", (row) => trendStrip(night, row)],

@@ -127,7 +127,7 @@ function sweepPage() {
       !night && groups.length > 0 && `; the others are in ${plural(groups.length, "group")}`, !isWhole && `. ${sum((it) => it.planned)} were planned`)),
     tiles(night ? nightFigures(night) : keyFigures(scenarios)),
     ...Array.from(data.kafka_risks ?? [], (text) => html("p", { class: "warning" }, text)),
-    facts([["nightly sweep", night && `${night.headline}; compared with ${night.file} on ${night.day}`], ["canary", data.canary], ["unseen bugs", data.rarity], ["corpus", data.corpus], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
+    facts([["nightly sweep", night && `${night.headline}${night.file ? `; compared with ${night.file}` : ""} on ${night.day}`], ["canary", data.canary], ["unseen bugs", data.rarity], ["corpus", data.corpus], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
     data.commands.length > 2 ? folded("Commands", ...data.commands.map(command)) : data.commands.map(command));
   if (night) nightSections(night);
   else section("Failures", table("", groups, 3, [

@@ -1,4 +1,4 @@
-//! How often a known failure may come.
+//! How often a known failure or a suspect may occur.
 
 use std::fmt;
 
@@ -18,6 +18,9 @@ impl MaxFailureRate {
     pub const OF_CLUSTER: Self = Self { runs: 5, of: 10_000 };
     /// The highest for programs and SLOs, whose sweeps are much smaller.
     pub const OF_USER: Self = Self { runs: 5, of: 100 };
+    /// The highest for the suspects of one rule in one scenario. One more is 10 in 10,000 runs, or 2 in 100. That lies
+    /// between the most frequent false positive (2 in 10,000) and the rarest injected bug (24 in 10,000) that we saw.
+    pub(super) const OF_SUSPECTS: Self = Self { runs: 9, of: 10_000 };
 
     /// Reads `5 in 10000`. Neither number may be 0, and the first is at most 100.
     pub(super) fn read(text: &str) -> Option<Self> {

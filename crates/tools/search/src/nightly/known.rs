@@ -58,7 +58,8 @@ pub struct Entry {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct KnownFailures {
-    pub file: PathBuf,
+    /// `None` if the sweep has no such file.
+    pub file: Option<PathBuf>,
     pub today: NaiveDate,
     pub entries: Vec<Entry>,
 }
@@ -71,6 +72,10 @@ pub struct FailureStatus {
 }
 
 impl KnownFailures {
+    pub const fn none(today: NaiveDate) -> Self {
+        Self { file: None, today, entries: Vec::new() }
+    }
+
     /// An entry of the fingerprint comes before one of its whole check.
     pub(super) fn entry_of(&self, fingerprint: &Fingerprint) -> Option<usize> {
         if why_never_known(fingerprint).is_some() {
@@ -104,34 +109,6 @@ impl KnownFailures {
 
     pub(super) fn has_expired(&self, entry: &Entry) -> bool {
         entry.until < self.today
-    }
-}
-
-/// Counts the known failures of a sweep while it goes on.
-pub struct Allowance<'a> {
-    known: &'a KnownFailures,
-    /// For each entry how many more runs it may cover.
-    left: Vec<usize>,
-}
-
-impl<'a> Allowance<'a> {
-    pub fn new(known: &'a KnownFailures, all_runs: usize) -> Self {
-        let mut left = Vec::new();
-        for entry in &known.entries {
-            left.push(if known.has_expired(entry) { 0 } else { entry.ceiling.allowed(all_runs) });
-        }
-        Self { known, left }
-    }
-
-    /// Whether an entry covers this run too.
-    pub fn take(&mut self, record: &Record) -> bool {
-        match self.known.standing(record) {
-            Some(FailureStatus { entry: Some(entry), .. }) if self.left[entry] > 0 => {
-                self.left[entry] -= 1;
-                true
-            }
-            _ => false,
-        }
     }
 }
 

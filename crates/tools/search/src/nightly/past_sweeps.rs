@@ -1,11 +1,15 @@
 //! Sorts the runs of a nightly sweep that did not pass by their fingerprints, and says whether the nightly sweep is
 //! green.
 
+use std::cmp::Reverse;
+
 use collections::{SortedMap, StableSort};
 use report::Fingerprint;
 
 use super::known::{Entry, FailureStatus, KnownFailures, Scope};
-use super::trend::{PastSweep, Trend};
+use super::policy::Policy;
+use super::trend::{PastSweep, Recurrence, Trend};
+use super::triage::{RedReason, Triage};
 use crate::shrink::Shrunk;
 use crate::sweep::groups::Member;
 use crate::sweep::part::Part;
@@ -22,26 +26,29 @@ pub enum Status {
     Above,
     /// Its entry is past its last day.
     Expired,
+    /// It has no entry, but is rare and violates no critical rule.
+    Suspect,
     Known,
     /// It has an entry or came in the nightly sweep before, and has no run now.
     Gone,
 }
 
 impl Status {
-    pub const ALL: [Self; 5] = [Self::New, Self::Above, Self::Expired, Self::Known, Self::Gone];
+    pub const ALL: [Self; 6] = [Self::New, Self::Above, Self::Expired, Self::Suspect, Self::Known, Self::Gone];
 
     pub const fn word(self) -> &'static str {
         match self {
             Self::New => "new",
             Self::Above => "above",
             Self::Expired => "expired",
+            Self::Suspect => "suspect",
             Self::Known => "known",
             Self::Gone => "gone",
         }
     }
 
     pub fn is_red(self) -> bool {
-        self < Self::Known
+        self < Self::Suspect
     }
 }
 
@@ -64,9 +71,18 @@ pub struct FailureGroup<'a> {
     /// New failures with the same number, from 1 on, probably have one cause. It is 0 for the others.
     pub cause: usize,
     pub shrunk: Option<Shrunk>,
+    /// In a sweep with suspects: the run that is red for the most serious reason, with that reason.
+    pub red: Option<(Member<'a>, RedReason)>,
+    /// Only counted for a suspect.
+    pub recurrence: Recurrence,
 }
 
 impl<'a> FailureGroup<'a> {
+    fn new(status: Status, scope: Scope, members: Vec<Member<'a>>) -> Self {
+        let recurrence = Recurrence::default();
+        Self { status, scope, members, entry: None, cause: 0, shrunk: None, red: None, recurrence }
+    }
+
     pub(super) const fn fingerprint(&self) -> Option<&Fingerprint> {
         match &self.scope {
             Scope::Fingerprint(fingerprint) => Some(fingerprint),
@@ -74,16 +90,19 @@ impl<'a> FailureGroup<'a> {
         }
     }
 
-    /// The run with the fewest faults before its first violation.
+    /// The run that stands for the group. Of equally serious ones it has the fewest faults before its first violation.
     pub fn simplest(&self) -> Option<Member<'a>> {
-        self.members.iter().copied().min_by_key(|member| member.faults().count())
+        match &self.red {
+            Some((member, _)) => Some(*member),
+            None => self.members.iter().copied().min_by_key(|member| member.faults().count()),
+        }
     }
 
-    /// The run to shrink, if the failure makes the nightly sweep red and is the first violation of that run.
+    /// The run to shrink, if the failure is red or a suspect, and is the first violation of that run.
     pub fn to_shrink(&self) -> Option<Member<'a>> {
         let member = self.simplest()?;
         let is_first = member.record.fingerprints().next() == self.fingerprint();
-        (self.status.is_red() && is_first).then_some(member)
+        (self.status <= Status::Suspect && is_first).then_some(member)
     }
 
     /// Whether it has the rule of the other, or one of its runs breaks that rule too.
@@ -96,7 +115,8 @@ impl<'a> FailureGroup<'a> {
 
 pub struct NightlySweep<'a> {
     pub known: &'a KnownFailures,
-    /// In the order of their status. New ones are in the order of their causes.
+    pub has_suspects: bool,
+    /// In the order of their status. New ones are in the order of their causes, and suspects that recur come first.
     pub alarms: Vec<FailureGroup<'a>>,
     pub runs: usize,
     /// Whether no run is missing, and the canary has not been silent.
@@ -107,33 +127,44 @@ pub struct NightlySweep<'a> {
 
 impl<'a> NightlySweep<'a> {
     /// `parts` are sorted, and there is at least one. `lacks_parts`: whether the sweep should have more.
-    pub fn of(known: &'a KnownFailures, parts: &'a [Part], lacks_parts: bool, trend: Trend) -> Self {
+    pub fn of(policy: &'a Policy, parts: &'a [Part], lacks_parts: bool, trend: Trend) -> Self {
+        let Policy { known, has_suspects } = policy;
+        let triage = has_suspects.then(|| Triage::of_results(known, parts));
         let mut by_fingerprint: SortedMap<Fingerprint, Vec<Member<'a>>> = SortedMap::new();
         let mut by_entry = vec![vec![0; parts.len()]; known.entries.len()];
         for (index, part) in parts.iter().enumerate() {
             for record in &part.records {
-                let Some(FailureStatus { fingerprint, entry }) = known.standing(record) else { continue };
-                by_fingerprint.entry(fingerprint).or_default().push(Member { part, record });
+                let run = Member { part, record };
+                let standing = triage.as_ref().map_or_else(|| known.standing(record), |triage| triage.standing(run));
+                let Some(FailureStatus { fingerprint, entry }) = standing else { continue };
+                by_fingerprint.entry(fingerprint).or_default().push(run);
                 if let Some(entry) = entry {
                     by_entry[entry][index] += 1;
                 }
             }
         }
+
         let runs = parts.iter().map(|part| part.records.len()).sum();
         let is_whole = runs > 0 && !lacks_parts && parts.iter().all(|part| part.gaps().is_empty());
-        let mut nightly = Self { known, alarms: Vec::new(), runs, is_whole, trend };
+        let mut nightly = Self { known, has_suspects: *has_suspects, alarms: Vec::new(), runs, is_whole, trend };
         let shares: Vec<Share<'a>> =
             known.entries.iter().zip(&by_entry).map(|(it, runs)| share(it, parts, runs)).collect();
         let counts = by_fingerprint.iter().map(|(fingerprint, members)| (fingerprint.clone(), members.len())).collect();
         for (fingerprint, members) in by_fingerprint {
             let entry = known.entry_of(&fingerprint).map(|index| (&known.entries[index], shares[index]));
-            nightly.add(Scope::Fingerprint(fingerprint), members, entry);
+            match &triage {
+                Some(triage) if entry.is_none() => nightly.add_triaged(triage, &fingerprint, members),
+                _ => nightly.add(Scope::Fingerprint(fingerprint), members, entry),
+            }
         }
         for (entry, share) in known.entries.iter().zip(shares).filter(|(_, share)| share.runs == 0) {
             nightly.add(entry.scope.clone(), Vec::new(), Some((entry, share)));
         }
         nightly.add_to_trend(parts, counts);
-        nightly.alarms.stable_sort_by_key(|failure| (failure.status, std::cmp::Reverse(failure.members.len())));
+        for failure in nightly.alarms.iter_mut().filter(|failure| failure.status == Status::Suspect) {
+            failure.recurrence = failure.fingerprint().map(|it| nightly.trend.recurrence(it)).unwrap_or_default();
+        }
+        nightly.alarms.stable_sort_by_key(|it| (it.status, Reverse((it.recurrence, it.members.len()))));
         nightly.number_causes();
         nightly
     }
@@ -146,7 +177,29 @@ impl<'a> NightlySweep<'a> {
             Some(_) => Status::Known,
             None => Status::New,
         };
-        self.alarms.push(FailureGroup { status, scope, members, entry, cause: 0, shrunk: None });
+        self.alarms.push(FailureGroup { entry, ..FailureGroup::new(status, scope, members) });
+    }
+
+    /// Adds the runs of a fingerprint without an entry: the red ones as a new failure, and the others as a suspect.
+    fn add_triaged(&mut self, triage: &Triage<'_>, fingerprint: &Fingerprint, members: Vec<Member<'a>>) {
+        let mut red = Vec::new();
+        let mut suspects = Vec::new();
+        for member in members {
+            match triage.why_red(member) {
+                Some(reason) => red.push((member, reason)),
+                None => suspects.push(member),
+            }
+        }
+
+        let group = |status, members| FailureGroup::new(status, Scope::Fingerprint(fingerprint.clone()), members);
+        if !red.is_empty() {
+            let members = red.iter().map(|(member, _)| *member).collect();
+            let red = red.into_iter().min_by_key(|(member, reason)| (reason.rank(), member.faults().count()));
+            self.alarms.push(FailureGroup { red, ..group(Status::New, members) });
+        }
+        if !suspects.is_empty() {
+            self.alarms.push(group(Status::Suspect, suspects));
+        }
     }
 
     /// Also adds the failures without an entry that only the nightly sweep before had.
@@ -214,11 +267,15 @@ impl<'a> NightlySweep<'a> {
         }
     }
 
-    /// The entry by which a run that did not pass leaves the nightly sweep green.
-    pub fn entry_of(&self, record: &Record) -> Option<&'a Entry> {
-        let FailureStatus { fingerprint, .. } = self.known.standing(record)?;
-        let failure = self.alarms.iter().find(|failure| failure.fingerprint() == Some(&fingerprint))?;
-        if failure.status == Status::Known { failure.entry.map(|(entry, _)| entry) } else { None }
+    /// The known failure or the suspect to which a run belongs.
+    pub(crate) fn tolerated_failure(&self, record: &Record) -> Option<&FailureGroup<'a>> {
+        let mut tolerated = self.alarms.iter().filter(|failure| !failure.status.is_red());
+        tolerated.find(|failure| failure.members.iter().any(|member| std::ptr::eq(member.record, record)))
+    }
+
+    /// The number of runs that are suspects.
+    pub fn suspect_runs(&self) -> usize {
+        self.alarms.iter().filter(|it| it.status == Status::Suspect).map(|it| it.members.len()).sum()
     }
 
     /// A sentence for each entry that is past its last day.

@@ -49,8 +49,10 @@ pub fn read(file: &Path, today: NaiveDate) -> Reading {
 }
 
 pub(super) fn parse(file: &Path, text: String, today: NaiveDate) -> Reading {
-    let mut reader =
-        Reader { known: KnownFailures { file: file.to_owned(), today, entries: Vec::new() }, problems: Vec::new() };
+    let mut reader = Reader {
+        known: KnownFailures { file: Some(file.to_owned()), ..KnownFailures::none(today) },
+        problems: Vec::new(),
+    };
     match DeTable::parse(&text) {
         Ok(table) => reader.file(table.get_ref()),
         Err(error) => {
@@ -184,7 +186,7 @@ impl Reader {
     }
 
     fn plan(&mut self, value: &Value<'_>) -> Option<std::path::PathBuf> {
-        let path = self.known.file.with_file_name("").join(self.text(value)?);
+        let path = self.known.file.as_ref()?.with_file_name("").join(self.text(value)?);
         if !path.is_file() {
             self.error(value.span(), format!("there is no file {}", path.display()))
                 .label("expected the scenario that reproduces the failure, relative to this file");

@@ -11,9 +11,9 @@ use sim::catalog::NamedRule;
 use super::ceiling::MaxFailureRate;
 use super::known::{Scope, highest_ceiling, why_never_known};
 use super::past_sweeps::{FailureGroup, NightlySweep, Share, Status};
-use super::trend::PastSweep;
+use super::trend::{PastSweep, Recurrence};
 use crate::sweep::groups::Member;
-use crate::sweep::totals::WIDTH;
+use crate::sweep::totals::{WIDTH, verdict_line, verdict_word};
 
 /// The most new failures in a terminal.
 const SHOWN: usize = 12;
@@ -30,6 +30,16 @@ fn put(lines: &mut Vec<String>, head: &str, text: &str) {
     lines.extend(wrap(head, &words_of(text), " ", WIDTH));
 }
 
+/// The verdict for an exit code. A sweep with suspects has runs that did not pass, so it never says `PASS`.
+pub fn nightly_verdict_word(code: u8, nightly: Option<&NightlySweep<'_>>) -> &'static str {
+    if code == 0 && nightly.is_some_and(|nightly| nightly.suspect_runs() > 0) { "SUSPECTS" } else { verdict_word(code) }
+}
+
+/// The same, followed by the exit code unless that is 0.
+pub fn nightly_verdict_line(code: u8, nightly: Option<&NightlySweep<'_>>) -> String {
+    if code == 0 { nightly_verdict_word(code, nightly).to_owned() } else { verdict_line(code) }
+}
+
 impl FailureGroup<'_> {
     /// The fingerprint, and what went wrong.
     pub fn title(&self) -> String {
@@ -41,13 +51,31 @@ impl FailureGroup<'_> {
         let (entry, share) = self.entry?;
         Some(format!("{}; valid until {}", share_words(share, entry.ceiling), entry.until))
     }
+
+    /// Whether it is a suspect that has occurred more than once.
+    pub const fn needs_triage(&self) -> bool {
+        self.recurrence.runs > 1
+    }
+
+    /// In a sweep with suspects: why it is red, or that it recurs.
+    pub fn assessment(&self) -> Option<String> {
+        if let Some((_, reason)) = &self.red {
+            return Some(reason.to_string());
+        }
+        let Recurrence { sweeps, runs } = self.recurrence;
+        self.needs_triage().then(|| format!("triage: it recurs, with {runs} runs in {}", counted(sweeps, "sweep")))
+    }
 }
 
 impl NightlySweep<'_> {
-    /// New failures count by their causes.
+    /// New failures count by their causes, and suspects by their runs.
     fn count(&self, status: Status) -> usize {
         let failures = self.alarms.iter().filter(|failure| failure.status == status);
-        if status == Status::New { failures.map(|failure| failure.cause).max().unwrap_or(0) } else { failures.count() }
+        match status {
+            Status::New => failures.map(|failure| failure.cause).max().unwrap_or(0),
+            Status::Suspect => self.suspect_runs(),
+            _ => failures.count(),
+        }
     }
 
     /// `RED: 1 new, 2 known, 0 gone`.
@@ -60,7 +88,9 @@ impl NightlySweep<'_> {
                 Status::New if fingerprints > count => {
                     counts.push(format!("{count} new ({fingerprints} fingerprints)"))
                 }
-                Status::Above | Status::Expired if count == 0 => {}
+                Status::Suspect if self.has_suspects => counts.insert(0, counted(count, "suspect")),
+                Status::Above | Status::Expired | Status::Suspect if count == 0 => {}
+                Status::Known if self.known.file.is_none() => {}
                 Status::Above => counts.push(format!("{count} above a ceiling")),
                 _ => counts.push(format!("{count} {}", status.word())),
             }
@@ -72,11 +102,9 @@ impl NightlySweep<'_> {
     pub fn lines(&self, out: &Path, all: bool) -> Vec<String> {
         let mut lines = Vec::new();
         put(&mut lines, "  night    ", &self.headline());
-        put(
-            &mut lines,
-            "           ",
-            &format!("checked against {} on {}", self.known.file.display(), self.known.today),
-        );
+        if let Some(file) = &self.known.file {
+            put(&mut lines, "           ", &format!("checked against {} on {}", file.display(), self.known.today));
+        }
         if self.runs == 0 {
             put(&mut lines, "           ", "nothing was run; a shard is empty if there are fewer seeds than shards");
         }
@@ -108,8 +136,10 @@ impl NightlySweep<'_> {
             };
             lines.extend(wrap("  nights   ", &Vec::from_iter(self.last_sweeps().iter().map(nightly)), " · ", WIDTH));
         }
-        if !proposals.is_empty() {
-            let text = format!("to accept a failure until it is fixed, add it to {}:", self.known.file.display());
+        if let Some(file) = &self.known.file
+            && !proposals.is_empty()
+        {
+            let text = format!("to accept a failure until it is fixed, add it to {}:", file.display());
             put(&mut lines, "  entries  ", &text);
             lines.extend(proposals.join("\n\n").lines().map(|line| format!("    {line}").trim_end().to_owned()));
         }
@@ -124,16 +154,17 @@ impl NightlySweep<'_> {
         let mut details = Vec::new();
         details.extend(failure.entry.map(|(entry, _)| entry.about.clone()));
         details.extend(failure.entry_limits());
+        details.extend(failure.assessment());
         if let Some(simplest) = failure.simplest() {
             let mut seeds: Vec<String> = failure.members.iter().take(SEEDS_SHOWN).map(|it| run_words(*it)).collect();
             if failure.members.len() > SEEDS_SHOWN {
                 seeds.push("…".to_owned());
             }
             details.push(seeds.join(", "));
-            if failure.status.is_red() && simplest.record.fingerprints().next().is_some() {
+            if failure.status <= Status::Suspect && simplest.record.fingerprints().next().is_some() {
                 let faults = counted(simplest.faults().count(), "fault");
                 details.push(format!("{}, after {faults}", out.join(simplest.folder()).display()));
-            } else if failure.status.is_red() {
+            } else if failure.status <= Status::Suspect {
                 details.push(simplest.record.command.clone());
             }
             if let Some(first) = simplest.record.fingerprint()
@@ -144,6 +175,7 @@ impl NightlySweep<'_> {
         }
         if let Some(what) = failure.fingerprint().and_then(why_never_known)
             && failure.status == Status::New
+            && self.known.file.is_some()
         {
             details.push(format!("{what} cannot be accepted as a known failure"));
         }
@@ -180,10 +212,11 @@ impl NightlySweep<'_> {
             Some(shrunk) if shrunk.fingerprint.as_ref() == Some(fingerprint) => (out.join(&shrunk.file), shrunk.seed),
             _ => (out.join(simplest.folder()).join("scenario.resolved.toml"), simplest.record.seed),
         };
-        let name = self.known.file.file_stem()?.to_string_lossy();
+        let file = self.known.file.as_ref()?;
+        let name = file.file_stem()?.to_string_lossy();
         let plan =
             format!("{}.known/{seed}-{}.toml", name.trim_end_matches(".known"), fingerprint.rule.replace('/', "-"));
-        let target = self.known.file.with_file_name(&plan);
+        let target = file.with_file_name(&plan);
         let word = |path: &Path| shell_word(&path.display().to_string());
         let lines = [
             format!("# mkdir -p {} && cp {} {}", word(target.parent()?), word(&source), word(&target)),
@@ -198,7 +231,7 @@ impl NightlySweep<'_> {
         Some(lines.join("\n"))
     }
 
-    /// The command with which to go on, if the nightly sweep has a red run with a failure timeline.
+    /// The command with which to go on, if the nightly sweep has a red run or a suspect with a failure timeline.
     pub fn next(&self, out: &Path) -> Option<String> {
         for failure in &self.alarms {
             if let Some(member) = failure.to_shrink() {
@@ -217,7 +250,7 @@ impl NightlySweep<'_> {
         json!({
             "colour": self.colour(),
             "headline": self.headline(),
-            "file": self.known.file.display().to_string(),
+            "file": self.known.file.as_ref().map(|file| file.display().to_string()),
             "day": self.known.today.to_string(),
             "counts": counts,
             "alarms": self.alarms.iter().map(|failure| self.failure_json(failure)).collect::<Value>(),
@@ -248,6 +281,8 @@ impl NightlySweep<'_> {
             "claim": claim(failure),
             "count": failure.members.len(),
             "entry": entry,
+            "assessment": failure.assessment(),
+            "needs_triage": failure.needs_triage(),
             "never_known": failure.fingerprint().and_then(why_never_known),
             "proposal": self.proposal(failure, Path::new("")),
             "simplest": simplest.map(Member::json),
@@ -268,7 +303,8 @@ fn claim<'a>(failure: &FailureGroup<'a>) -> Option<&'a str> {
     match symptoms.find(|symptom| symptom.fingerprint.as_ref() == failure.fingerprint()) {
         Some(_) if !failure.fingerprint()?.detail.is_empty() => None,
         Some(symptom) => Some(&symptom.claim),
-        None => Some(&record.why),
+        None if record.fingerprint().as_ref() == failure.fingerprint() => Some(&record.why),
+        None => Some(NamedRule::find(&failure.fingerprint()?.rule)?.declaration.message),
     }
 }
 

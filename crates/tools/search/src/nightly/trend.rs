@@ -27,6 +27,14 @@ pub struct PastSweep {
     pub alarms: SortedMap<Fingerprint, usize>,
 }
 
+/// How often a failure has occurred in the sweeps that are kept, including the last one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+#[non_exhaustive]
+pub struct Recurrence {
+    pub sweeps: usize,
+    pub runs: usize,
+}
+
 /// Why the file of nightly sweeps cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -88,6 +96,18 @@ impl Trend {
                 }
             }
         }
+    }
+
+    /// Counts a failure with any of its marks.
+    pub(super) fn recurrence(&self, fingerprint: &Fingerprint) -> Recurrence {
+        let mut recurrence = Recurrence::default();
+        for nightly in &self.sweeps {
+            let runs: usize =
+                nightly.alarms.iter().filter(|(it, _)| it.is_like(fingerprint)).map(|(_, runs)| runs).sum();
+            recurrence.sweeps += usize::from(runs > 0);
+            recurrence.runs += runs;
+        }
+        recurrence
     }
 
     /// The nightly sweeps before the last one.

@@ -8,13 +8,14 @@ use computer::job_limit::JobLimit;
 use computer::machine::{Stopwatch, children_cpu};
 use computer::{interrupt, pool};
 
+use super::groups::Member;
 use super::part::Part;
 use super::record::{self, Done};
 use super::table::Appender;
 use super::totals::SweepCost;
 use super::verdict::SweepVerdict;
 use crate::child::ChildRun;
-use crate::nightly::known::{Allowance, KnownFailures};
+use crate::nightly::policy::{Allowance, Policy};
 
 /// One seed of one scenario.
 struct Job {
@@ -73,8 +74,8 @@ pub struct Engine<'a> {
     pub room: JobLimit,
     /// The number of runs that did not pass after which no more are started.
     pub max_fail: Option<usize>,
-    /// Its failures do not count for `max_fail` while they are within their ceilings.
-    pub known: Option<&'a KnownFailures>,
+    /// The failures that it tolerates do not count for `max_fail`.
+    pub policy: Option<&'a Policy>,
     /// The wall time after which no more are started.
     pub budget: Option<Duration>,
     /// Whether records leave out what their runs cost.
@@ -92,11 +93,9 @@ impl Engine<'_> {
         let mut cost = SweepCost::default();
         let mut ended = 0;
         let mut not_passed = 0;
-        let mut not_known = 0;
-        let order = &parts[0].head.order;
-        let of_all_shards = order.seeds.iter().count() * order.turns().count() * parts.len();
-        let mut allowance = self.known.map(|known| Allowance::new(known, of_all_shards));
-        let has_failed = |not_known: usize| self.max_fail.is_some_and(|most| not_known >= most);
+        let mut not_tolerated = 0;
+        let mut allowance = self.policy.map(|policy| Allowance::new(policy, parts));
+        let has_failed = |not_tolerated: usize| self.max_fail.is_some_and(|most| not_tolerated >= most);
         let work = |index: usize| {
             let Job { part, seed, turn, twice } = jobs[index];
             record::run(&ChildRun { turn, ..(self.child)(part, seed) }, twice)
@@ -107,7 +106,8 @@ impl Engine<'_> {
                 ended += 1;
                 if done.record.verdict != SweepVerdict::Pass {
                     not_passed += 1;
-                    not_known += usize::from(!allowance.as_mut().is_some_and(|it| it.take(&done.record)));
+                    let run = Member { part: &parts[part], record: &done.record };
+                    not_tolerated += usize::from(!allowance.as_mut().is_some_and(|it| it.take(run)));
                 }
                 cost.add(&done.record);
                 if self.no_cost {
@@ -128,7 +128,7 @@ impl Engine<'_> {
             let elapsed = watch.elapsed();
             observer.progress(Progress { ended, not_passed, total, elapsed });
             ending.code != BUG
-                && !has_failed(not_known)
+                && !has_failed(not_tolerated)
                 && !interrupt::is_requested()
                 && self.budget.is_none_or(|budget| elapsed < budget)
         })?;
@@ -141,7 +141,7 @@ impl Engine<'_> {
                 (INTERRUPTED, format!("interrupted after {ended} of {total} runs; the rest was not run"))
             } else if ending.code == BUG {
                 (BUG, format!("stopped after {ended} of {total} runs, because results could not be written"))
-            } else if has_failed(not_known) {
+            } else if has_failed(not_tolerated) {
                 (0, format!("stopped after {not_passed} did not pass (--max-fail); {ended} of {total} done"))
             } else {
                 (OUT_OF_TIME, format!("out of time after {ended} of {total} runs (--budget)"))

@@ -90,7 +90,7 @@ pub fn junit<'a>(
     junit_of_nightly(scenario, runs, incomplete, command, None)
 }
 
-/// Like [`junit`]. A run that the nightly sweep knows is skipped, and an entry past its last day is a failure.
+/// Like [`junit`]. A known failure or a suspect is skipped, and an entry past its last day is a failure.
 pub(crate) fn junit_of_nightly<'a>(
     scenario: &str,
     runs: impl IntoIterator<Item = (String, &'a Record)>,
@@ -144,10 +144,12 @@ fn test_suite<'a>(
         let description = format!("{}\n{command}", story.trim_end());
         let status = if *verdict == SweepVerdict::Pass {
             TestCaseStatus::success()
-        } else if let Some(entry) = nightly.and_then(|nightly| nightly.entry_of(record)) {
+        } else if let Some(failure) = nightly.and_then(|nightly| nightly.tolerated_failure(record)) {
+            let word = failure.status.word();
+            let until = failure.entry.map_or(String::new(), |(entry, _)| format!(" until {}", entry.until));
+            let message = format!("{}, {word}{until}: {why}", verdict.shown());
             let mut status = TestCaseStatus::skipped();
-            let message = format!("{}, known until {}: {why}", verdict.shown(), entry.until);
-            status.set_type("known").set_message(legal(&message)).set_description(legal(description.trim()));
+            status.set_type(word).set_message(legal(&message)).set_description(legal(description.trim()));
             status
         } else {
             not_passed(verdict.name(), why, description.trim())

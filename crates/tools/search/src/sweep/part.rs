@@ -180,6 +180,9 @@ pub struct Head {
     /// Whether each seed draws its own cluster or loads, so that the metrics of two runs do not compare.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_swarm: bool,
+    /// Whether a run stops at its first violation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fails_fast: bool,
     pub build: Build,
     pub order: Order,
     /// `None` in `simctl run`.
@@ -243,6 +246,7 @@ impl Part {
             hardware: HardwareProfile::of(scenario),
             whose: SimulationMode::of(scenario),
             has_swarm: !scenario.swarm.is_empty(),
+            fails_fast: scenario.fail_fast,
             build: build(),
             order: order.clone(),
             canary: None,
@@ -262,6 +266,11 @@ impl Part {
     pub fn planned(&self) -> usize {
         let Order { seeds, shard, .. } = &self.head.order;
         seeds.iter().filter(|seed| shard.is_none_or(|shard| shard.has(*seed))).count() * self.head.order.turns().count()
+    }
+
+    /// The number of runs of this part and its other shards.
+    pub(crate) fn planned_in_all_shards(&self) -> usize {
+        self.head.order.seeds.iter().count() * self.head.order.turns().count()
     }
 
     /// Why a sorted part is less than a whole sweep, in sentences.

@@ -73,9 +73,11 @@ impl Record {
         Some(Fingerprint::of_rule(rule))
     }
 
-    /// Those of all its symptoms, the earliest first.
+    /// Those of all its symptoms, the earliest first, and then those of the rules that followed within a check.
     pub fn fingerprints(&self) -> impl Iterator<Item = &Fingerprint> {
-        self.line.iter().flat_map(|line| &line.symptoms).filter_map(|symptom| symptom.fingerprint.as_ref())
+        let symptoms = self.line.iter().flat_map(|line| &line.symptoms);
+        let later = self.line.iter().flat_map(|line| &line.later_rules);
+        symptoms.filter_map(|symptom| symptom.fingerprint.as_ref()).chain(later)
     }
 
     /// Whether it has the time and the memory of the run.

@@ -1,19 +1,22 @@
 //! Nightly sweeps of made-up runs.
 
+mod suspects;
+
 use std::path::Path;
 
 use report::Fingerprint;
 use report::symptom::Symptom;
 
 use super::ceiling::MaxFailureRate;
-use super::known::{Allowance, KnownFailures};
 use super::past_sweeps::{NightlySweep, Status};
+use super::policy::{Allowance, Policy};
 use super::read::{Reading, parse, read_day};
 use super::trend::Trend;
 use crate::run_summary::RunSummary;
 use crate::seeds::Seeds;
 use crate::sweep::canary::Canary;
 use crate::sweep::export::junit_of_nightly;
+use crate::sweep::groups::Member;
 use crate::sweep::part::Part;
 use crate::sweep::part::tests::part;
 use crate::sweep::verdict::SweepVerdict;
@@ -32,8 +35,12 @@ fn read(text: &str, today: &str) -> Reading {
     parse(&Path::new(env!("CARGO_MANIFEST_DIR")).join("a.known.toml"), text.to_owned(), read_day(today).unwrap())
 }
 
-fn known(scopes: &[&str]) -> KnownFailures {
-    read(&String::from_iter(scopes.iter().map(|scope| entry(scope))), "2027-01-20").known.unwrap()
+fn policy(text: &str, today: &str) -> Policy {
+    Policy::new(read(text, today).known.unwrap(), false)
+}
+
+fn known(scopes: &[&str]) -> Policy {
+    policy(&String::from_iter(scopes.iter().map(|scope| entry(scope))), "2027-01-20")
 }
 
 /// A whole sweep of so many runs. The first ones fail with these symptoms.
@@ -54,8 +61,16 @@ fn sweep(runs: usize, failures: &[&[&str]]) -> [Part; 1] {
     [part]
 }
 
-fn headline(known: &KnownFailures, parts: &[Part]) -> String {
+fn headline(known: &Policy, parts: &[Part]) -> String {
     NightlySweep::of(known, parts, false, Trend::default()).headline()
+}
+
+/// For each failed run of the first part, whether it is tolerated at the moment when it ends.
+fn tolerated_while_running(policy: &Policy, parts: &[Part]) -> Vec<bool> {
+    let part = &parts[0];
+    let mut allowance = Allowance::new(policy, &[Part { head: part.head.clone(), records: Vec::new() }]);
+    let failed = part.records.iter().filter(|record| record.verdict != SweepVerdict::Pass);
+    failed.map(|record| allowance.take(Member { part, record })).collect()
 }
 
 #[test]
@@ -130,7 +145,7 @@ fn junit_skips_a_known_run_until_its_last_day() {
     for (today, worst, counts) in
         [("2027-01-20", 0, "skipped=\"1\" failures=\"0\""), ("2027-01-21", 1, "skipped=\"0\" failures=\"2\"")]
     {
-        let known = read(&entry(LATE), today).known.unwrap();
+        let known = policy(&entry(LATE), today);
         let nightly = NightlySweep::of(&known, &parts, false, Trend::default());
         assert_eq!(nightly.worst(), worst);
         let cases = parts[0].records.iter().map(|record| (String::new(), record));
@@ -142,10 +157,8 @@ fn junit_skips_a_known_run_until_its_last_day() {
 
 #[test]
 fn known_runs_count_as_failures_of_a_running_sweep_only_above_their_ceiling() {
-    let known = known(&[LATE]);
-    let [part] = sweep(3, &[&[STALE], &[LATE], &[LATE]]);
-    let mut allowance = Allowance::new(&known, 600);
-    assert_eq!(Vec::from_iter(part.records.iter().map(|record| allowance.take(record))), [false, true, false]);
+    let parts = sweep(600, &[&[STALE], &[LATE], &[LATE]]);
+    assert_eq!(tolerated_while_running(&known(&[LATE]), &parts), [false, true, false]);
 }
 
 #[test]
@@ -159,7 +172,7 @@ fn the_next_nightly_sweep_knows_what_is_gone_and_a_second_report_replaces_the_fi
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("deep/nights.jsonl");
     let nightly = |today: &str, failures: &[&[&str]]| {
-        let known = read("", today).known.unwrap();
+        let known = policy("", today);
         let parts = sweep(9, failures);
         let nightly = NightlySweep::of(&known, &parts, false, Trend::read(&file).unwrap());
         nightly.trend.save().unwrap();
@@ -217,7 +230,7 @@ fn a_nightly_sweep_that_is_reported_late_is_compared_with_the_days_before_it() {
     let file = folder.path().join("nights.jsonl");
     let mut days = Vec::new();
     for day in ["2027-01-10", "2027-01-12", "2027-01-11", "2027-01-13"] {
-        let known = read("", day).known.unwrap();
+        let known = policy("", day);
         let parts = sweep(1, &[]);
         let nightly = NightlySweep::of(&known, &parts, false, Trend::read(&file).unwrap());
         nightly.trend.save().unwrap();
