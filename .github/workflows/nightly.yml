@@ -64,6 +64,9 @@ jobs:
         uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      # Ubuntu 24.04 forbids the user namespace in which this check mounts a disk read-only.
+      - if: matrix.check == 'operator-mistakes'
+        run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - run: |
           chmod +x "$SIMCTL" "$BROKER"
           .ci/nightly "$CHECK"

@@ -18,6 +18,21 @@ SESSION_SECONDS = 5
 WITH_READ_ONLY = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind -o ro "$0" "$0" && exec "$@"']
 
 
+class MountError(Exception):
+    """This system does not let us mount a folder read-only."""
+
+
+def check_read_only_mount(folder: Path) -> None:
+    """Call it before a row that needs the mount, or a failed mount would pass for a node that refuses to start."""
+    try:
+        tried = subprocess.run([*WITH_READ_ONLY, folder, "true"], capture_output=True, text=True, check=False)
+    except FileNotFoundError as error:
+        raise MountError("unshare is not installed") from error
+    if tried.returncode != 0:
+        advice = "on Ubuntu, allow it with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`"
+        raise MountError(f"cannot mount in a user namespace ({tried.stderr.strip()}); {advice}")
+
+
 @dataclass(frozen=True)
 class Setup:
     """How a node is started."""
@@ -89,10 +104,7 @@ class Nodes(ABC):
             (self.live / str(node) / disk).mkdir(parents=True, exist_ok=True)
         command = self.command(self.write_config(node, setup), setup, has_new_disk)
         if setup.read_only:
-            wrapper = [*WITH_READ_ONLY, f"{self.live}/{node}/{setup.read_only}"]
-            # A failed mount must not pass for a node that refuses to start.
-            subprocess.run([*wrapper, "true"], check=True)
-            command = [*wrapper, *command]
+            command = [*WITH_READ_ONLY, f"{self.live}/{node}/{setup.read_only}", *command]
         self.processes[node] = Process(command, self.live / f"{node}-{step}.log")
 
     def alive(self) -> set[int]:
