@@ -139,6 +139,29 @@ fn an_administrator_deletes_offsets_and_groups() {
     assert_eq!(response.topics[0].partitions[0].error_code, ErrorCode::GroupSubscribedToTopic.code());
 }
 
+// finds: pending_deletion_hides_offsets
+#[test]
+fn all_offsets_of_a_group_are_listed_until_its_deletion_is_committed() {
+    let list_offsets = |host: &mut Host| {
+        let group = OffsetFetchRequestGroup { group_id: "g".into(), topics: None, ..Default::default() };
+        let Response::Offsets(all) = host.call(Request::FetchOffsets { group, require_stable: false }) else {
+            panic!("expected offsets")
+        };
+        all.topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.committed_offset).collect::<Vec<_>>()
+    };
+    let mut host = Host::new(Config::default());
+    host.call(commit("g", "", -1, 0, 7));
+
+    host.commits = false;
+    let deletion = host.send(Request::Delete("g".into()));
+    assert!(host.is_waiting(deletion));
+    assert_eq!(list_offsets(&mut host), [7]);
+
+    host.commit();
+    assert_eq!(host.response(deletion), Response::Delete(ErrorCode::None));
+    assert!(list_offsets(&mut host).is_empty());
+}
+
 #[test]
 fn a_deleted_topic_takes_its_offsets_along() {
     let mut host = Host::new(Config::default());

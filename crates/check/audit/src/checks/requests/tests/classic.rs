@@ -288,6 +288,31 @@ fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
     }
 }
 
+// reaches: group_upgraded_before_join_response
+#[test]
+fn an_upgrade_may_replace_a_static_member_that_waits_for_its_join_response() {
+    exempted("epoch-steps/generation", "static-member-upgrades-group", |lab, wrong| {
+        load(lab);
+        lab.read(&JoinGroupRequest { group_instance_id: Some("i".into()), ..join("a", "a", 4).0 });
+        enter(lab, "PreparingRebalance", 3);
+        enter(lab, "CompletingRebalance", 4);
+
+        let instance_id = Some(pick(wrong, "j", "i").into());
+        lab.read(&m!(ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_epoch: 0, instance_id }));
+        enter(lab, "Stable", 5);
+    });
+}
+
+// reaches: group_recreated_before_tombstone
+#[test]
+fn an_empty_group_may_restart_at_generation_zero_before_its_tombstone_is_written() {
+    rule("epoch-steps/generation", |lab, wrong| {
+        prepare(lab);
+        enter(lab, "Empty", 4);
+        enter(lab, "PreparingRebalance", pick(wrong, 1, 0));
+    });
+}
+
 #[test]
 fn a_generation_goes_back_once_when_its_log_refuses_records() {
     for outside in [(1, 4), (0, 3)] {

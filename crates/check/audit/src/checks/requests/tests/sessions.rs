@@ -20,6 +20,7 @@ pub fn next(session_id: i32, session_epoch: i32) -> Fetch {
     Fetch { request: m!(FetchRequest { session_id, session_epoch }), response: m!(FetchResponse { session_id }) }
 }
 
+// uses: new-epoch-in-evicted-session
 #[test]
 fn a_new_leader_epoch_ends_the_wait_of_an_evicted_session_before_the_replica_has_its_role() {
     let own = (ORDERS, ORDERS_ID);
