@@ -315,6 +315,7 @@ fn each_name_of_a_policy_allows_its_directions() {
     }
 }
 
+// reaches: group_upgraded_in_rebalance
 #[test]
 fn a_group_whose_partitions_lack_owners_is_assigned_again_when_it_changes_its_protocol() {
     let mut host = Host::new(Config::default());

@@ -68,8 +68,8 @@ impl Scene {
         self.fact(ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MILLISECOND))))
     }
 
-    /// Whether a response of this node at 2 s is exempted, whose expectation rests on the time since 1 s.
-    fn exemptions(self, exemption: Excuse, node: i32) -> bool {
+    /// This node sends an unexpected response at 2 s. The expectation rests on the time since 1 s.
+    fn respond(self, exemption: Excuse, node: i32) -> Self {
         let mut violation = Breach::new("it is wrong", String::new());
         violation.excuses = vec![exemption];
         violation.since_ns = 1_000 * MILLISECOND;
@@ -80,7 +80,18 @@ impl Scene {
         subject.group = Some("g".into());
         let exchange = Exchange::new(NodeId(node), 1_990 * MILLISECOND, 2_000 * MILLISECOND, true);
         let surprise = Surprise::new(violation, subject, vec![exchange], Default::default());
-        let scene = self.fact(2_000, Fact::ResponseJudged(Some(Arc::new(surprise))));
+        self.fact(2_000, Fact::ResponseJudged(Some(Arc::new(surprise))))
+    }
+
+    /// The ids of the reasons for which such a response is exempted.
+    fn reasons(self, exemption: Excuse, node: i32) -> Vec<&'static str> {
+        let scene = self.respond(exemption, node);
+        scene.0.tally().excused.keys().map(|reason| reason.id).collect()
+    }
+
+    /// Whether such a response is exempted.
+    fn exemptions(self, exemption: Excuse, node: i32) -> bool {
+        let scene = self.respond(exemption, node);
         assert_eq!(
             scene.0.tally().first().is_none() && !super::is_of_timer(exemption),
             !scene.0.tally().excused.is_empty()
@@ -173,9 +184,10 @@ fn any_broker_may_have_asked_a_transaction_coordinator_that_was_replaced() {
     assert!(!scene().leads(1_500, 2, 1, (10, 10)).exemptions(Excuse::FormerCoordinatorAsked, 1));
 }
 
+// uses: state-lost-in-failover
 #[test]
 fn a_further_epoch_of_one_leader_is_no_failover() {
-    assert!(Scene::new().leads(1_500, 2, 1, (10, 10)).exemptions(Excuse::Failover, 2));
+    assert_eq!(Scene::new().leads(1_500, 2, 1, (10, 10)).reasons(Excuse::Failover, 2), ["state-lost-in-failover"]);
     assert!(!Scene::new().leads(1_500, 1, 1, (10, 10)).exemptions(Excuse::Failover, 1));
     assert!(!Scene::new().leads(900, 2, 1, (10, 10)).exemptions(Excuse::Failover, 2));
 }
@@ -300,9 +312,10 @@ fn only_the_expiry_of_its_own_producer_counts() {
     assert!(!expired(900, 7).exemptions(Excuse::Expiry, 1));
 }
 
+// uses: group-full
 #[test]
 fn a_full_group_removes_only_the_member_that_it_refuses() {
-    let exemptions = |ms: u64, client: &str, member: &'static str, error: ErrorCode, is_forced: bool| {
+    let reasons = |ms: u64, client: &str, member: &'static str, error: ErrorCode, is_forced: bool| {
         let message = |is_answer: bool, body: Chunks| {
             let mut route = Route::default();
             route.to = client.into();
@@ -318,13 +331,13 @@ fn a_full_group_removes_only_the_member_that_it_refuses() {
         fact.is_forced = is_forced;
         let mut scene = Scene::new();
         scene.0.observe_fact(&fact);
-        scene.exemptions(Excuse::turned_away("a"), 1)
+        scene.reasons(Excuse::turned_away("a"), 1)
     };
     let full = ErrorCode::GroupMaxSizeReached;
-    assert!(exemptions(1_000, "odd-1", "a", full, false));
-    assert!(!exemptions(999, "odd-1", "a", full, false));
-    assert!(!exemptions(1_000, "odd-2", "a", full, false));
-    assert!(!exemptions(1_000, "odd-1", "b", full, false));
-    assert!(!exemptions(1_000, "odd-1", "a", ErrorCode::UnknownMemberId, false));
-    assert!(!exemptions(1_000, "odd-1", "a", full, true));
+    assert_eq!(reasons(1_000, "odd-1", "a", full, false), ["group-full"]);
+    assert!(reasons(999, "odd-1", "a", full, false).is_empty());
+    assert!(reasons(1_000, "odd-2", "a", full, false).is_empty());
+    assert!(reasons(1_000, "odd-1", "b", full, false).is_empty());
+    assert!(reasons(1_000, "odd-1", "a", ErrorCode::UnknownMemberId, false).is_empty());
+    assert!(reasons(1_000, "odd-1", "a", full, true).is_empty());
 }

@@ -199,6 +199,27 @@ fn an_offset_expires_when_its_group_was_empty_for_the_retention_by_that_clock() 
     );
 }
 
+// reaches: expiry_during_deletion_request
+#[test]
+fn an_offset_that_is_due_expires_although_a_deletion_is_unanswered() {
+    let remove_at = |at_ms| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.commit(10);
+        scene.empty_group(50);
+        let request = OffsetDeleteRequest { group_id: "billing".into(), ..Default::default() };
+        scene.arrives(&request, 0, 140, 140);
+        scene.write(at_ms, OFFSET, None);
+        scene.abandons(&request, 160);
+
+        let removals = scene.history().group_facts["billing"].expired.len();
+        assert_eq!(removals, 1, "the offset must not count as lost");
+        scene.judge("C-GRP-EXP")
+    };
+
+    assert_eq!(remove_at(150), Verdict::Holds { exempted: 0 });
+    assert_eq!(remove_at(149), Verdict::Holds { exempted: 1 }, "only the deletion explains an earlier tombstone");
+}
+
 #[test]
 fn a_deletion_that_timed_out_explains_one_later_batch_of_that_coordinator() {
     let delete_early = |scene: &mut Scene| {

@@ -332,6 +332,32 @@ fn the_state_topic_has_what_the_coordinator_knows() {
     });
 }
 
+// reaches: share_state_recreated_in_unknown_log
+#[test]
+fn a_state_that_is_recreated_in_an_unknown_log_is_not_the_deleted_state() {
+    queue("share-done/delivered-again", 1, |lab, wrong| {
+        lab.finish(0);
+        if !wrong {
+            lab.read(&deletion());
+            lab.store(0, None);
+        }
+        lab.commit(STATE);
+
+        // The next coordinator has a log of the same length, but nobody has seen where its records came from.
+        let end = lab.log(STATE).end;
+        lab.node = 2;
+        let partition = partition(STATE);
+        lab.event(Observation::LogOpened { partition, start: Offset::ZERO, end, clean: false, producers: Vec::new() });
+        lab.lead(STATE, 2);
+        lab.initialize(1, 0);
+        assert!(lab.set_aside(Unknown::Log.into()) > 0);
+
+        lab.node = 1;
+        lab.load(2, 1);
+        lab.acquire("b", 0..1, 1);
+    });
+}
+
 #[test]
 fn each_delivery_has_the_properties_of_its_time() {
     let shorten = |lab: &mut Lab, offsets: Range<i64>, delivery_count, used_ms| {
