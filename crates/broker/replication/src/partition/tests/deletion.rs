@@ -127,6 +127,7 @@ fn followers_reveal_their_ends_only_for_debugging() {
     assert_eq!(ask(false), Ok(ListOffsetsPlan::Answer(end)));
 }
 
+// reaches: follower_restarted_inside_batch
 #[test]
 fn a_follower_restarts_at_a_batch_that_contains_the_leaders_log_start() {
     let restart = Some(Effect::Restart { at: Offset(2) });

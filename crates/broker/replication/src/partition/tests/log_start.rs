@@ -87,6 +87,7 @@ fn a_log_that_differs_below_its_start_begins_again_at_the_leaders_start() {
     }
 }
 
+// finds: deleted_log_kept
 #[test]
 fn a_log_that_is_truncated_to_its_start_begins_again_at_the_leaders_start() {
     let mut story = follower(100, &[1], &[]);

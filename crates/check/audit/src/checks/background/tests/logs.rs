@@ -325,6 +325,7 @@ fn a_cleaner_that_gives_up_a_log_waits_for_its_back_off() {
     lab.breaks_after(300, DIRTY);
 }
 
+// uses: cleaner-busy
 #[test]
 fn a_log_waits_only_while_the_cleaner_is_busy_with_others() {
     let mut lab = with_two_segments(&[("log.cleanup.policy", "compact"), ("log.cleaner.backoff.ms", "1000")]);

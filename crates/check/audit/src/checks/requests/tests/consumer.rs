@@ -6,7 +6,7 @@ use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatRe
 use protocol::topics::OFFSETS_TOPIC;
 
 use crate::checks::requests::tests::lab::{
-    Lab, ORDERS, ORDERS_ID, TIMEOUT, key, marker, one_record, pick, rule, value,
+    Lab, ORDERS, ORDERS_ID, TIMEOUT, exempted, key, marker, one_record, pick, rule, value,
 };
 
 fn epochs(lab: &mut Lab, epoch: i32) {
@@ -201,9 +201,10 @@ fn the_owner_of_a_partition_commits() {
     });
 }
 
+// uses: compacted-key-lost
 #[test]
 fn an_epoch_may_go_back_only_if_compaction_had_passed_the_lost_one() {
-    rule("epoch-steps/group-epoch", |lab, wrong| {
+    exempted("epoch-steps/group-epoch", "compacted-key-lost", |lab, wrong| {
         let write = |lab: &mut Lab, epoch| {
             lab.record(OFFSETS_TOPIC, key(3, &["g"]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
         };
