@@ -237,6 +237,7 @@ fn a_group_may_begin_again_once_if_compaction_had_passed_its_lost_record() {
     });
 }
 
+// uses: sync-group-timed-out
 #[test]
 fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_waited_for() {
     const TIMED_OUT: ErrorCode = ErrorCode::CoordinatorNotAvailable;
@@ -262,6 +263,7 @@ fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_
     }
 }
 
+// uses: static-member-upgrades-group
 #[test]
 fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
     const OWN: Option<&str> = Some("i");
