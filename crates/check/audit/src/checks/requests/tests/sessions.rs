@@ -215,6 +215,7 @@ fn a_throttle_exempts_a_session_for_records_and_for_no_other_news() {
     }
 }
 
+// uses: batch-removed
 #[test]
 fn a_log_that_was_cut_among_compacted_offsets_may_end_without_a_batch() {
     for claim in ["fetch-sessions/news-left-out", "responses-match-state/empty-fetch"] {
