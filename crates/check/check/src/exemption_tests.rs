@@ -148,6 +148,7 @@ fn a_duplicate_needs_a_leader_that_forgot_its_producer_between_the_copies() {
     assert_eq!(twice("C-DUP", 0, 1, 1, 5), None, "it forgot it before the first copy");
 }
 
+// uses: producer-expired-on-leader
 #[test]
 fn a_record_may_be_given_up_only_with_a_repeat_that_was_refused_after_an_expiry() {
     // Both records are sent at 1 and given up at 1000, which is when they are due.
@@ -282,6 +283,7 @@ fn an_election_exempts_only_the_keys_of_the_records_that_it_took() {
     assert_eq!(lost(2), None);
 }
 
+// uses: transactional-id-lost-data
 #[test]
 fn a_lost_commit_exempts_only_what_its_records_had_replaced() {
     let outcome = |change: fn(&mut Fixture)| {
@@ -311,6 +313,7 @@ fn a_lost_commit_exempts_only_what_its_records_had_replaced() {
     assert_eq!(lost_before, None, "a marker lies behind its records");
 }
 
+// uses: lookup-found-marker
 #[test]
 fn a_lookup_may_find_only_a_marker_that_is_new_enough() {
     let found = |offset, time| {
@@ -346,6 +349,7 @@ fn an_overload_exempts_only_partitions_that_it_reached_and_that_got_records() {
     assert_eq!((unread(0, 0, true), unread(1, 1, true)), (None, None));
 }
 
+// uses: transaction-waits-for-deleted-topic
 #[test]
 fn a_send_waits_without_end_only_in_version_1_for_a_topic_that_stays_deleted() {
     let waits = |topic: &str, is_gone: bool, has_own_epoch: bool| {

@@ -88,6 +88,7 @@ mod tests {
         sends(&fixture.run).contains(&2)
     }
 
+    // uses: transactional-id-lost-data
     #[test]
     fn the_record_is_exempted_and_counted() {
         assert_eq!(["C-ACK", "C-OFF", "C-TXN-ISO"].map(|id| fixture().exempted(id)), [Some(1); 3]);

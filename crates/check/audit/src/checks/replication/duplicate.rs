@@ -188,20 +188,22 @@ mod tests {
     use runtime::{Fact, Observation};
 
     use super::*;
-    use crate::tests::{StreamFixture, orders};
+    use crate::tests::{StreamFixture, finish, orders, violated};
 
+    // uses: different-last-sequence
     #[test]
     fn a_batch_of_another_length_is_no_repeat() {
-        let breaks = |records| {
+        let refuse = |records| {
             let mut fixture = StreamFixture::new(Keep::Committed);
             let batch = ProducerBatch { id: 7, epoch: 0, base_sequence: 0 };
             fixture.append_of(1, 0, batch);
             let fact = StampedFact::new(1, 1, "b1".into(), protocol::NodeId(1), Fact::RefusedBatch { records });
             fixture.auditor.observe_fact(fact);
             fixture.emit(1, Observation::OutOfOrder { partition: orders(), batch, next: Offset(1) });
-            fixture.violated_rule("C-DUP").is_some()
+            let (judgement, exempted) = finish(&mut fixture.auditor, &fixture.run, "C-DUP");
+            (violated(&judgement), exempted.get(&DIFFERENT_LAST_SEQUENCE).copied())
         };
-        assert_eq!([1, 2].map(breaks), [true, false]);
+        assert_eq!([1, 2].map(refuse), [(true, None), (false, Some(1))]);
     }
 
     #[test]

@@ -7,7 +7,9 @@ use protocol::{Chunks, ErrorCode, LeaderEpoch, Offset, Uuid};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Hindrance, Observation};
 
-use crate::checks::requests::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, marker, partition, pick, rule, timed};
+use crate::checks::requests::tests::lab::{
+    Lab, ORDERS, ORDERS_ID, batch, exempted, marker, partition, pick, rule, timed,
+};
 
 /// A Fetch of one partition of `orders`. By default the request is at offset 2 of a log that is committed to there.
 pub struct Fetch {
@@ -150,6 +152,29 @@ fn an_open_transaction_holds_readers_back() {
             asked.fetch_offset = 0;
             data.last_stable_offset = 1;
             data.records = records(pick(wrong, &[0, 1], &[0]));
+        });
+        fetch.request.isolation_level = 1;
+        fetch.play(lab);
+    });
+}
+
+// reaches: stable_offset_in_compacted_gap
+#[test]
+fn a_fetch_may_be_empty_if_the_last_stable_offset_moves_back_among_compacted_offsets() {
+    exempted("responses-match-state/empty-fetch", "batch-removed", |lab, wrong| {
+        lab.orders(1);
+        lab.confirm(ORDERS, 0);
+        lab.append(ORDERS, batch(0, 1, true));
+        lab.append(ORDERS, marker(0, 0));
+        lab.commit(ORDERS);
+
+        // The truncation removes the marker at offset 2, so the transaction at offset 1 is open again.
+        let compacted_below = pick(wrong, 1, 2);
+        lab.compact_and_lose(ORDERS, compacted_below, 2);
+
+        let mut fetch = Fetch::new(|asked, data| {
+            asked.fetch_offset = 0;
+            data.last_stable_offset = 1;
         });
         fetch.request.isolation_level = 1;
         fetch.play(lab);
