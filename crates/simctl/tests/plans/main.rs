@@ -1,7 +1,5 @@
-//! Plans of `swarm` that reach a rare order of events. Each scenario in this folder is what
-//! `simctl explain swarm --seed N` printed, and is named after its seed and its bug: `N-WORDS.toml`. Unlike the seed
-//! alone, it keeps its meaning when the swarm draws other plans. A plan may be replaced by a smaller, written one. Its
-//! [`head`] says what it is kept for.
+//! Regression plans: small scenarios that reach a rare order of events in most seeds. The [`head`] of each says what it
+//! is kept for.
 
 #![expect(clippy::disallowed_methods, reason = "a test reads its files")]
 
@@ -13,14 +11,22 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
 
-use head::{Claim, Shown};
+use head::Claim;
 use serde_json::Value;
 use sim::catalog::{ReasonKind, reasons};
 
+/// The most seeds that a plan tries. A claim that holds in two thirds of all seeds is missed once in 20,000 builds.
+const MAX_SEEDS: u64 = 12;
+/// The number of seeds in which each claim must hold.
+const REQUIRED_SEEDS: usize = 2;
+
+const PASSED: Option<i32> = Some(0);
+const FAILED: Option<i32> = Some(1);
+const INCONCLUSIVE: Option<i32> = Some(4);
+
 struct Plan {
     path: PathBuf,
-    text: String,
-    seed: u64,
+    claims: Vec<Claim>,
 }
 
 struct Run {
@@ -30,24 +36,39 @@ struct Run {
     result: Value,
 }
 
-fn plans(folder: &str) -> Vec<Plan> {
-    let mut plans = Vec::new();
-    for entry in Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().into_iter().flatten() {
+/// The files below a folder that have this extension.
+fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in folder.read_dir().expect("a folder") {
         let path = entry.expect("a file").path();
-        if path.extension().is_some_and(|it| it == "toml") {
-            let seed = path.file_stem().and_then(|stem| stem.to_str()?.split('-').next()?.parse().ok());
-            let text = std::fs::read_to_string(&path).expect("a text");
-            plans.push(Plan { path, text, seed: seed.expect("a seed") });
+        if path.is_dir() {
+            found.extend(files(&path, extension));
+        } else if path.extension().is_some_and(|it| it == extension) {
+            found.push(path);
         }
     }
-    plans
+    found
+}
+
+fn claims_in(path: &Path, marker: &str) -> Vec<Claim> {
+    head::claims(&std::fs::read_to_string(path).expect("a text"), marker)
+}
+
+fn plans() -> Vec<Plan> {
+    let paths = files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plans"), "toml");
+    paths.into_iter().map(|path| Plan { claims: claims_in(&path, "#"), path }).collect()
+}
+
+/// The claims of the plans and of the directed tests in all crates.
+fn all_claims() -> Vec<Claim> {
+    let mut claims: Vec<Claim> = plans().into_iter().flat_map(|plan| plan.claims).collect();
+    for path in files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), "rs") {
+        claims.extend(claims_in(&path, "//"));
+    }
+    claims
 }
 
 impl Plan {
-    fn claims(&self) -> Vec<Claim> {
-        head::claims(&self.text, self.seed)
-    }
-
     fn run(&self, seed: u64, plant: Option<&str>) -> Run {
         let out = tempfile::tempdir().expect("a folder");
         let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
@@ -65,31 +86,33 @@ impl Plan {
         }
     }
 
-    /// Runs each seed that the head names. Returns what is not as it should be.
-    fn flaws(&self) -> Vec<String> {
-        let claims = self.claims();
-        let seeds: BTreeSet<u64> = claims.iter().map(|claim| claim.seed).collect();
+    /// Tries seeds until each claim has held often enough. Returns what is not as it should be.
+    fn find_problem(&self) -> Option<String> {
         let path = self.path.display();
-        let mut flaws = Vec::new();
-        for seed in seeds {
+        let mut open: Vec<(&Claim, usize)> = self.claims.iter().map(|claim| (claim, 0)).collect();
+        for seed in 1..=MAX_SEEDS {
             let run = self.run(seed, None);
-            if run.code != Some(0) {
-                flaws.push(format!("{path}: {}", run.report));
-                continue;
+            match run.code {
+                PASSED => {}
+                // An event that a fault waits for did not occur with this seed.
+                INCONCLUSIVE => continue,
+                _ => return Some(format!("{path}: {}", run.report)),
             }
-            for Claim { shown, .. } in claims.iter().filter(|claim| claim.seed == seed) {
-                let holds = match shown {
-                    Shown::Reason(id) => run.uses(id),
-                    Shown::Branch(name) => run.reaches(name),
-                    Shown::Plant(name) => self.run(seed, Some(name)).code == Some(1),
-                };
-                if !holds {
-                    let advice = format!("scripts/check/plans {} {path} --write", env!("CARGO_BIN_EXE_simctl"));
-                    flaws.push(format!("seed {seed} no longer shows {shown:?}; search another one: {advice}"));
-                }
+
+            for (claim, held) in &mut open {
+                *held += usize::from(match claim {
+                    Claim::Uses(id) => run.uses(id),
+                    Claim::Reaches(name) => run.reaches(name),
+                    Claim::Finds(name) => self.run(seed, Some(name)).code == FAILED,
+                });
+            }
+            open.retain(|(_, held)| *held < REQUIRED_SEEDS);
+            if open.is_empty() {
+                return None;
             }
         }
-        flaws
+        let lost = Vec::from_iter(open.into_iter().map(|(claim, _)| claim));
+        Some(format!("{path}: {lost:?} held in fewer than {REQUIRED_SEEDS} of {MAX_SEEDS} seeds"))
     }
 }
 
@@ -104,16 +127,16 @@ impl Run {
 }
 
 #[test]
-fn every_kept_plan_passes_and_shows_what_it_is_kept_for() {
-    let all = plans("tests/plans");
+fn the_claims_of_every_plan_hold_in_several_seeds() {
+    let all = plans();
     assert!(!all.is_empty());
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let rest = Mutex::new(all.iter());
-    let flaws = Mutex::new(Vec::new());
+    let problems = Mutex::new(Vec::new());
     let work = || {
         for plan in std::iter::from_fn(|| rest.lock().unwrap().next()) {
-            let found = plan.flaws();
-            flaws.lock().unwrap().extend(found);
+            let found = plan.find_problem();
+            problems.lock().unwrap().extend(found);
         }
     };
     std::thread::scope(|scope| {
@@ -121,32 +144,32 @@ fn every_kept_plan_passes_and_shows_what_it_is_kept_for() {
             scope.spawn(work);
         }
     });
-    let flaws = flaws.into_inner().unwrap();
-    assert!(flaws.is_empty(), "{}", flaws.join("\n"));
+    let problems = problems.into_inner().unwrap();
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 /// A change of the broker changes traces. A plan that only has to pass can then miss its bug unnoticed.
 #[test]
 fn every_plan_has_an_assertion() {
-    for plan in plans("tests/plans") {
-        assert!(!plan.claims().is_empty(), "{} needs `# reaches:`, `# uses:` or `# finds:`", plan.path.display());
+    for plan in plans() {
+        assert!(!plan.claims.is_empty(), "{} needs `# reaches:`, `# uses:` or `# finds:`", plan.path.display());
     }
 }
 
 #[test]
-fn every_exemption_is_used_by_a_kept_plan_or_listed_as_without_one() {
+fn every_exemption_is_used_by_a_test_or_listed_as_without_one() {
     let exemptions = reasons().into_iter().filter(|(reason, _)| reason.kind == ReasonKind::Exemption);
     let mut unused: BTreeSet<String> = exemptions.map(|(reason, _)| reason.id.to_owned()).collect();
     assert!(!unused.is_empty());
-    for claim in plans("tests/plans").iter().flat_map(Plan::claims) {
-        if let Shown::Reason(id) = claim.shown {
+    for claim in all_claims() {
+        if let Claim::Uses(id) = claim {
             unused.remove(&id);
         }
     }
     let lines = include_str!("without-plan.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let listed: BTreeSet<String> = lines.map(str::to_owned).collect();
     let new = Vec::from_iter(unused.difference(&listed));
-    assert!(new.is_empty(), "no plan has `# uses:` for these excuses: {new:#?}");
+    assert!(new.is_empty(), "no test has `uses:` for these exemptions: {new:#?}");
     let stale = Vec::from_iter(listed.difference(&unused));
-    assert!(stale.is_empty(), "these have a plan or are no excuses; remove them from without-plan.txt: {stale:#?}");
+    assert!(stale.is_empty(), "these have a test or are no exemptions; remove them from without-plan.txt: {stale:#?}");
 }
