@@ -20,11 +20,11 @@ const SEED: Counts = Counts { allocations: 549_900.0, polls: 51_000.0, events: 3
 
 /// Plans that `swarm` has drawn, with their seeds. Unlike its seeds, they stay when it changes.
 const PLANS: [(u64, &str); 5] = [
-    (9401609, include_str!("../../../simctl/tests/plans/9401609-coordinator-returns-with-its-removals.toml")),
-    (9402907, include_str!("../../../simctl/tests/plans/9402907-limit-below-records-of-group.toml")),
-    (9403312, include_str!("../../../simctl/tests/plans/9403312-timeout-uses-last-epoch.toml")),
-    (9610770, include_str!("../../../simctl/tests/plans/9610770-too-large-change-renews-sessions.toml")),
-    (9610992, include_str!("../../../simctl/tests/plans/9610992-group-is-deleted-and-joined-at-once.toml")),
+    (9401609, include_str!("counted-seeds/9401609.toml")),
+    (9402907, include_str!("counted-seeds/9402907.toml")),
+    (9403312, include_str!("counted-seeds/9403312.toml")),
+    (9610770, include_str!("counted-seeds/9610770.toml")),
+    (9610992, include_str!("counted-seeds/9610992.toml")),
 ];
 
 #[derive(Clone, Copy, Debug, Default)]
