@@ -19,6 +19,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a transaction that times out at the last producer epoch is not aborted before the next check",
     },
     Plant {
+        name: "follower_connects_too_long",
+        source: "this broker, seed 130001783",
+        about: "a follower waits longer for an attempt to connect to its leader than for a Fetch response",
+    },
+    Plant {
         name: "forgotten_partition_lags",
         source: "this broker, seed 701038",
         about: "a follower loses its last caught-up time when a partition leaves its fetch session",

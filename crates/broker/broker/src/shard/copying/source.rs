@@ -322,6 +322,9 @@ pub fn connect(env: &Env, config: &Config, image: &Image, node: NodeId, purpose:
     let mut options = ClientOptions { request_timeout: rules::fetch_timeout(config), ..ClientOptions::new(client_id) };
     // An attempt to connect to an unreachable leader must not take longer than a Fetch request would.
     options.connect_timeout = options.connect_timeout.min(options.request_timeout);
+    if instrument::planted!(follower_connects_too_long) {
+        options.connect_timeout = ClientOptions::new("").connect_timeout;
+    }
 
     let version = image.version();
     let newest = [(ApiKey::Fetch, version.fetch_version()), (ApiKey::ListOffsets, version.list_offsets_version())];
