@@ -251,6 +251,10 @@ pub const PROBES: &[Probe] = &[
         "below transaction.version 2, EndTxn returned the exhausted epoch instead of a new producer id",
     ),
     probe(
+        "previous_producer_id_not_stored",
+        "at transaction.version 0, a coordinator did not know the old producer id in a retried EndTxn",
+    ),
+    probe(
         "new_producer_id_not_stored",
         "below transaction.version 2, EndTxn returned a new producer id that a failover may lose",
     ),

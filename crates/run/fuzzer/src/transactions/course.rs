@@ -72,9 +72,13 @@ impl Transactor {
         verdict.unless(COMMITTED, self.since).or_after(&early)
     }
 
-    fn has_cluster_version_2(&self) -> bool {
+    /// The `transaction.version` with which the cluster began.
+    fn cluster_version(&self) -> i64 {
         let level = |name| timers::number(self.caller.scenario(), name);
-        level("wavetank.transaction.version") >= 2 && level("wavetank.metadata.version") >= FIRST_METADATA_OF_VERSION_2
+        if level("wavetank.metadata.version") < FIRST_METADATA_OF_VERSION_2 {
+            return 0;
+        }
+        level("wavetank.transaction.version")
     }
 
     /// Checks the code of a request that is right. `None` if the transaction cannot go on.
@@ -205,6 +209,15 @@ impl Transactor {
             self.decide(open, outcome.is_some_and(|(code, _)| code.is_ok()));
         }
         let (code, next) = outcome?;
+        let gets_new_id = self.is_version_2 && before.1 >= LAST_EPOCH;
+        if code == ErrorCode::InvalidProducerIdMapping && gets_new_id && self.cluster_version() == 0 {
+            // An earlier attempt may have replaced the id. The log of version 0 does not store the old one.
+            instrument::sometimes!("previous_producer_id_not_stored");
+            let verdict = among(code, &[ErrorCode::None], TRANSACTION_REQUEST_REFUSED);
+            let causes = [Excuse::FormerCoordinatorAsked, Excuse::Failover];
+            self.caller.judge(self.unless_aborted(open, verdict).or_after(&causes))?;
+            return None;
+        }
         self.goes_on(open, code)?;
         let is_next = match () {
             () if !self.is_version_2 => true,
@@ -213,13 +226,13 @@ impl Transactor {
         };
         let verdict = demand(is_next, END_TXN_EPOCH, format_args!("the next epoch after {}", Plain(before)));
         // Below version 2 a cluster has no new id after a timeout or a failover. The producer then starts over.
-        if next == (before.0, i16::MAX) && !self.has_cluster_version_2() {
+        if next == (before.0, i16::MAX) && self.cluster_version() < 2 {
             instrument::sometimes!("last_epoch_without_new_id");
             return None;
         }
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
         // The record of the decision may then lack the new id, so a failover can still take that away.
-        if self.is_version_2 && next.0 != before.0 && !self.has_cluster_version_2() {
+        if self.is_version_2 && next.0 != before.0 && self.cluster_version() < 2 {
             instrument::sometimes!("new_producer_id_not_stored");
             return None;
         }

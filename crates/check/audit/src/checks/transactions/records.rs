@@ -69,9 +69,10 @@ impl Transactions {
                 if old.phase == Phase::Ongoing {
                     new.began = old.began.clone();
                 }
-                // A record of version 0 has no field for the previous id; the coordinator knows it all the same.
+                // A record of version 0 has no field for the previous id; only its writer keeps that in memory.
                 if write.record.value.as_ref().is_some_and(|value| value.starts_with(&[0, 0])) {
                     new.previous_producer = old.producer;
+                    new.previous_known_only_in = Some(write.stamp.epoch);
                 }
                 if let Some(judge) = write.judge {
                     let judge = judge.about("transactional id", &name);

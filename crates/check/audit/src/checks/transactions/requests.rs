@@ -6,7 +6,7 @@ use history::Seconds;
 use protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnTopicResult;
 use protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest};
 use protocol::topics::OFFSETS_TOPIC;
-use protocol::{ErrorCode, Str, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, Str, TopicPartition};
 
 use crate::checks::requests::exchange::Exchange;
 use crate::checks::requests::judge::{Guarantee, rules};
@@ -51,13 +51,14 @@ struct Outcome<'a> {
     x: Exchange<'a>,
     producer: (i64, i16),
     error: ErrorCode,
+    coordinator_epoch: LeaderEpoch,
     states: States<'a, Transaction>,
 }
 
 impl Outcome<'_> {
     /// `is_valid`: the request must be accepted in this state. `is_done`: the state has what the request asks for.
     fn judge(&self, is_valid: impl Fn(&Transaction) -> bool, is_done: impl Fn(&Transaction) -> bool) {
-        let Self { x, producer, error, states } = self;
+        let Self { x, producer, error, states, .. } = self;
         let detail =
             format_args!("{error} for {}; the state is {}", with_epoch(*producer), Or(states.newest(), "none"));
         if FATAL.contains(error) {
@@ -94,7 +95,7 @@ impl Transactions {
         // A producer may have heard of a state that a new coordinator has not committed again yet.
         let states =
             id.states.since(led.view, led.from.max(led.view.inherited())).or_unchecked(guarantee, Unknown::Log)?;
-        Ok(Outcome { x, producer, error, states })
+        Ok(Outcome { x, producer, error, coordinator_epoch: led.view.last, states })
     }
 
     /// An id without a transaction may let its producer wait only for a change, which the log soon has or refuses.
@@ -168,7 +169,9 @@ impl Transactions {
             state.phase.outcome() == Some(request.committed)
                 && if bumps { state.follows(producer) } else { state.is_of(producer) }
         };
-        outcome.judge(|state| is_done(state) || state.phase == Phase::Ongoing && state.is_of(producer), is_done);
+        let is_retry =
+            |state: &Transaction| is_done(state) && state.must_recognize(producer.0, outcome.coordinator_epoch);
+        outcome.judge(|state| is_retry(state) || state.phase == Phase::Ongoing && state.is_of(producer), is_done);
         if bumps && outcome.error.is_ok() {
             let given = (response.producer_id, response.producer_epoch);
             outcome.x.require(

@@ -78,6 +78,8 @@ pub struct Transaction {
     pub producer: i64,
     pub epoch: i16,
     pub previous_producer: i64,
+    /// If the record does not store the previous producer id: the leader epoch of the only coordinator that has it.
+    pub previous_known_only_in: Option<LeaderEpoch>,
     pub phase: Phase,
     pub partitions: SortedSet<TopicPartition>,
     pub timeout: Duration,
@@ -114,6 +116,7 @@ impl Transaction {
             producer: value.producer_id,
             epoch: value.producer_epoch,
             previous_producer: value.previous_producer_id,
+            previous_known_only_in: None,
             phase,
             partitions: partitions.collect(),
             timeout: millis(value.transaction_timeout_ms),
@@ -137,6 +140,12 @@ impl Transaction {
         } else {
             self.previous_producer == producer && epoch >= LAST_EPOCH
         }
+    }
+
+    /// Whether the coordinator of this leader epoch must know that the producer id belongs to the transactional id.
+    pub fn must_recognize(&self, producer_id: i64, coordinator: LeaderEpoch) -> bool {
+        let has_previous = self.previous_known_only_in.is_none_or(|writer| writer == coordinator);
+        self.producer == producer_id || self.previous_producer == producer_id && has_previous
     }
 }
 

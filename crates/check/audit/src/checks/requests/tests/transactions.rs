@@ -224,6 +224,28 @@ fn a_record_of_version_0_follows_the_id_of_the_record_before() {
     rule(claim, |lab, wrong| repeat(lab, 0, 7, pick(wrong, 32765, 32766)));
 }
 
+#[test]
+fn a_coordinator_must_know_the_previous_producer_id_if_it_wrote_the_record_or_the_record_stores_it() {
+    // Producer 7 has become 8, and the coordinator of this leader epoch refuses a retried EndTxn of producer 7.
+    let refuse_retry = |lab: &mut Lab, version: i16, leader_epoch: i32| {
+        lab.coordinate(TRANSACTIONS_TOPIC);
+        write(lab, PREPARE_COMMIT, i16::MAX, &[]);
+        lab.commit(TRANSACTIONS_TOPIC);
+        let previous_producer_id = if version == 0 { -1 } else { 7 };
+        let state =
+            m!(TransactionLogValue { producer_id: 8, previous_producer_id, transaction_status: COMPLETE_COMMIT });
+        lab.record(TRANSACTIONS_TOPIC, key(0, &["t"]), Some(versioned::write(&state, version).unwrap()));
+        lab.commit(TRANSACTIONS_TOPIC);
+        if leader_epoch > 1 {
+            lab.lead(TRANSACTIONS_TOPIC, leader_epoch);
+        }
+        lab.call(end(32766, ErrorCode::InvalidProducerIdMapping, -1));
+    };
+    let claim = "valid-accepted/present-producer";
+    rule(claim, |lab, wrong| refuse_retry(lab, 0, pick(wrong, 1, 2)));
+    rule(claim, |lab, wrong| refuse_retry(lab, pick(wrong, 1, 0), 2));
+}
+
 /// A marker that commits in epoch 4.
 fn mark(coordinator_epoch: i32, error: ErrorCode) -> (WriteTxnMarkersRequest, WriteTxnMarkersResponse) {
     let topic =
