@@ -110,6 +110,14 @@ impl World {
         self.with(|inner| inner.net.links.busy(inner.now).collect())
     }
 
+    /// When the last operation completes that `slow_disk` has delayed. That may be long after the end of the fault.
+    pub fn disks_slowed_until(&self) -> Time {
+        self.with(|inner| {
+            let devices = inner.hosts.iter().flat_map(|host| host.devices.values());
+            Time(devices.map(|device| device.slowed_until).max().unwrap_or(0))
+        })
+    }
+
     /// Sets the speed of the disk called `device`.
     pub fn set_disk(&self, host: HostId, device: &str, profile: DiskProfile) {
         self.with(|inner| inner.device_mut(host, device).profile = profile);

@@ -95,6 +95,25 @@ pub(super) async fn await_whole(
     is_whole()
 }
 
+/// Goes on waiting for a recovery that is due, by as long as disk operations have outlasted their `slow_disk` fault.
+/// Returns `healed` with the time that the recovery was given.
+pub(super) async fn await_slowed_disks(
+    world: &World,
+    watch: &Arc<Mutex<Watch>>,
+    driver: &mut timeline::Driver<'_>,
+    mut healed: Healed,
+) -> Healed {
+    let slowed_until = world.disks_slowed_until();
+    if slowed_until <= healed.at || is_whole(&lock(watch)) {
+        return healed;
+    }
+
+    instrument::sometimes!("slow_disk_outlasted_recovery_limit");
+    healed.bound += slowed_until - healed.at;
+    await_whole(world, watch, driver, healed.due()).await;
+    healed
+}
+
 /// How long a recovery may take without any data.
 fn timeout_bound(scenario: &Scenario) -> Duration {
     Duration::from_nanos(timers::progress_bound(scenario, Written::default()).total_ns)

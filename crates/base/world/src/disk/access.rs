@@ -169,6 +169,7 @@ impl Inner {
         let at = ends.max(*last);
         *last = at;
         if let Some(fault) = slowed_by {
+            device.slowed_until = device.slowed_until.max(at);
             self.harms(fault, disk.host, disk.host, Harm::Delays);
         }
         at

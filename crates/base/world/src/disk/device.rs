@@ -32,6 +32,8 @@ pub(crate) struct Device {
     pub boot: u32,
     /// When the last operation on names completes.
     pub names_done: u64,
+    /// When the last operation completes that `slow_disk` has delayed.
+    pub slowed_until: u64,
     /// The most bytes that the disk can hold.
     pub capacity: Option<u64>,
     pub rng: ChaCha8Rng,
@@ -61,6 +63,7 @@ impl Device {
             handles: 0,
             boot: 0,
             names_done: 0,
+            slowed_until: 0,
             capacity: None,
             rng,
             troubles: Troubles::default(),
@@ -277,8 +280,18 @@ impl Device {
         self.names = Names::default();
         self.files.clear();
         self.handles += 1;
-        self.boot += 1;
+        self.abandon_operations();
         self.vanished.clear();
+    }
+
+    /// Ends the operations in progress: their fsyncs have no effect, and later operations do not wait for them.
+    pub fn abandon_operations(&mut self) {
+        self.boot += 1;
+        self.names_done = 0;
+        self.slowed_until = 0;
+        for file in self.files.values_mut() {
+            file.last_done = 0;
+        }
     }
 
     /// Writes a file that is durable at once.

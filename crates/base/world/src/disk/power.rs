@@ -42,7 +42,7 @@ impl Inner {
 
 impl Device {
     fn power_loss(&mut self, now: u64, name: &Arc<str>, lose: Lose, torn_write: Option<u64>, loss: &mut PowerLoss) {
-        self.boot += 1;
+        self.abandon_operations();
         let old = self.names.take_old(now);
         self.forget(old);
         let paths: SortedMap<u64, String> = self.names.files().map(|(path, id)| (id, path.to_owned())).collect();

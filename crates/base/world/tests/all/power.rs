@@ -1,6 +1,8 @@
 //! What a power loss may take, and what it may not take.
 
 use std::io::ErrorKind;
+use std::pin::pin;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use crate::support::{chunks, on_a_disk};
@@ -290,6 +292,38 @@ fn a_slow_disk_counts_only_what_it_slows() {
         disk.sync(&file).await.expect("a sync");
         assert_eq!((world.fault(syncs).hits, world.fault(nothing).hits), (1, 0));
     });
+}
+
+#[test]
+fn a_slow_fsync_outlasts_its_fault_and_its_process_but_not_a_power_loss() {
+    for has_power_loss in [false, true] {
+        on_a_disk(1, move |world, host, disk| async move {
+            let file = disk.open("log", OpenMode::Create).await.expect("a file");
+            disk.sync_dir("").await.expect("a sync");
+
+            let delay = Duration::from_secs(60);
+            let due = world.now() + delay;
+            let fsync = Some(delay);
+            let slow = world.apply(DiskFault::Slow { disk: Drive::all_of(host), read: None, write: None, fsync, x: 1 });
+            let mut context = Context::from_waker(Waker::noop());
+            assert!(pin!(disk.sync(&file)).poll(&mut context).is_pending());
+            assert!(pin!(disk.sync_dir("")).poll(&mut context).is_pending());
+            world.heal(slow);
+            assert_eq!(world.disks_slowed_until(), due);
+
+            let disk = if has_power_loss {
+                lose(&world, host, Lose::Nothing, None).await.1
+            } else {
+                world.apply(ProcessFault::Kill(host));
+                world.start(host).disk("data")
+            };
+            disk.sync_dir("").await.expect("a sync");
+            assert_eq!(world.now() < due, has_power_loss);
+            disk.read_all("log").await.expect("the file");
+            assert_eq!(world.now() < due, has_power_loss);
+            assert_eq!(world.disks_slowed_until() < due, has_power_loss);
+        });
+    }
 }
 
 #[test]

@@ -146,6 +146,7 @@ impl Ending for Recovering<'_, '_> {
             } else {
                 driver.wait_until(healed.due().0).await;
             }
+            healed = ending::await_slowed_disks(world, watch, driver, healed).await;
             healed = ending::await_catch_up(world, scenario, watch, driver, healed).await;
             if ends_early && !is_large && !ending::is_whole(&lock(watch)) {
                 // A partition that has not recovered in all that time will not be read.
