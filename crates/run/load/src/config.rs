@@ -11,12 +11,11 @@ use scenario::{Effective, Load, OffsetReset, Scenario, Shape, Work, client_host}
 pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
     let mut config = client_config(scenario.cluster.timers, name, bootstrap);
     config.auto_offset_reset = AutoOffsetReset::Earliest;
-    // A pipeline has no key for its batches, and a log refuses one that is larger than a segment or a message.
+    // A pipeline has no key for its batches, so they must fit every topic that it writes.
     let effective = Effective::of(scenario);
     let copies = scenario.loads.iter().filter_map(|load| scenario.topic(&load.options.copies_to.as_ref()?.value));
-    let limits =
-        copies.flat_map(|topic| ["segment.bytes", "max.message.bytes"].map(|key| effective.limits(topic, key)));
-    config.batch_size = limits.flatten().fold(config.batch_size, |size, limit| size.min(limit as usize));
+    let limits = copies.map(|topic| effective.max_batch_bytes(topic));
+    config.batch_size = limits.fold(config.batch_size as u64, u64::min) as usize;
     config
 }
 

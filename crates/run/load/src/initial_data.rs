@@ -59,10 +59,9 @@ pub async fn write(
         let load = writer(topic, size, &effective);
         let mut records = Records::new(index as u16, 0, &load, topic, &effective, None, env.rng(name));
 
-        let limits = ["max.message.bytes", "internal.segment.bytes"].map(|key| effective.limits(topic, key));
         let batch_size = (MAX_REAL_BATCH / byte_factor).clamp(MIN_BATCH, MAX_BATCH);
         let mut config = config(scenario, name, bootstrap.to_vec());
-        config.batch_size = limits.into_iter().flatten().fold(batch_size, u64::min) as usize;
+        config.batch_size = batch_size.min(effective.max_batch_bytes(topic)) as usize;
         config.max_request_size = config.max_request_size.max(2 * size as usize);
         // A producer id would count in the brokers' usage.
         config.enable_idempotence = false;

@@ -8,6 +8,7 @@ use config::inheritance::TopicDefaults;
 use crate::derived::node;
 use crate::fault::{Action, TopicAction, TopicOrder};
 use crate::model::{Scenario, Topic};
+use crate::parse::property::SMALL_SEGMENTS;
 
 /// The values of topics' keys in a run of a scenario.
 #[derive(Debug)]
@@ -66,6 +67,12 @@ impl<'a> Effective<'a> {
     /// Those of [`Self::values`] that are limits. A negative number stands for none.
     pub fn limits(&self, topic: &Topic, key: &str) -> impl Iterator<Item = u64> + use<> {
         self.values(topic, key).into_iter().filter_map(|value| value.parse().ok())
+    }
+
+    /// The largest batch that the topic accepts at all times: a log refuses one larger than a message or a segment.
+    pub fn max_batch_bytes(&self, topic: &Topic) -> u64 {
+        let keys = ["max.message.bytes", "segment.bytes", SMALL_SEGMENTS];
+        keys.into_iter().flat_map(|key| self.limits(topic, key)).min().unwrap_or(u64::MAX)
     }
 
     /// `min.insync.replicas` when the run begins; the highest one if the nodes differ.
