@@ -60,7 +60,10 @@ pub(super) fn find(
         .iter()
         .filter(|send| is_acknowledged(send.outcome) && counted.contains(&Time(send.done_ns)))
         .count() as u64;
-    let row = OverloadRow::of(counted.start.0, counted.end.0, offered, acked)?;
+    let large_sample = OverloadRow::of(counted.start.0, counted.end.0, offered, acked);
+    // Requests that a fault left without a response are no overload, and a few requests prove none by themselves.
+    let needs_full_resource = struck || large_sample.is_none();
+    let row = large_sample.or_else(|| OverloadRow::of_small_sample(counted.start.0, counted.end.0, offered, acked))?;
     let busiest = to.links_since(from).max();
     let row = OverloadRow {
         link: busiest.map(|(_, (from, to))| format!("{} -> {}", world.name(from), world.name(to))),
@@ -69,8 +72,7 @@ pub(super) fn find(
         resource: to.meters.busiest(&from.meters),
         ..row
     };
-    // Requests that a fault left without a response are no overload.
-    (row.is_certain() || !struck).then_some(row)
+    (row.is_certain() || !needs_full_resource).then_some(row)
 }
 
 /// The hosts that one partition's records pass.
