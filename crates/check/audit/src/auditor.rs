@@ -7,6 +7,7 @@
 use check::{Check, Finding, Judgement, Tally, Violation};
 use collections::{SortedMap, SortedSet};
 use history::{Run, Setup};
+use protocol::run_time::Time;
 use protocol::{NodeId, Str};
 use runtime::Fact;
 
@@ -196,6 +197,12 @@ impl Auditor {
     pub fn is_past_data_loss(&mut self, transactional_id: &Str) -> bool {
         self.flush();
         self.model.coordinators.crossings.is_past(&self.model.partitions, transactional_id)
+    }
+
+    /// When the last of those transactions was prepared that would count as hanging if the run ended now.
+    pub fn last_overdue_transaction(&mut self, now: Time) -> Option<Time> {
+        self.flush();
+        checks::transactions::logs::last_overdue_transaction(&self.model, now)
     }
 
     fn visit_tallies(&mut self, mut visit: impl FnMut(&'static str, &Tally)) {

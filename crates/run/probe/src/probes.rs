@@ -408,6 +408,7 @@ pub const PROBES: &[Probe] = &[
         "a fetch session read from disk and found only offsets that compaction removed",
     ),
     probe("transaction_prepared_at_the_end", "a transaction began to commit or abort in the last second of the run"),
+    probe("transaction_awaited_at_the_end", "the end of a run waited for a transaction to commit or abort"),
     probe("slow_disk_outlasted_recovery_limit", "a disk operation that slow_disk had delayed extended the recovery"),
     probe("leader_log_never_opened", "the last leader of a partition could not open its corrupt log"),
     probe("logs_never_at_rest", "logs were still changing after the last round of the final read"),

@@ -23,7 +23,7 @@ use crate::watch::Watch;
 /// The time between two looks at whether a disk may be replaced.
 const DISK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time between two looks at whether the cluster is whole.
-const RECOVERY_POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const RECOVERY_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Replaces every disk with damaged data, one after the other, each as soon as the other nodes can do without it.
 /// Otherwise the damage could stay unnoticed, since replicas do not read old data again.

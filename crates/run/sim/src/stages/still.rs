@@ -6,7 +6,7 @@
 
 use collections::SortedSet;
 use history::GroupAnswer;
-use player::ending::{Ended, Ending, Healed};
+use player::ending::{Ended, Ending, Healed, RECOVERY_MAX};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
 use runtime::lock;
@@ -28,6 +28,7 @@ impl Recovering<'_, '_> {
                 ending::await_whole(&stage.world, &stage.watch, &mut stage.driver, healed.due()).await;
                 continue;
             }
+            self.await_transactions(healed).await;
             let outdated = self.outdated(partitions);
             if !outdated.is_empty() {
                 let again = self.read(&outdated).await.read_back;
@@ -48,11 +49,27 @@ impl Recovering<'_, '_> {
         if !is_at_rest {
             // A partition that never comes to rest may have used up all rounds.
             instrument::sometimes!("logs_never_at_rest");
+            self.await_transactions(healed).await;
             self.describe_again(ended).await;
         }
 
         let has_recovered = self.is_whole() && self.recorder().pending() == 0 && ended.read_back.has_all(partitions);
         ended.healed.bound = if has_recovered { healed.bound.min(self.now() - healed.at) } else { healed.bound };
+    }
+
+    /// Waits for transactions that are slow to commit or abort. A cluster can look whole before its leaders accept
+    /// markers, so each transaction gets as much time as a recovery.
+    async fn await_transactions(&mut self, healed: Healed) {
+        while self.is_whole() {
+            let now = self.now();
+            let overdue = lock(&self.stage.watch).auditor.as_mut().and_then(|it| it.last_overdue_transaction(now));
+            let Some(prepared_at) = overdue else { return };
+            if now >= prepared_at.max(healed.at) + healed.bound.min(RECOVERY_MAX) {
+                return;
+            }
+            instrument::sometimes!("transaction_awaited_at_the_end");
+            self.stage.driver.wait_until((now + ending::RECOVERY_POLL_INTERVAL).0).await;
+        }
     }
 
     /// Those of these partitions that have changed since their last reading began.

@@ -51,7 +51,8 @@ check::reasons! {
     DOWN: Exemption = "node-cannot-start", "the replica's broker cannot start because its disk is corrupt";
 }
 
-/// A transaction may time out just before the run ends. Its markers and its last state take at most this long.
+/// A transaction may time out just before the run ends. The run waits only for those that have been prepared for
+/// this long.
 const COMPLETION_TIME: Duration = Duration::from_secs(1);
 
 /// The last record of a transactional id.
@@ -79,6 +80,40 @@ pub fn judge(run: &RunEnd, model: &Model, facts: &Facts<'_>, tallies: &mut Talli
             }
         }
     }
+}
+
+/// When the last of those transactions was prepared that would count as hanging if the run ended now.
+pub fn last_overdue_transaction(model: &Model, now: Time) -> Option<Time> {
+    let mut last = None;
+    for process in model.hosts.values().filter_map(|host| host.process.as_ref()) {
+        for (partition, coordinator) in &process.coordinators {
+            let Some(replica) = model.replica(process.node, partition) else { continue };
+            for decision in coordinator.decisions.values() {
+                if decision.completion.is_some_and(|offset| offset < replica.current_high_watermark()) {
+                    continue;
+                }
+                let prepared_at = preparation_time(model, partition, decision.offset);
+                last = last.max(prepared_at.filter(|at| *at + COMPLETION_TIME <= now));
+            }
+        }
+    }
+    last
+}
+
+/// When the PrepareCommit or PrepareAbort record at this offset was first appended. While its append still waits for
+/// an fsync, the record is in the file already, and counts from when the coordinator wrote it.
+fn preparation_time(model: &Model, partition: &TopicPartition, offset: Offset) -> Option<Time> {
+    let log = model.committed_log(partition);
+    let batch = log.and_then(|log| log.first_seen.range(..=(offset, LeaderEpoch(i32::MAX))).next_back());
+    if let Some((_, seen)) = batch
+        && offset <= seen.last
+    {
+        return Some(seen.at);
+    }
+
+    let coordinators = model.hosts.values().filter_map(|host| host.process.as_ref()?.coordinators.get(partition));
+    let mut decisions = coordinators.flat_map(|coordinator| coordinator.decisions.values());
+    decisions.find(|decision| decision.offset == offset).map(|decision| decision.known_at)
 }
 
 /// What a log has of a producer so far.
@@ -202,9 +237,8 @@ impl LogOnDisk<'_> {
 
     /// Whether the record at this offset was appended so late that its transaction had no time to complete.
     fn is_recent(&self, offset: Offset) -> bool {
-        let Some(log) = self.model.committed_log(&self.log.partition) else { return false };
-        let batch = log.first_seen.range(..=(offset, LeaderEpoch(i32::MAX))).next_back();
-        batch.is_some_and(|(_, seen)| offset <= seen.last && seen.at + COMPLETION_TIME > Time(self.facts.run.ended_ns))
+        let prepared_at = preparation_time(self.model, &self.log.partition, offset);
+        prepared_at.is_some_and(|at| at + COMPLETION_TIME > Time(self.facts.run.ended_ns))
     }
 
     fn states(&self, tallies: &mut Tallies) {

@@ -16,7 +16,8 @@ pub struct Decision {
     /// That of its record.
     pub offset: Offset,
     pub producer: i64,
-    known_at: Time,
+    /// When the coordinator wrote or read its record.
+    pub known_at: Time,
     /// The offset of the metadata that the process had then.
     pub metadata: Offset,
     /// The partitions that have not confirmed their marker, with how often it was sent.
