@@ -215,15 +215,13 @@ fn kept_symptoms(case: &Case) -> String {
     Vec::from_iter(lines).join("\n")
 }
 
-/// Drops the earliest steps, and then the last evidence, until the diagnosis fits. The first violation always stays.
+/// Drops the least important steps, and then the last evidence, until the diagnosis fits. The first violation always stays.
 fn brief_text(diagnosis: &Diagnosis, style: Style) -> String {
     let mut shown = diagnosis.clone();
     let mut note = "";
     while shown.text(style).lines().count() > DIAGNOSIS_LINES {
         note = "  shortened; the page has all steps and evidence\n";
-        if let Some(index) = shown.failure.story.iter().position(|step| !step.first_wrong) {
-            shown.failure.story.remove(index);
-        } else if shown.failure.evidence.pop().is_none() {
+        if !shown.drop_least_important_step() && shown.failure.evidence.pop().is_none() {
             break;
         }
     }

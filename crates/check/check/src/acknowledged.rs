@@ -53,6 +53,7 @@ fn gone(run: &Run<'_>, send: SendRef<'_>, offset: Offset, found: Option<Value>) 
     let mut violation = Violation::of(GONE)
         .about_offsets([offset])
         .about_times([send.done_ns])
+        .found_at_end()
         .with(
             "record",
             format!(

@@ -18,13 +18,20 @@ pub enum Clue<'a> {
     Record { partition: Option<&'a str>, offset: i64 },
     /// Skipped offsets of the violation's partition.
     Gap(Range<i64>),
+    /// Only the final state shows the violation. The violation's own time is that of an earlier, correct step.
+    FoundAtEnd,
 }
+
+const FOUND_AT_END: &str = "end";
 
 impl<'a> Clue<'a> {
     /// Decodes an evidence line. Returns `None` if the line is not a clue.
     pub fn decode(label: &str, text: &'a str) -> Option<Self> {
         if label != CLUE_LABEL {
             return None;
+        }
+        if text == FOUND_AT_END {
+            return Some(Self::FoundAtEnd);
         }
         let mut parts = text.splitn(3, ' ');
         let kind = parts.next()?;
@@ -47,6 +54,12 @@ impl Violation {
             self = self.with(CLUE_LABEL, format!("time {at_ns}"));
         }
         self
+    }
+
+    /// Notes that only the final state shows the violation.
+    #[must_use]
+    pub fn found_at_end(self) -> Self {
+        self.with(CLUE_LABEL, FOUND_AT_END)
     }
 
     /// Makes the failure timeline follow these records of the violation's partition.

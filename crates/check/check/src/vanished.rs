@@ -49,6 +49,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 let mut violation = Violation::of(READ_RECORD_GONE)
                     .about_offsets([read.offset])
                     .about_times([read.at_ns])
+                    .found_at_end()
                     .with("record", format!("{partition} offset {}", read.offset.0))
                     .with("read", format!("by {client} at {}", Seconds(read.at_ns)))
                     .with("missing", format!("from the final read-back, which ends at {}", end.0));

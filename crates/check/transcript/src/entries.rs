@@ -182,6 +182,7 @@ pub struct LogLine {
     pub host: Arc<str>,
     /// Whether it is a warning or an error.
     pub is_warning: bool,
+    pub is_error: bool,
     /// Its level, message and fields.
     pub text: String,
 }

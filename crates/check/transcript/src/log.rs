@@ -11,7 +11,7 @@ use tracing::{Event, Level, Metadata, Subscriber};
 
 pub enum LoggedLine {
     Line {
-        is_warning: bool,
+        level: Level,
         text: String,
     },
     /// A task unwinds out of this span.
@@ -63,10 +63,7 @@ impl<F: Fn(LoggedLine) + Send + Sync + 'static> Subscriber for Log<F> {
         let mut text = Text::default();
         event.record(&mut text);
         let level = *event.metadata().level();
-        (self.take)(LoggedLine::Line {
-            is_warning: level <= Level::WARN,
-            text: format!("{level} {}{}", text.0, text.1).replace('\n', " "),
-        });
+        (self.take)(LoggedLine::Line { level, text: format!("{level} {}{}", text.0, text.1).replace('\n', " ") });
     }
 
     fn enter(&self, _: &Id) {}

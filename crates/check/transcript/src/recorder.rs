@@ -65,9 +65,11 @@ impl Recorder {
             let mut state = lock(&state);
             match logged {
                 LoggedLine::Line { .. } if at_ns > state.until_ns => {}
-                LoggedLine::Line { is_warning, text } => {
+                LoggedLine::Line { level, text } => {
                     let at = state.next(at_ns);
-                    state.transcript.log.push(LogLine { at, host, is_warning, text });
+                    let is_warning = level <= tracing::Level::WARN;
+                    let is_error = level == tracing::Level::ERROR;
+                    state.transcript.log.push(LogLine { at, host, is_warning, is_error, text });
                 }
                 LoggedLine::Unwound(span) => state.unwound.push(span),
             }

@@ -25,8 +25,7 @@ pub fn summary(result: &RunResult, diagnosis: Option<&Diagnosis>, style: Style, 
 
 /// The one-screen form of the report.
 pub fn screen(played: &RecordedRun, diagnosis: Option<&Diagnosis>, style: Style) -> Screen {
-    let failure = diagnosis.map(|diagnosis| (diagnosis.check.as_str(), &diagnosis.failure));
-    screen::of_run(&played.result, &played.plan, failure, style)
+    screen::of_run(&played.result, &played.plan, diagnosis.map(Diagnosis::for_screen), style)
 }
 
 /// The verdict, the run and the reason in one line.

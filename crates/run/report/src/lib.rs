@@ -35,6 +35,7 @@ pub use measure::step_loads::StepLoad;
 pub use measure::usage::{PredictionError, ResourceRow, Usage, WorkRow};
 pub use measure::{acks, controllers, gauges, meters, operations, outage, played, racks, removals, smooth, users};
 pub use render::files::{env_json, files, seconds, trace_line};
+pub use render::headline::harm::describe_client_impact;
 pub use render::headline::{Headline, KeyMetric};
 pub use render::plot::cluster as cluster_plot;
 pub use render::terminal::findings::CheckedHistory;
@@ -56,6 +57,7 @@ pub use result::programs::{
 pub use result::real_target::RealTarget;
 pub use result::reduction::{Reduction, Source, WindowRow};
 pub use result::simulation_mode::SimulationMode;
+pub use result::step_rank::StepRank;
 pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, CrashKind, EventCount, LossRow, ProcessCrash, ReachRow,
     RunResult, SkippedRow, SloRow, SloVerdict, StoryRow, StuckRow, ViolationRow,

@@ -73,6 +73,11 @@ pub fn broad_checks() -> impl Iterator<Item = &'static str> {
     CHECKS.iter().filter(is_broad).filter(|it| !Check::is_of_share_groups(it.id)).map(|check| check.slug)
 }
 
+/// Whether the check with this id reads what the clients sent and received.
+pub fn reads_client_history(id: &str) -> bool {
+    Check::of(id).is_some_and(|check| check.inputs.contains(&Input::Clients))
+}
+
 /// All reasons for which a check exempts an item or leaves it unchecked, sorted by id.
 pub fn reasons() -> Vec<DocumentedReason> {
     let mut reasons = [check::catalog::REASONS, audit::catalog::REASONS].concat().concat();

@@ -177,7 +177,10 @@ fn described(by: &Transaction, mut violation: Violation) -> Violation {
         (..0, _) => outcome,
         (id, epoch) => format!("{id} in epoch {epoch} {outcome}"),
     };
-    violation.at_ns = violation.at_ns.or(by.asked_ns).or(Some(by.began_ns));
+    if violation.at_ns.is_none() {
+        violation.at_ns = by.asked_ns.or(Some(by.began_ns));
+        violation = violation.found_at_end();
+    }
     violation
         .about_times([by.began_ns])
         .about_times(by.committed_ns.or(by.asked_ns))

@@ -195,7 +195,7 @@ fn screen(
     for (index, find) in finds.iter().enumerate() {
         match find.diagnosis() {
             Some(diagnosis) if index == 0 => {
-                add_failure(&mut screen, (&diagnosis.check, &diagnosis.failure));
+                add_failure(&mut screen, &diagnosis.for_screen());
                 screen.add_labelled(Priority::Decisive, "cases", &find.cases());
             }
             _ => {

@@ -12,6 +12,7 @@ pub(crate) mod programs;
 pub(crate) mod real_target;
 pub(crate) mod reduction;
 pub(crate) mod simulation_mode;
+pub(crate) mod step_rank;
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! A failure timeline follows the thing that broke and names the first violation; `replay` shows more of that thing.
 
-use crate::cli::support::Workdir;
+use crate::cli::support::{PLANT, Workdir};
 use crate::messages::message;
 
 /// Runs a scenario with an injected bug, whose report must have all these phrases. Lines may break anywhere.
@@ -13,6 +13,56 @@ fn tells(workdir: &Workdir, run: &str, phrases: &[&str]) {
             assert!(joined.contains(phrase), "no `{phrase}` in\n{text}");
         }
     }
+}
+
+/// With each of three seeds, the first screen, `summary.txt` and the HTML report have these phrases in this order.
+#[track_caller]
+fn first_screens_have(run: &str, phrases: &[&str]) {
+    let workdir = Workdir::new();
+    for seed in 1..=3 {
+        let screen = workdir.screen(&format!("run {run} --seed {seed} --out ."), 1, 50);
+        for text in [screen, workdir.read("latest/summary.txt")] {
+            let joined = text.split_whitespace().collect::<Vec<_>>().join(" ");
+            let mut rest = joined.as_str();
+            for phrase in phrases {
+                let Some((_, after)) = rest.split_once(phrase) else { panic!("no `{phrase}` in its place in\n{text}") };
+                rest = after;
+            }
+        }
+        assert!(workdir.read("latest/report.html").contains(r#"["harm","#));
+    }
+}
+
+#[test]
+fn the_timeline_reaches_a_harm_that_follows_another_violation() {
+    let phrases = ["rule committed-first/verification", "harm yes, ", "<- first violation", "client harm: "];
+    first_screens_have("hanging-transaction --plant late_produce_hangs_txn", &phrases);
+}
+
+#[test]
+fn harm_is_denied_only_if_the_clients_history_was_checked() {
+    let run = "canary --plant vote_not_persisted --set cluster.controllers=3 --set timeline.faults=[]";
+    first_screens_have(run, &["faults none had an effect", "harm no check found", "clients 0 of 35 operations failed"]);
+    first_screens_have(&format!("{run} --set timeline.fail_fast=true"), &["harm unknown: fail_fast stopped the run"]);
+}
+
+#[test]
+fn old_bit_rot_and_the_replicas_warnings_precede_routine_requests() {
+    // Only data that has reached the disk can rot, and a clean shutdown flushes the log.
+    let flush = "{at='1s',stop='b1',restart_after='100ms'}";
+    let rot = "{at='4s',bit_rot='b1',files='orders-0/*.log',share='100%',restart_after='100ms'}";
+    let isolate = "{at='14s',isolate='follower(orders/0)',for='5500ms'}";
+    let power_off = "{at='16.5s',power_off='leader(orders/0)',restart_after='200ms'}";
+    let timeline = format!(
+        "--set timeline.phases=[{{name='steady',for='20s'}}] --set timeline.faults=[{flush},{rot},{isolate},{power_off}]"
+    );
+    let phrases = [
+        "harm yes, ",
+        "bit_rot corrupts orders-0/00000000000000000000.log",
+        "<- first violation",
+        "log: WARN truncating",
+    ];
+    first_screens_have(&format!("canary --plant {PLANT} --set expect.keep=nothing {timeline}"), &phrases);
 }
 
 #[test]

@@ -14,7 +14,7 @@ fn a_failed_run_has_a_failure_timeline_a_page_and_a_token() {
     for words in ["ack orders/0", "power_off b", "<- first violation"] {
         assert!(printed.contains(words), "no `{words}` in\n{printed}");
     }
-    assert!((5..=13).contains(&workdir.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));
+    assert!((5..=20).contains(&workdir.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));
 
     let page = workdir.read("latest/report.html");
     assert!(!page.contains("<b>") && !page.contains("src="));

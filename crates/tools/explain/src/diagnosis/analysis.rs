@@ -6,6 +6,7 @@ use protocol::run_time::Time;
 use report::story_time;
 use transcript::Moment;
 
+use super::affected::Affected;
 use super::candidates::Candidates;
 use super::first_violation;
 use super::first_violation::step::FirstViolation;
@@ -20,7 +21,7 @@ const HISTORY_LINES: usize = 16;
 /// Those that it has of the messages before a step that a check has named.
 const STEP_LINES: usize = 5;
 /// The time of a client's failure may be that of its request, whose response comes up to so much later.
-const RESPONSE_TIME: Duration = Duration::from_secs(1);
+pub const RESPONSE_TIME: Duration = Duration::from_secs(1);
 
 pub struct Analysis<'a> {
     run: &'a RunIndex<'a>,
@@ -36,6 +37,7 @@ pub struct Analysis<'a> {
 
 pub struct Findings {
     pub evidence: Vec<(String, String)>,
+    /// The most important first.
     pub lines: Vec<Line>,
     /// A first violation that the check does not know.
     pub wrong: Option<Moment>,
@@ -78,6 +80,12 @@ impl<'a> Analysis<'a> {
             self.subject.hosts = vec![host];
             self.subject.partition = Some(log);
         }
+    }
+
+    /// The logs and nodes of the failure, which happened `at`. `more_hosts` are affected besides the subject's.
+    pub fn affected(&mut self, more_hosts: &[&str], at: Moment) -> Affected {
+        let coordinated = self.group.take().into_iter().chain(self.transaction.take()).collect();
+        Affected::of(self.run, &self.subject, coordinated, more_hosts, at)
     }
 
     /// `is_checked_by_rule`: whether a rule has checked the response itself, and not what it returned.

@@ -6,9 +6,9 @@ use history::{Send, SendRef, Transaction};
 use protocol::{ApiKey, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
-use transcript::{Exchange, LogLine, Moment};
+use transcript::{Exchange, LogLine, Message, Moment};
 
-use super::line::{Class, Line, Series};
+use super::line::{Class, Line, Series, fetches_offset};
 use super::run_index::{END, RunIndex};
 use super::subject::{Kind, Subject};
 use crate::focus::Focus;
@@ -20,6 +20,7 @@ const PLACES_MAX: usize = 2;
 /// The requests that name a partition only in passing.
 const IN_PASSING: &[ApiKey] = &[
     ApiKey::Metadata,
+    ApiKey::CreateTopics,
     ApiKey::OffsetCommit,
     ApiKey::OffsetFetch,
     ApiKey::TxnOffsetCommit,
@@ -71,7 +72,7 @@ impl<'a> Candidates<'a> {
             }
             _ => {}
         }
-        self.add_host_warnings();
+        self.add_host_events();
     }
 
     /// The requests and records of a group or a transactional id, and what happened to the log of its coordinator.
@@ -138,7 +139,7 @@ impl<'a> Candidates<'a> {
             .extend(cleanings.map(|it| Line::of_cleaning(it, offsets, Class::Cleaning).in_series("compacts", "")));
     }
 
-    /// Elections, truncations, restarts and log lines. Without `all`, those of followers are left out.
+    /// Elections, truncations, restarts and INFO lines. Without `all`, those of followers are left out.
     fn add_transitions(&mut self, focus: &Focus, all: bool) {
         let run = self.run;
         for event in focus.logs.iter().flat_map(|log| run.events_of(log)).filter(|it| focus.has_event(it)) {
@@ -157,6 +158,7 @@ impl<'a> Candidates<'a> {
                 | Observation::Truncating { .. }
                 | Observation::ReplicaAssigned { .. } => continue,
                 Observation::Served { .. } if self.subject.kind == Kind::Waiting => continue,
+                Observation::Served { .. } if is_named => line(Class::Routine).in_series("serves", ""),
                 Observation::Isr { .. } => {
                     let line = line(Class::Transition);
                     Line { series: Some(Series { name: line.text.clone(), outcome: String::new() }), ..line }
@@ -178,7 +180,7 @@ impl<'a> Candidates<'a> {
         // Other lines say the same as those about cleanings and the ISR.
         let is_news = |text: &str| !["log cleaned", "in-sync replicas", "DEBUG"].iter().any(|it| text.contains(it));
         let is_worth = |line: &LogLine| {
-            line.is_warning || (is_news(&line.text) && (focus.only().is_empty() || (all && self.is_named(&line.host))))
+            !line.is_warning && is_news(&line.text) && (focus.only().is_empty() || (all && self.is_named(&line.host)))
         };
         let log = run.transcript.log.iter().filter(|it| is_worth(it) && focus.has_log(it));
         let lines: Vec<Line> = log.map(Line::of_log).collect();
@@ -191,9 +193,7 @@ impl<'a> Candidates<'a> {
         for exchange in self.run.transcript.exchanges.iter().filter(|it| !IN_PASSING.contains(&it.api)) {
             let is_named = self.subject.may_involve(&exchange.from) || self.subject.may_involve(&exchange.to);
             if is_named && focus.has_exchange(exchange) {
-                let is_of_client = node_id(&exchange.from).is_none() && !self.is_named(&exchange.from);
-                let is_routine = is_of_client && matches!(exchange.api, ApiKey::Fetch | ApiKey::ListOffsets);
-                let class = if is_routine { Class::Routine } else { Class::Message };
+                let class = if is_routine_request(exchange, focus.only()) { Class::Routine } else { Class::Message };
                 self.lines.push(Line::of_exchange(exchange, focus.only(), class));
             }
         }
@@ -212,20 +212,19 @@ impl<'a> Candidates<'a> {
         for exchange in &run.transcript.exchanges {
             let Some(answer) = exchange.response.as_ref().and_then(|it| it.content.part(partition)) else { continue };
             let asked = exchange.request.content.part(partition);
-            match (exchange.api, asked.map(|it| it.batches()), answer.batches()) {
-                (ApiKey::Produce, Some([batch]), _) if answer.error().is_none() => {
+            match (exchange.api, asked.map(|it| it.batches())) {
+                (ApiKey::Produce, Some([batch])) if answer.error().is_none() => {
                     let base = answer.number("offset").unwrap_or(-1);
                     if (base..base + i64::from(batch.records)).contains(&offset) {
                         self.lines.push(Line::of_exchange(exchange, only, Class::Pinned));
                     }
                 }
-                (ApiKey::Fetch, _, batches @ [.., last]) if self.is_new_reader(exchange, &readers) => {
-                    let from = asked.and_then(|it| it.number("offset")).unwrap_or(batches[0].base);
-                    if (from..=last.last).contains(&offset) {
-                        let class = if *exchange.from == *READER { Class::Message } else { Class::Pinned };
-                        self.lines.push(Line::of_exchange(exchange, only, class));
-                        readers.push(&*exchange.from);
-                    }
+                (ApiKey::Fetch, _)
+                    if self.is_new_reader(exchange, &readers) && fetches_offset(exchange, partition, offset) =>
+                {
+                    let class = if *exchange.from == *READER { Class::Message } else { Class::Pinned };
+                    self.lines.push(Line::of_exchange(exchange, only, class));
+                    readers.push(&*exchange.from);
                 }
                 _ => {}
             }
@@ -291,12 +290,10 @@ impl<'a> Candidates<'a> {
         self.add_transitions(&Focus::partition(partition.clone()), false);
     }
 
-    /// The warnings and errors of the hosts that a failure names, and the ends of their processes.
-    fn add_host_warnings(&mut self) {
+    /// The ends of the processes that a failure names. For a crash without a subject, also what the process received.
+    fn add_host_events(&mut self) {
         let Self { run, subject, .. } = *self;
-        let warnings = run.transcript.log.iter().filter(|it| it.is_warning && self.is_named(&it.host));
-        let is_general = |text: &str| !text.contains("partition=") || subject.partition.is_none();
-        let mut lines: Vec<Line> = warnings.filter(|it| is_general(&it.text)).map(Line::of_log).collect();
+        let mut lines = Vec::new();
         for event in &run.events {
             let is_shown = match &event.what {
                 Observation::ProcessEnded { how, .. } => *how != ProcessEnd::Panicked && self.is_named(&event.host),
@@ -324,6 +321,12 @@ impl<'a> Candidates<'a> {
         }
         self.lines.extend(lines);
     }
+}
+
+/// Whether a request is one that is sent all the time, and its response has no error and no divergence.
+fn is_routine_request(exchange: &Exchange, only: &[TopicPartition]) -> bool {
+    let is_notable = |response: &Message| response.content.error(only).is_some() || response.content.has("diverging");
+    matches!(exchange.api, ApiKey::Fetch | ApiKey::ListOffsets) && !exchange.response.as_ref().is_some_and(is_notable)
 }
 
 /// What must stay the same for events of one kind to count as repetitions.

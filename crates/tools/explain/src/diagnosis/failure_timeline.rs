@@ -7,7 +7,6 @@
 use std::time::Duration;
 
 use audit::event::{Stamped, describe, is_milestone, partition_of};
-use history::hosts::partition_of_file;
 use history::topics::named;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -20,6 +19,7 @@ use transcript::words;
 
 use super::acknowledgement;
 use super::run_index::RunIndex;
+use super::steps::WORLD;
 use super::subject::Subject;
 
 /// The fewest lines of a failure timeline, if so much has happened.
@@ -29,7 +29,7 @@ const MAX_LINES: usize = 8;
 const RECENT: Duration = Duration::from_secs(10);
 
 /// The failure timeline of `root`, the earliest failure, which happened at `at`. `shown` is the failure that heads the
-/// report; it may be the same. The lines are in no order.
+/// report; it may be the same. The most important line comes first.
 pub fn select(
     run: &RunIndex<'_>,
     root: &ViolationRow,
@@ -41,7 +41,8 @@ pub fn select(
     let event = |id: Option<u64>| events.iter().copied().find(|event| Some(event.id) == id);
     let before = |it: &&Stamped| root.first_wrong.map_or(Time(it.at_ns) <= at, |id| it.id < id);
     let past = &events[..events.partition_point(before)];
-    let faults = result.measured.faults.iter().map(|row| &row.span);
+    // A disk fault that names a file has a line of its own.
+    let faults = result.measured.faults.iter().map(|row| &row.span).filter(|span| !run.names_file(span));
     let mut story = FailureTimeline {
         past,
         ends: past.iter().copied().filter(|event| matches!(event.what, Observation::ProcessEnded { .. })).collect(),
@@ -87,6 +88,12 @@ pub fn select(
     story.lines
 }
 
+/// A fault, with its length if it had ended by `at_ns`.
+pub fn describe_fault(FaultSpan { what, start_ns, end_ns, .. }: &FaultSpan, at_ns: u64) -> String {
+    let has_ended = start_ns < end_ns && *end_ns <= at_ns;
+    if has_ended { format!("{what}, for {}", duration(end_ns - start_ns)) } else { what.clone() }
+}
+
 fn row(event: &Stamped) -> StoryRow {
     let host = event.host.to_string();
     let text = describe(&event.what);
@@ -94,7 +101,7 @@ fn row(event: &Stamped) -> StoryRow {
 }
 
 fn of_world(at: Time, text: String) -> StoryRow {
-    StoryRow { at_ns: at.0, host: "world".to_owned(), text, first_wrong: false, id: 0, by_check: false }
+    StoryRow { at_ns: at.0, host: WORLD.to_owned(), text, first_wrong: false, id: 0, by_check: false }
 }
 
 struct FailureTimeline<'a> {
@@ -150,23 +157,8 @@ impl<'a> FailureTimeline<'a> {
         self.ends.iter().any(|end| end.host == opened.host && end.id < opened.id)
     }
 
-    /// The last operation of a disk that failed, the last message that was struck, and the last end of a process.
+    /// The last message that a fault has hit, and the last end of a process.
     fn add_last_failures(&mut self) {
-        let disk = self.last(&|story, event| match &event.what {
-            Observation::DiskFault { path, .. } if story.is_involved(&event.host) => {
-                story.partition.as_ref().zip(partition_of_file(path)).is_none_or(|(own, other)| *own == named(&other))
-            }
-            _ => false,
-        });
-        if let Some(event @ Stamped { what: Observation::DiskFault { fault, path, .. }, .. }) = disk {
-            let text = match fault.as_str() {
-                "fsync_error" => format!("an fsync of {path} fails (fsync_error)"),
-                "write_error" => format!("a write to {path} fails (write_error)"),
-                _ => describe(&event.what),
-            };
-            self.faults.retain(|span| span.kind != *fault);
-            self.add(StoryRow { text, ..row(event) });
-        }
         let message = self.last(&|story, event| match &event.what {
             Observation::FaultStruck { what, .. } => {
                 Time(event.at_ns) >= story.recent && words(what).any(|word| story.is_involved(word))
@@ -213,11 +205,9 @@ impl<'a> FailureTimeline<'a> {
     }
 
     fn add_fault(&mut self, index: usize) {
-        let FaultSpan { what, start_ns, end_ns, .. } = self.faults.remove(index);
-        let has_ended = start_ns < end_ns && Time(*end_ns) <= self.at;
-        let text = if has_ended { format!("{what}, for {}", duration(end_ns - start_ns)) } else { what.clone() };
-        self.add(of_world(Time(*start_ns), text));
-        self.faults.retain(|span| span.what != *what);
+        let fault = self.faults.remove(index);
+        self.add(of_world(Time(fault.start_ns), describe_fault(fault, self.at.0)));
+        self.faults.retain(|span| span.what != fault.what);
     }
 
     /// The hosts that were frozen at `since`, so that the core had to recover without them.

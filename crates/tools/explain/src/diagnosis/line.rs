@@ -12,7 +12,7 @@ use transcript::{Cleaning, Exchange, LogLine, Moment, Written};
 
 use super::run_index::{moment, time};
 
-/// The line of a response that took longer says when its request was sent.
+/// If a response or the commit of a record takes longer, its line has both times.
 const SLOW: Duration = Duration::from_millis(100);
 
 /// Lines compete with those of their own class. Its number says how fast they lose with their distance.
@@ -57,7 +57,11 @@ impl Line {
     }
 
     pub fn of_written(record: &Written, class: Class) -> Self {
-        Self::new(record.at, &record.host, record.text(), class)
+        let mut text = record.text();
+        if let Some(committed) = record.committed.filter(|at| time(*at) - time(record.at) > SLOW) {
+            text += &format!("; committed only at {}", story_time(committed.at_ns));
+        }
+        Self::new(record.at, &record.host, text, class)
     }
 
     pub fn of_cleaning(cleaning: &Cleaning, offsets: &[i64], class: Class) -> Self {
@@ -121,7 +125,15 @@ impl Line {
     }
 }
 
-/// At most `most` lines beside the pinned ones. The first of the `anchors` matters most.
+/// Whether the response to a Fetch has the record at `offset`, or takes the fetcher past that offset.
+pub fn fetches_offset(fetch: &Exchange, partition: &TopicPartition, offset: i64) -> bool {
+    let Some(response) = fetch.response.as_ref().and_then(|it| it.content.part(partition)) else { return false };
+    let batches @ [.., last] = response.batches() else { return false };
+    let requested = fetch.request.content.part(partition).and_then(|it| it.number("offset"));
+    (requested.unwrap_or(batches[0].base)..=last.last).contains(&offset)
+}
+
+/// At most `most` lines beside the pinned ones, the most important first. The first of the `anchors` matters most.
 pub fn choose(mut lines: Vec<Line>, anchors: &[Moment], most: usize) -> Vec<Line> {
     lines.stable_sort_by_key(|line| (line.at, line.class));
     lines.dedup_by(|line, known| line.at == known.at && line.host == known.host);

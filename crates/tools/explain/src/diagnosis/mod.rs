@@ -2,34 +2,45 @@
 //!
 //! The run is played again for its transcript. `subject` finds what broke, and `analysis` follows it: `first_violation`
 //! finds the step that broke it, `stall` where it is stuck, `candidates` all that happened to it, and `line` chooses
-//! from that. `failure_timeline` adds the faults, and `crash` the evidence of a panic.
+//! from that. `failure_timeline` adds the faults, `trouble` the warnings and disk faults of the `affected` nodes, `harm`
+//! what clients saw, and `crash` the evidence of a panic. `steps` merges them, each with a rank for short output.
 
 mod acknowledgement;
+mod affected;
 mod analysis;
 mod candidates;
 mod crash;
 mod failure_timeline;
 mod first_violation;
+mod harm;
 mod line;
 mod run_index;
 mod stall;
+mod steps;
 mod subject;
+mod trouble;
 
 use std::time::Duration;
 
-use collections::StableSort;
 use protocol::run_time::Time;
-use report::{CheckOutcome, RunResult, StoryRow, Style, ViolationRow, failure_text, shell_word, story_time};
+use report::screen::Failure;
+use report::{
+    CheckOutcome, RunResult, StepRank, StoryRow, Style, ViolationRow, describe_client_impact, failure_text, shell_word,
+    story_time,
+};
 use serde::{Deserialize, Serialize};
+use sim::catalog::NamedRule;
 use transcript::Moment;
 
 use crate::focus::{Focus, GROUP, TRANSACTION, parse_partition};
 use crate::played::RecordedRun;
-use analysis::{Analysis, Findings};
+use analysis::{Analysis, Findings, RESPONSE_TIME};
 use crash::CrashContext;
+use harm::TaggedViolation;
 use line::{Class, Line};
 use report::symptom::{CRASH, LOSS, PROGRESS, Symptom, symptoms};
 use run_index::{RunIndex, time};
+use steps::{CLIENT, Steps, moment_of};
 use subject::{Kind, Subject};
 
 /// How long a transcript goes on after the failure.
@@ -41,8 +52,6 @@ const OF_METADATA: &[&str] = &["isr-sound", "metadata-same"];
 
 /// The check whose rules evaluate single responses.
 const OF_CONDUCT: &str = "api-conduct";
-/// Stands for the host of a first violation of which a check knows only when a client saw it.
-const CLIENT: &str = "client";
 
 /// The explanation of a violated guarantee or a crash, with the fields of `failure.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -51,6 +60,9 @@ pub struct Diagnosis {
     pub check: String,
     /// Its time is that of the first violation, or else that at which the failure showed.
     pub failure: ViolationRow,
+    /// The rank of each step of the failure's timeline. Empty if the timeline was not ranked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    ranks: Vec<StepRank>,
     /// The options with which `simctl replay` shows more, each behind a blank.
     #[serde(default)]
     pub replay: String,
@@ -80,14 +92,11 @@ impl Diagnosis {
             && (result.blames_program() || result.real.is_some())
         {
             // The checker of programs has told the failure timeline, and a run on real brokers cannot be played again.
-            let mut diagnosis = Self {
-                check: check.slug.clone(),
-                failure: violation.clone(),
-                replay: String::new(),
-                command_places: Default::default(),
-                scope: Scope::default(),
-            };
+            let mut diagnosis = Self::new(check.slug.clone(), violation.clone(), String::new());
             diagnosis.name_rule(symptoms.iter().find(|symptom| symptom.check == check.slug)?);
+            if !result.blames_program() {
+                diagnosis.add_harm(played);
+            }
             return Some(diagnosis);
         }
         let (first, later) = symptoms.split_first()?;
@@ -116,7 +125,7 @@ impl Diagnosis {
         let until = root.at_ns.map_or(Time::NEVER, Time) + AFTER_FAILURE;
         played.transcribe(until.0);
         let command_places = played.result.command_places.clone().unwrap_or_default();
-        let mut diagnosis = Self { check, failure, replay: String::new(), command_places, scope: Scope::default() };
+        let mut diagnosis = Self::new(check, failure, command_places);
         diagnosis.tell(&RunIndex::of(played), &first.check, root);
         if first.check == CRASH {
             let later = later.iter().map(|it| ("later".to_owned(), format!("{} — {}", it.check, it.claim)));
@@ -124,7 +133,19 @@ impl Diagnosis {
         } else {
             diagnosis.name_rule(first);
         }
+        diagnosis.add_harm(played);
         Some(diagnosis)
+    }
+
+    fn new(check: String, failure: ViolationRow, command_places: String) -> Self {
+        Self { check, failure, ranks: Vec::new(), replay: String::new(), command_places, scope: Scope::default() }
+    }
+
+    /// Ends the evidence with whether a client was harmed, and with what else the clients experienced.
+    fn add_harm(&mut self, played: &RecordedRun) {
+        let harm = harm::describe(&played.result, &self.check, played.plan.fail_fast);
+        self.failure.evidence.push(("harm".to_owned(), harm));
+        self.failure.evidence.extend(describe_client_impact(&played.result).map(|text| ("clients".to_owned(), text)));
     }
 
     /// Begins the evidence with the rule that broke first, and with the first violation if that rule saw one.
@@ -137,6 +158,12 @@ impl Diagnosis {
             _ => fingerprint.to_string(),
         };
         self.failure.evidence.insert(0, ("rule".to_owned(), text));
+
+        let rule = NamedRule::find(&fingerprint.rule).filter(|rule| !rule.is_of_user());
+        if let Some(rule) = rule.filter(|rule| !rule.declaration.doc.is_empty()) {
+            let explanation = Vec::from_iter(rule.declaration.doc.split_whitespace()).join(" ");
+            self.failure.evidence.insert(1, (String::new(), explanation));
+        }
     }
 
     /// Adds the failure timeline of `root`, the earliest failure, which `check` has found.
@@ -174,14 +201,32 @@ impl Diagnosis {
         }
         let Findings { evidence, lines, wrong, at } = analysis.findings(check == OF_CONDUCT);
         let frame = failure_timeline::select(run, &root, &self.failure, time(at), &analysis.subject);
+        let failed_at = wrong.or(shown).unwrap_or(at);
+        let harm = TaggedViolation::find_harm(run.result, &self.check);
+        let wrong_host = lines.iter().find(|line| Some(line.at) == wrong).map(|line| line.host.as_str());
+        let harming_host = harm.as_ref().and_then(TaggedViolation::step).map(|step| step.host.as_str());
+        let affected = analysis.affected(&Vec::from_iter(wrong_host.into_iter().chain(harming_host)), failed_at);
+
+        let mut steps = rank_steps(frame, lines, wrong);
+        let noticed = time(shown.unwrap_or(failed_at).max(failed_at));
+        let mut until = noticed + RESPONSE_TIME;
+        if let Some(harm) = harm {
+            harm.add_steps(run, &mut steps);
+            until = until.max(Time(harm.latest_time(run.result)));
+        }
+        let times = trouble::Times { first_violation: failed_at.at_ns, noticed: noticed.0, until: until.0 };
+        for (line, rank) in trouble::select(run, &affected, times) {
+            steps.add_line(line, rank);
+        }
+
         let failure = &mut self.failure;
         failure.evidence.extend(context.work.into_iter().chain(context.more).chain(evidence));
-        failure.story = merge(frame, lines, wrong);
+        failure.evidence.push(("faults".to_owned(), affected.describe_faults(run, failed_at.at_ns)));
+        (failure.story, self.ranks) = steps.finish();
         failure.first_wrong = wrong.map_or(root.first_wrong, |at| Some(at.id()).filter(|id| *id > 0));
         failure.partition = failure.partition.take().or(analysis.subject.partition.as_ref().map(ToString::to_string));
-        let failed_at = time(wrong.or(shown).unwrap_or(at));
-        failure.at_ns = Some(failed_at.0);
-        self.replay = replay_options(&analysis.subject, failed_at);
+        failure.at_ns = Some(failed_at.at_ns);
+        self.replay = replay_options(&analysis.subject, time(failed_at));
 
         let partition = failure.partition.as_deref().and_then(parse_partition);
         let Subject { places, group, transaction, .. } = analysis.subject;
@@ -198,6 +243,21 @@ impl Diagnosis {
             focuses.extend(name.as_ref().map(|name| Focus::named(label, name, &played.transcript)));
         }
         focuses
+    }
+
+    pub fn for_screen(&self) -> Failure<'_> {
+        Failure::new(&self.check, &self.failure, &self.ranks)
+    }
+
+    /// Shortens the timeline by one step. Returns `false` if only the violation and the harm are left.
+    pub fn drop_least_important_step(&mut self) -> bool {
+        self.ranks = self.for_screen().ranks;
+        let least = self.ranks.iter().copied().enumerate().max_by_key(|(_, rank)| *rank);
+        let Some((index, _)) = least.filter(|(_, rank)| *rank != StepRank::Violation) else { return false };
+
+        self.ranks.remove(index);
+        self.failure.story.remove(index);
+        true
     }
 
     /// The lines for a terminal.
@@ -237,30 +297,34 @@ fn subject_of(run: &RunIndex<'_>, check: &str, root: &ViolationRow, crash: &Cras
     subject
 }
 
-/// Of the lines without an event, a fault stands before the rest of its instant, and any other behind it.
-fn moment_of(row: &StoryRow) -> Moment {
-    if row.id == 0 && row.host != "world" { Moment::end_of(row.at_ns) } else { Moment::of_event(row.at_ns, row.id) }
-}
+/// Merges the frame and the lines of the subject, which both begin with their most important step. `wrong` replaces the
+/// first violation of the frame.
+fn rank_steps(frame: Vec<StoryRow>, lines: Vec<Line>, wrong: Option<Moment>) -> Steps {
+    let mut steps = Steps::default();
+    let (named, others): (Vec<_>, Vec<_>) = frame.into_iter().partition(|row| row.by_check);
+    for row in named {
+        steps.add_row(row, StepRank::Evidence(0));
+    }
+    for (place, row) in others.into_iter().enumerate() {
+        steps.add_row(row, StepRank::Context(place));
+    }
 
-/// The frame and the lines of the subject in their order. `wrong` replaces the first violation of the frame.
-fn merge(frame: Vec<StoryRow>, lines: Vec<Line>, wrong: Option<Moment>) -> Vec<StoryRow> {
-    let is_known = |line: &Line| frame.iter().any(|row| row.id > 0 && row.id == line.at.id());
-    let is_fault =
-        |line: &Line| line.at.id() > 0 && frame.iter().any(|row| row.host == "world" && row.at_ns == line.at.at_ns);
-    let mut rows: Vec<(Moment, StoryRow)> = Vec::new();
+    let mut place = 0;
     for line in lines {
-        if !is_known(&line) && !is_fault(&line) {
-            rows.push((line.at, line.row()));
+        // The event with which a fault takes effect says the same as the fault.
+        if line.at.id() > 0 && Some(line.at) != wrong && steps.has_fault_at(line.at.at_ns) {
+            continue;
         }
+        if line.class != Class::Pinned {
+            place += 1;
+        }
+        steps.add_line(line, StepRank::Context(place));
     }
-    rows.extend(frame.into_iter().map(|row| (moment_of(&row), row)));
-    rows.stable_sort_by_key(|(at, _)| *at);
+
     if let Some(wrong) = wrong {
-        for (at, row) in &mut rows {
-            row.first_wrong = *at == wrong;
-        }
+        steps.move_first_violation(wrong);
     }
-    rows.into_iter().map(|(_, row)| row).collect()
+    steps
 }
 
 fn replay_options(subject: &Subject, at: Time) -> String {

@@ -7,8 +7,10 @@ use history::topics::name_of;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
 use report::RunResult;
+use report::measure::FaultSpan;
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
+use scenario::{Action, Scenario};
 use transcript::{Cleaning, Moment, Transcript, Written};
 
 use crate::focus::{Focus, log_of};
@@ -18,6 +20,7 @@ use crate::played::RecordedRun;
 pub const END: Moment = Moment::end_of(u64::MAX);
 
 pub struct RunIndex<'a> {
+    plan: &'a Scenario,
     pub result: &'a RunResult,
     pub history: &'a History,
     pub transcript: &'a Transcript,
@@ -49,6 +52,7 @@ pub const fn end_of(at: Time) -> Moment {
 impl<'a> RunIndex<'a> {
     pub fn of(played: &'a RecordedRun) -> Self {
         let mut run = Self {
+            plan: &played.plan,
             result: &played.result,
             history: &played.evidence.history,
             transcript: &played.transcript,
@@ -102,6 +106,21 @@ impl<'a> RunIndex<'a> {
     pub fn leads(&self, host: &str, partition: &TopicPartition, at: Moment) -> bool {
         let leaders = self.leaders.get(partition).into_iter().flatten();
         leaders.rev().find(|event| moment(event) <= at).is_some_and(|event| *event.host == *host)
+    }
+
+    /// The faults of the plan that have the label and the kind of this one.
+    pub fn actions_of(&self, span: &FaultSpan) -> Vec<&'a Action> {
+        let lines = self.plan.faults.iter().filter(|line| line.label == span.label);
+        lines.map(|line| &line.action).filter(|action| action.word() == span.kind).collect()
+    }
+
+    /// Whether an event names a file that this fault has hit.
+    pub fn names_file(&self, span: &FaultSpan) -> bool {
+        self.events.iter().any(|event| {
+            matches!(&event.what, Observation::DiskFault { fault, .. } if *fault == span.kind)
+                && (span.start_ns..=span.end_ns).contains(&event.at_ns)
+                && span.hosts.iter().any(|host| **host == *event.host)
+        })
     }
 
     /// Whether the offsets of a partition may belong to several topics.

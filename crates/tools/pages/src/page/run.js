@@ -276,6 +276,7 @@ function whatBroke(result) {
     failure && html("p", { class: "claim" }, `${data.failure.check} — ${failure.claim}`),
     failure ? !data.headline.reason.endsWith(failure.claim) && html("p", {}, data.headline.reason) : html("p", {}, html("strong", {}, data.headline.reason)),
     facts([
+      ["client harm", failure?.evidence.find((/** @type {string[]} */ line) => line[0] === "harm")?.[1]],
       ["first violation", wrong && `at ${instant(wrong.at_ns)} ${wrong.host} ${wrong.text}`],
       failure ? ["also violated", others.map((row) => row.slug).join(", ")] : ["violated", lines(others.map((row) => `${row.slug} — ${row.claim}`))],
       ["not recovered", lines(stuck.filter((row) => !row.allowed).map((row) => `${row.partition ?? "the cluster"}: ${row.why}`))],

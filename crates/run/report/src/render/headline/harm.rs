@@ -3,14 +3,14 @@
 //! Each key metric here appears only if it is not 0. Its note names the worst group or workload, and the cause.
 
 use collections::{SortedSet, StableSort};
-use history::Seconds;
+use history::{Seconds, counted};
 use protocol::ErrorCode;
 
 use super::key_metric::KeyMetric;
-use crate::measure::ReaderRow;
 use crate::measure::lag_trend::LagTrend;
+use crate::measure::{ReaderRow, Totals};
 use crate::result::RunResult;
-use crate::text::format::{count, rate};
+use crate::text::format::{count, duration, rate};
 
 pub(crate) fn key_metrics(result: &RunResult) -> Vec<KeyMetric> {
     let readers = &result.delivery.readers;
@@ -48,6 +48,26 @@ pub(crate) fn key_metrics(result: &RunResult) -> Vec<KeyMetric> {
         metrics.push(KeyMetric { is_bad: false, ..metric });
     }
     metrics
+}
+
+/// What the clients experienced in all phases, whether or not a rule forbids it. `None` if they did nothing.
+pub fn describe_client_impact(result: &RunResult) -> Option<String> {
+    let Totals { offered, errors, .. } = Totals::of(&result.measured.phases);
+    if offered == 0 {
+        return None;
+    }
+
+    let mut phrases = vec![format!("{} of {} operations failed", count(errors), count(offered))];
+    if let Some(outage) = result.outages.iter().max_by_key(|outage| outage.longest_ns) {
+        phrases.push(format!("outage of {} from {:.1}", duration(outage.longest_ns), Seconds(outage.from_ns)));
+    }
+    if result.measured.lost > 0 {
+        phrases.push(format!("{} lost", counted(result.measured.lost, "acknowledged record")));
+    }
+    for metric in key_metrics(result) {
+        phrases.push(format!("{} {}", metric.name, metric.value));
+    }
+    Some(phrases.join("; "))
 }
 
 /// A count above 0, summed over some rows.

@@ -8,7 +8,7 @@ use crate::render::terminal::checks::Checks;
 use crate::render::terminal::notes::say;
 use crate::render::terminal::page::{Style, push};
 use crate::render::terminal::screen::layout::{Priority, Screen, rendered};
-use crate::render::terminal::screen::violation::{add_failure, add_other_violations};
+use crate::render::terminal::screen::violation::{Failure, add_failure, add_other_violations};
 use crate::result::exemption::Exemption;
 use crate::result::not_checked::{NotChecked, obstacles};
 use crate::result::{CheckOutcome, CheckRow, first_violation};
@@ -94,11 +94,11 @@ impl CheckedHistory {
     /// The verdict on `subject`, the first violation, and what could not be checked.
     pub fn screen(&self, subject: &str, style: Style) -> Screen {
         let mut screen = Screen::new(self.verdict, &self.why, subject, style);
-        let failure = first_violation(&self.checks).map(|(check, violation)| (check.slug.as_str(), violation));
-        if let Some(failure) = failure {
+        let failure = first_violation(&self.checks).map(|(check, violation)| Failure::new(&check.slug, violation, &[]));
+        if let Some(failure) = &failure {
             add_failure(&mut screen, failure);
         }
-        add_other_violations(&mut screen, &self.checks, failure.map(|(check, _)| check));
+        add_other_violations(&mut screen, &self.checks, failure.map(|failure| failure.check));
 
         let passed = self.checks.iter().filter(|check| matches!(check.outcome, CheckOutcome::Held { .. }));
         let passed: Vec<&str> = passed.map(|check| check.slug.as_str()).collect();

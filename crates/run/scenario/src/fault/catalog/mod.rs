@@ -70,6 +70,11 @@ impl FaultKind {
         matches!(self.spec().random, Random::Secured(_))
     }
 
+    /// Whether it slows, fails or changes what a disk stores.
+    pub fn is_of_disk(self) -> bool {
+        matches!(self, Self::FailDisk | Self::BadStart) || disk::FAMILY.faults.iter().any(|spec| spec.kind == self)
+    }
+
     /// Whether it changes the voters. Few seeds can, so none of them leaves these words out.
     pub(crate) const fn is_of_voters(self) -> bool {
         matches!(self, Self::AddVoter | Self::RemoveVoter | Self::ReplaceVoter)

@@ -15,11 +15,11 @@ const HEIGHT_WITH_FAILURE: usize = 50;
 /// The most lines of one paragraph.
 const PARAGRAPH_LINES: usize = 4;
 
-/// Blocks get their room in this order, and from top to bottom within one priority.
+/// Blocks get their room in this order. Within one priority they get it by rank, and then from top to bottom.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub enum Priority {
-    /// Never left out: the verdict and the key metrics.
+    /// Never left out: the verdict, and the key metrics or the failure.
     Always,
     /// The settings and the first finding that decide the verdict.
     Decisive,
@@ -38,11 +38,18 @@ struct Block {
     /// Empty for a gap between sections.
     lines: Vec<String>,
     priority: Priority,
+    rank: usize,
     /// The noun by which the block is counted if it is left out.
     noun: Option<&'static str>,
     /// Whether the block makes sense only after the previous block, like a row of a table.
     needs_previous: bool,
     is_shown: bool,
+}
+
+impl Block {
+    const fn new(lines: Vec<String>, priority: Priority) -> Self {
+        Self { lines, priority, rank: 0, noun: None, needs_previous: false, is_shown: false }
+    }
 }
 
 /// Blocks of text in the order in which they are printed.
@@ -69,8 +76,7 @@ impl Screen {
 
     /// Separates two sections by an empty line.
     pub fn add_gap(&mut self) {
-        let priority = Priority::Always;
-        self.blocks.push(Block { lines: Vec::new(), priority, noun: None, needs_previous: false, is_shown: false });
+        self.blocks.push(Block::new(Vec::new(), Priority::Always));
     }
 
     /// Adds lines that are shown together or not at all.
@@ -119,9 +125,20 @@ impl Screen {
         noun: Option<&'static str>,
         needs_previous: bool,
     ) {
+        self.add_ranked_block((priority, 0), text, noun, needs_previous);
+    }
+
+    /// Like [`Self::add_block`], with a rank among the blocks of the same priority.
+    pub(super) fn add_ranked_block(
+        &mut self,
+        (priority, rank): (Priority, usize),
+        text: &str,
+        noun: Option<&'static str>,
+        needs_previous: bool,
+    ) {
         let lines: Vec<String> = text.trim_matches('\n').lines().map(clip).collect();
         if !lines.is_empty() {
-            self.blocks.push(Block { lines, priority, noun, needs_previous, is_shown: false });
+            self.blocks.push(Block { rank, noun, needs_previous, ..Block::new(lines, priority) });
         }
     }
 
@@ -132,7 +149,7 @@ impl Screen {
         let room = self.height.saturating_sub(reserved + 1);
 
         let mut order: Vec<usize> = (0..self.blocks.len()).collect();
-        order.stable_sort_by_key(|index| self.blocks[*index].priority);
+        order.stable_sort_by_key(|index| (self.blocks[*index].priority, self.blocks[*index].rank));
         for index in order {
             if self.blocks[index].needs_previous && !self.blocks[index - 1].is_shown {
                 continue;

@@ -30,20 +30,22 @@ const MIN_PHASE_SECONDS: f64 = 0.5;
 pub fn of_run(result: &RunResult, plan: &Scenario, failure: Option<Failure<'_>>, style: Style) -> Screen {
     let headline = Headline::of(result);
     let bounds = LowerBounds::of(result);
-    let failure = failure.or(result.violation().map(|(check, violation)| (check.slug.as_str(), violation)));
+    let failure = failure.or(result.violation().map(|(check, violation)| Failure::new(&check.slug, violation, &[])));
     let mut screen = Screen::new(result.verdict, &reason(result, &headline), &subject(result), style);
 
-    match failure {
+    match &failure {
         // The verdict line already names the violation of a program.
-        Some((_, violation)) if result.blames_program() => add_evidence(&mut screen, violation),
+        Some(failure) if result.blames_program() => add_evidence(&mut screen, failure),
         Some(failure) => add_failure(&mut screen, failure),
         None => {}
     }
-    add_other_violations(&mut screen, &result.checks, failure.map(|(check, _)| check));
+    add_other_violations(&mut screen, &result.checks, failure.as_ref().map(|failure| failure.check));
     screen.add_gap();
 
     if result.programs.is_empty() {
-        screen.add(Priority::Always, &rendered(|out| metrics::key_metrics(out, &headline.figures, style)));
+        // The evidence and the timeline of a failure matter more than its throughput and latency.
+        let priority = if failure.is_some() { Priority::Extra } else { Priority::Always };
+        screen.add(priority, &rendered(|out| metrics::key_metrics(out, &headline.figures, style)));
     } else {
         add_programs(&mut screen, result, &headline);
     }

@@ -30,7 +30,14 @@ pub(super) fn add(screen: &mut Screen, result: &RunResult, plan: &Scenario) {
             screen.add_labelled(Priority::Decisive, omission.label, &omission.excerpt());
         }
         if result.usage.machine.is_some() || !result.measured.ramps.is_empty() {
-            let priority = if result.measured.ramps.is_empty() { Priority::Answer } else { Priority::Decisive };
+            let priority = if !result.measured.ramps.is_empty() {
+                Priority::Decisive
+            } else if result.blames_cluster() {
+                // It is about the metrics, which give way to the failure.
+                Priority::Extra
+            } else {
+                Priority::Answer
+            };
             screen.add_labelled(priority, "accuracy", &result.usage.trust);
         }
     }

@@ -1,70 +1,112 @@
 //! A violation on one screen: its evidence, its failure timeline, and the other violated checks.
 
+use collections::SortedMap;
 use history::grouped;
 
 use crate::render::terminal::checked;
 use crate::render::terminal::page::{printed, story_time};
 use crate::render::terminal::screen::layout::{Priority, Screen, labelled, paragraph};
-use crate::result::{CheckOutcome, CheckRow, ViolationRow};
+use crate::result::step_rank::StepRank;
+use crate::result::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
 
-/// This many paragraphs of evidence take precedence over the timeline.
-const MAIN_EVIDENCE: usize = 4;
+/// The most characters of a step that only gives context, which fill two lines.
+const MAX_CONTEXT_CHARS: usize = 150;
+/// The most characters of any other step, which fill three lines.
+const MAX_STEP_CHARS: usize = 230;
 
-/// This many steps before the first violation take precedence over the other steps.
-const LAST_STEPS: usize = 3;
-
-/// The name of a check, or `crash`, and what it found.
-pub type Failure<'a> = (&'a str, &'a ViolationRow);
-
-/// Adds a violation with its evidence and its timeline.
-pub fn add_failure(screen: &mut Screen, (check, violation): Failure<'_>) {
-    let heading = labelled("failure", &format!("{check} — {}", violation.claim));
-    let painted: Vec<String> = heading.lines().map(|line| screen.style.bad(line)).collect();
-    screen.add(Priority::Always, &painted.join("\n"));
-    add_evidence(screen, violation);
+/// What a check found, or a crash.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Failure<'a> {
+    /// The name of the check, or `crash`.
+    pub check: &'a str,
+    pub violation: &'a ViolationRow,
+    /// One for each step of the violation's timeline.
+    pub ranks: Vec<StepRank>,
 }
 
-pub(super) fn add_evidence(screen: &mut Screen, violation: &ViolationRow) {
+impl<'a> Failure<'a> {
+    /// `ranks` is empty if the timeline was not ranked.
+    pub fn new(check: &'a str, violation: &'a ViolationRow, ranks: &[StepRank]) -> Self {
+        let is_ranked = ranks.len() == violation.story.len();
+        let ranks = if is_ranked { ranks.to_vec() } else { StepRank::by_distance(&violation.story) };
+        Self { check, violation, ranks }
+    }
+}
+
+/// Adds a violation with its evidence and its timeline.
+pub fn add_failure(screen: &mut Screen, failure: &Failure<'_>) {
+    let heading = labelled("failure", &format!("{} — {}", failure.check, failure.violation.claim));
+    let painted: Vec<String> = heading.lines().map(|line| screen.style.bad(line)).collect();
+    screen.add(Priority::Always, &painted.join("\n"));
+    add_evidence(screen, failure);
+}
+
+/// The first paragraph with each label takes precedence over the timeline. The others compete with its context.
+pub(super) fn add_evidence(screen: &mut Screen, failure: &Failure<'_>) {
+    let violation = failure.violation;
     screen.make_room_for_failure();
-    for (index, (label, text)) in violation.details().enumerate() {
-        let priority = if index < MAIN_EVIDENCE { Priority::Cause } else { Priority::Answer };
+
+    let mut paragraphs: SortedMap<&str, usize> = SortedMap::new();
+    let mut last_label = "";
+    for (label, text) in violation.details() {
+        // A paragraph without a label continues the previous one.
+        if !label.is_empty() {
+            last_label = label;
+        }
+        let earlier = paragraphs.entry(last_label).or_default();
+        let priority = if *earlier == 0 { Priority::Cause } else { Priority::Answer };
+
         // In the timeline, `cut` is a network fault.
         let word = if label == "cut" { "truncate" } else { printed(label) };
-        screen.add_block(priority, &labelled(word, text), Some("detail"), label.is_empty());
+        screen.add_ranked_block((priority, *earlier), &labelled(word, text), Some("detail"), label.is_empty());
+        *earlier += 1;
     }
     if violation.count > 1 {
         let count = grouped(violation.count.cast_signed());
-        screen.add_labelled(Priority::Detail, "count", &format!("this is the first of {count} violations"));
+        screen.add_labelled(Priority::Answer, "count", &format!("this is the first of {count} violations"));
     }
 
     screen.add_gap();
-    add_timeline(screen, violation);
+    add_timeline(screen, failure);
     screen.add_gap();
 }
 
-fn add_timeline(screen: &mut Screen, violation: &ViolationRow) {
-    let steps = &violation.story;
+fn add_timeline(screen: &mut Screen, failure: &Failure<'_>) {
+    let steps = &failure.violation.story;
     let Some(width) = steps.iter().map(|step| step.host.len()).max() else { return };
-    let first_violation = steps.iter().position(|step| step.first_wrong).unwrap_or(steps.len() - 1);
-    let last_steps = first_violation.saturating_sub(LAST_STEPS)..first_violation;
 
     let style = screen.style;
     screen.add(Priority::Decisive, "  timeline");
-    for (index, step) in steps.iter().enumerate() {
-        let priority = if index == first_violation {
-            Priority::Decisive
-        } else if last_steps.contains(&index) || step.by_check || step.host == "world" {
-            Priority::Cause
-        } else {
-            Priority::Answer
+    for (step, rank) in steps.iter().zip(&failure.ranks) {
+        let (order, max_chars) = match *rank {
+            StepRank::Violation => ((Priority::Decisive, 0), MAX_STEP_CHARS),
+            StepRank::Evidence(place) => ((Priority::Cause, place), MAX_STEP_CHARS),
+            StepRank::Context(place) => ((Priority::Answer, place), MAX_CONTEXT_CHARS),
         };
         let head = format!("  {:>8} {:<width$}  ", story_time(step.at_ns), step.host);
-        let text = paragraph(|out| checked::timeline_step(out, &head, step, style));
-        screen.add_block(priority, &text, Some("timeline step"), false);
+        let step = StoryRow { text: elide_middle(&step.text, max_chars), ..step.clone() };
+        let text = paragraph(|out| checked::timeline_step(out, &head, &step, style));
+        screen.add_ranked_block(order, &text, Some("timeline step"), false);
     }
 }
 
-/// Names the violated checks other than the one that is `shown` in full.
+/// Shortens a text by whole words. It keeps both ends, because a step ends with its outcome.
+fn elide_middle(text: &str, max_chars: usize) -> String {
+    let mut words = Vec::from_iter(text.split_whitespace());
+    let mut length: usize = words.iter().map(|word| word.chars().count() + 1).sum();
+    if length <= max_chars {
+        return words.join(" ");
+    }
+
+    while length > max_chars && words.len() > 2 {
+        length -= words.remove(words.len() / 2).chars().count() + 1;
+    }
+    words.insert(words.len().div_ceil(2), "…");
+    words.join(" ")
+}
+
+/// Names the violated rules of the checks other than the one that is `shown` in full.
 pub(in crate::render::terminal) fn add_other_violations(screen: &mut Screen, checks: &[CheckRow], shown: Option<&str>) {
     let mut others = Vec::new();
     for check in checks {
@@ -73,7 +115,7 @@ pub(in crate::render::terminal) fn add_other_violations(screen: &mut Screen, che
             let text = format!("{} — {}", check.slug, violation.claim);
             screen.add_item(Priority::Cause, "allowed violation", "allowed", &text);
         } else if shown != Some(&check.slug) {
-            others.push(check.slug.as_str());
+            others.push(violation.rule_name().unwrap_or(&check.slug));
         }
     }
     if !others.is_empty() {

@@ -1,0 +1,198 @@
+//! Says whether a client was harmed, from all violations of a run.
+//!
+//! The tags of the violated rules decide. If no rule reports harm, the answer claims only what was checked.
+
+use history::counted;
+use history::hosts::node_id;
+use protocol::{ApiKey, TopicPartition};
+use report::symptom::{Symptom, symptoms};
+use report::{CheckOutcome, CheckRow, RunResult, StepRank, StoryRow, ViolationRow, story_time};
+use sim::catalog::{Clue, NamedRule, Tag, reads_client_history};
+use transcript::Message;
+
+use super::line::{Class, Line, fetches_offset};
+use super::run_index::RunIndex;
+use super::steps::{CLIENT, Steps};
+use crate::focus::parse_partition;
+
+/// What the rules with [`Tag::ClientHarm`] look for.
+const DAMAGE: &str = "lost, changed, duplicated or wrongly visible data";
+
+/// A violated rule with a certain tag.
+pub struct TaggedViolation<'a> {
+    check: &'a str,
+    rule: &'static NamedRule,
+    /// `None` if the check described an earlier violation of another rule, and only named this rule.
+    violation: Option<&'a ViolationRow>,
+    /// `None` if the time is unknown, or only the final state of the cluster shows the violation.
+    at_ns: Option<u64>,
+}
+
+impl<'a> TaggedViolation<'a> {
+    /// The violation that harmed a client. Of several, it is that of the check `shown`, or else the earliest.
+    pub fn find_harm(result: &'a RunResult, shown: &str) -> Option<Self> {
+        let harms = Self::find_all(result, Tag::ClientHarm).into_iter();
+        harms.min_by_key(|harm| (harm.violation.is_none(), harm.check != shown, harm.at_ns.unwrap_or(u64::MAX)))
+    }
+
+    fn find_all(result: &'a RunResult, tag: Tag) -> Vec<Self> {
+        let symptoms = symptoms(result);
+        let find_tagged = |name: &str| NamedRule::find(name).filter(|rule| rule.has_tag(tag));
+
+        let mut found = Vec::new();
+        for CheckRow { slug: check, outcome, .. } in &result.checks {
+            let CheckOutcome::Violated(violation) = outcome else { continue };
+            // An allowed violation is no symptom.
+            let Some(symptom) = symptoms.iter().find(|symptom| symptom.check == *check) else { continue };
+
+            if let Some(rule) = violation.rule_name().and_then(find_tagged) {
+                found.push(Self { check, rule, violation: Some(violation), at_ns: time_of(symptom, violation) });
+            }
+            for rule in violation.later_rule_names().filter_map(find_tagged) {
+                found.push(Self { check, rule, violation: None, at_ns: None });
+            }
+        }
+        found
+    }
+
+    /// When the harm happened, or else the end of the run.
+    pub fn latest_time(&self, result: &RunResult) -> u64 {
+        self.at_ns.unwrap_or(result.virtual_ns)
+    }
+
+    /// The step of a node that did the harm, if the check knows it.
+    pub fn step(&self) -> Option<&'a StoryRow> {
+        self.violation?.story.iter().find(|step| step.first_wrong)
+    }
+
+    fn claim(&self) -> String {
+        match self.violation {
+            Some(violation) => violation.claim.clone(),
+            None => self.rule.declaration.message.replace("{}", "…"),
+        }
+    }
+
+    fn describe_time(&self) -> String {
+        match self.at_ns {
+            Some(at_ns) => format!("at {}", story_time(at_ns)),
+            None => "by the end of the run".to_owned(),
+        }
+    }
+
+    /// Adds the moment of the harm to a timeline, with the response that gave a client the record or skipped it.
+    pub fn add_steps(&self, run: &RunIndex<'_>, steps: &mut Steps) {
+        if let Some(step) = self.step() {
+            steps.add_harm(step.clone());
+            return;
+        }
+
+        let at_ns = self.latest_time(run.result);
+        let host = CLIENT.to_owned();
+        let text =
+            if self.at_ns.is_some() { self.claim() } else { format!("{}, {}", self.describe_time(), self.claim()) };
+        steps.add_harm(StoryRow { at_ns, host, text, first_wrong: false, id: 0, by_check: true });
+        if let Some((partition, offset)) = self.violation.and_then(first_record)
+            && let Some(fetch) = last_client_fetch(run, &partition, offset, at_ns)
+        {
+            steps.add_line(fetch, StepRank::Evidence(0));
+        }
+    }
+}
+
+/// Answers whether a client was harmed. The evidence of the check `shown` is in the report already.
+pub fn describe(result: &RunResult, shown: &str, is_fail_fast: bool) -> String {
+    if let Some(harm) = TaggedViolation::find_harm(result, shown) {
+        let mut text = format!("yes, {}: {} ({})", harm.describe_time(), harm.claim(), harm.rule.name);
+        if let Some(violation) = harm.violation.filter(|_| harm.check != shown) {
+            for (label, evidence) in violation.details() {
+                text += &format!("; {label}: {evidence}");
+            }
+        }
+        return text;
+    }
+
+    let permitted = permitted_damage(result);
+    let client_checks = Vec::from_iter(result.checks.iter().filter(|check| reads_client_history(&check.id)));
+    let was_checked = client_checks.iter().any(|check| matches!(check.outcome, CheckOutcome::Held { .. }));
+    let mut parts = Vec::new();
+    if was_checked {
+        parts.push(match permitted {
+            Some(permitted) => format!("only what the scenario permits: {permitted}"),
+            None => format!("no check found that a client saw {DAMAGE}"),
+        });
+        parts.extend(describe_gaps(result, &client_checks));
+    } else {
+        let cause = if is_fail_fast { "fail_fast stopped the run, so " } else { "" };
+        parts.push(format!("unknown: {cause}the clients' history was not checked"));
+        parts.extend(permitted.map(|permitted| format!("as the scenario permits, {permitted}")));
+    }
+
+    if let Some(damage) = TaggedViolation::find_all(result, Tag::Critical).iter().find(|it| it.check != shown) {
+        parts.push(format!("inside the cluster, {} ({})", damage.claim(), damage.describe_time()));
+    }
+    parts.join("; ")
+}
+
+/// The first loss or harm that does not fail the run.
+fn permitted_damage(result: &RunResult) -> Option<String> {
+    if let Some([first, others @ ..]) = result.borders.as_deref() {
+        let more = if others.is_empty() { String::new() } else { format!(" (the first of {})", others.len() + 1) };
+        return Some(format!("{first}{more}"));
+    }
+    for check in &result.checks {
+        if let CheckOutcome::Violated(violation) = &check.outcome
+            && violation.allowed
+            && violation.rule_name().and_then(NamedRule::find).is_some_and(|rule| rule.has_tag(Tag::ClientHarm))
+        {
+            return Some(violation.claim.clone());
+        }
+    }
+    None
+}
+
+/// What the checks of the clients' history did not cover.
+fn describe_gaps(result: &RunResult, client_checks: &[&CheckRow]) -> Vec<String> {
+    let mut gaps = Vec::new();
+    let skipped = client_checks.iter().filter(|check| matches!(check.outcome, CheckOutcome::NotJudged { .. })).count();
+    if skipped > 0 {
+        gaps.push(format!("{} of the clients' history did not run", counted(skipped, "check")));
+    }
+    if let Some(stuck) = result.stuck.first() {
+        let name = stuck.partition.as_deref().unwrap_or("the cluster");
+        gaps.push(format!("{name} did not recover in time, so some records may be unchecked"));
+    }
+    gaps
+}
+
+fn time_of(symptom: &Symptom, violation: &ViolationRow) -> Option<u64> {
+    let is_found_at_end = clues(violation).any(|clue| clue == Clue::FoundAtEnd);
+    symptom.at_ns.or(violation.at_ns.filter(|_| !is_found_at_end))
+}
+
+fn clues(violation: &ViolationRow) -> impl Iterator<Item = Clue<'_>> {
+    violation.evidence.iter().filter_map(|(label, text)| Clue::decode(label, text))
+}
+
+/// The partition and offset of the first record that a violation is about.
+fn first_record(violation: &ViolationRow) -> Option<(TopicPartition, i64)> {
+    clues(violation).find_map(|clue| {
+        let (partition, offset) = match clue {
+            Clue::Record { partition, offset } => (partition, offset),
+            Clue::Gap(gap) => (None, gap.start),
+            _ => return None,
+        };
+        Some((parse_partition(partition.or(violation.partition.as_deref())?)?, offset))
+    })
+}
+
+/// The last Fetch response that took a client past an offset by `until_ns`.
+fn last_client_fetch(run: &RunIndex<'_>, partition: &TopicPartition, offset: i64, until_ns: u64) -> Option<Line> {
+    let fetch = run.transcript.exchanges.iter().rfind(|exchange| {
+        let is_read = |response: &Message| response.read.is_some_and(|read| read.at_ns <= until_ns);
+        exchange.api == ApiKey::Fetch
+            && node_id(&exchange.from).is_none()
+            && exchange.response.as_ref().is_some_and(is_read)
+            && fetches_offset(exchange, partition, offset)
+    })?;
+    Some(Line::of_exchange(fetch, std::slice::from_ref(partition), Class::Pinned))
+}

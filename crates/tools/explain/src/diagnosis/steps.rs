@@ -1,0 +1,89 @@
+//! Merges the steps of a failure timeline from their sources, and keeps the rank of each.
+
+use collections::StableSort;
+use report::{StepRank, StoryRow};
+use transcript::Moment;
+
+use super::line::Line;
+
+/// The host of a step that no process took, such as a fault.
+pub const WORLD: &str = "world";
+/// The host of a step of which a check knows only when a client saw it.
+pub const CLIENT: &str = "client";
+
+struct Step {
+    at: Moment,
+    row: StoryRow,
+    rank: StepRank,
+    is_harm: bool,
+}
+
+/// Invariant: no step occurs twice.
+#[derive(Default)]
+pub struct Steps(Vec<Step>);
+
+impl Steps {
+    pub fn add_row(&mut self, row: StoryRow, rank: StepRank) {
+        self.add(Step { at: moment_of(&row), row, rank, is_harm: false });
+    }
+
+    pub fn add_line(&mut self, line: Line, rank: StepRank) {
+        self.add(Step { at: line.at, row: line.row(), rank, is_harm: false });
+    }
+
+    /// Adds the step at which a client was harmed.
+    pub fn add_harm(&mut self, row: StoryRow) {
+        let row = StoryRow { first_wrong: false, ..row };
+        self.add(Step { at: moment_of(&row), row, rank: StepRank::Violation, is_harm: true });
+    }
+
+    /// A step that is already there keeps its text, and gets the better of the two ranks.
+    fn add(&mut self, step: Step) {
+        let is_same = |known: &&mut Step| {
+            let is_same_event = step.row.id > 0 && known.row.id == step.row.id;
+            known.row.at_ns == step.row.at_ns
+                && known.row.host == step.row.host
+                && (is_same_event || known.row.text == step.row.text)
+        };
+        match self.0.iter_mut().find(is_same) {
+            Some(known) => {
+                known.rank = known.rank.min(step.rank);
+                known.is_harm |= step.is_harm;
+            }
+            None => self.0.push(step),
+        }
+    }
+
+    /// Whether a step says that a fault began at this time.
+    pub fn has_fault_at(&self, at_ns: u64) -> bool {
+        self.0.iter().any(|step| step.row.host == WORLD && step.row.at_ns == at_ns)
+    }
+
+    /// Makes the step at this moment the first violation, in place of the one that the check named.
+    pub fn move_first_violation(&mut self, to: Moment) {
+        for step in &mut self.0 {
+            step.row.first_wrong = step.at == to;
+        }
+    }
+
+    /// The steps in order of time, and their ranks.
+    pub fn finish(mut self) -> (Vec<StoryRow>, Vec<StepRank>) {
+        self.0.stable_sort_by_key(|step| step.at);
+
+        let mut rows = Vec::new();
+        let mut ranks = Vec::new();
+        for Step { mut row, rank, is_harm, .. } in self.0 {
+            if is_harm && !row.first_wrong {
+                row.text.insert_str(0, "client harm: ");
+            }
+            ranks.push(if row.first_wrong { StepRank::Violation } else { rank });
+            rows.push(row);
+        }
+        (rows, ranks)
+    }
+}
+
+/// Of the steps without an event, a fault comes before the rest of its instant, and any other step after it.
+pub fn moment_of(row: &StoryRow) -> Moment {
+    if row.id == 0 && row.host != WORLD { Moment::end_of(row.at_ns) } else { Moment::of_event(row.at_ns, row.id) }
+}

@@ -1,0 +1,310 @@
+//! Finds what went wrong on the affected nodes, however long before the failure: their warnings and errors, their disk
+//! faults, and the records that they lost.
+//!
+//! One rule orders these lines. Each has a remoteness, which grows if it is not about an affected log, not on an
+//! affected node, less severe, or later than the failure. Of equally remote lines, the nearest in time comes first.
+
+use audit::event::{Stamped, describe};
+use collections::{SortedMap, SortedSet, StableSort};
+use history::hosts::{host_of, partition_of};
+use protocol::{NodeId, TopicPartition};
+use report::{StepRank, story_time};
+use runtime::Observation;
+use scenario::FaultKind;
+use transcript::{LogLine, Moment, words};
+
+use super::affected::Affected;
+use super::failure_timeline::describe_fault;
+use super::line::{Class, Line};
+use super::run_index::{RunIndex, moment};
+use super::steps::WORLD;
+use crate::focus::{log_of, metadata_log, parse_partition};
+
+/// Lines up to this remoteness are evidence, and take precedence over all requests.
+const MAX_EVIDENCE_REMOTENESS: usize = 3;
+/// Lines up to this remoteness are context. The others are left out.
+const MAX_REMOTENESS: usize = 5;
+/// Further lines are context, so that a node that logs much leaves room for the elections and faults.
+const MAX_EVIDENCE_LINES: usize = 6;
+const MAX_LINES: usize = 16;
+/// Log lines that begin with so many equal words, apart from numbers, are repetitions.
+const PATTERN_WORDS: usize = 6;
+
+/// Which log a line is about. The number adds to its remoteness.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum About {
+    AffectedLog = 0,
+    WholeNode = 1,
+    OtherLog = 4,
+}
+
+/// The number adds to the remoteness of a line.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Severity {
+    /// A fault that changes what a disk stores, or a loss of committed records.
+    Damage = 0,
+    /// An error in a node's log, or a failed disk operation.
+    Error = 1,
+    Warning = 2,
+}
+
+/// Lines with the same key are repetitions.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    host: String,
+    about: About,
+    pattern: String,
+}
+
+struct Candidate {
+    line: Line,
+    pattern: String,
+    severity: Severity,
+    remoteness: usize,
+}
+
+/// The times of a failure, in ns.
+#[derive(Clone, Copy)]
+pub struct Times {
+    pub first_violation: u64,
+    /// When a check noticed the failure.
+    pub noticed: u64,
+    /// Later lines are left out.
+    pub until: u64,
+}
+
+struct Collector<'a> {
+    run: &'a RunIndex<'a>,
+    affected: &'a Affected,
+    times: Times,
+    /// The repetitions of each line, in order of time.
+    candidates: SortedMap<Key, Vec<Candidate>>,
+}
+
+/// The lines, with their ranks.
+pub fn select(run: &RunIndex<'_>, affected: &Affected, times: Times) -> Vec<(Line, StepRank)> {
+    let mut collector = Collector { run, affected, times, candidates: SortedMap::new() };
+    collector.add_warnings();
+    collector.add_corrupted_files();
+    collector.add_disk_events();
+    collector.add_disk_faults_without_file();
+    collector.add_losses();
+
+    let order = |it: &Candidate| (it.remoteness, it.line.at.at_ns.abs_diff(times.first_violation));
+    let mut folded = Vec::new();
+    for mut repetitions in collector.candidates.into_values() {
+        let count = repetitions.len();
+        let first = story_time(repetitions[0].line.at.at_ns);
+        let last = story_time(repetitions[count - 1].line.at.at_ns);
+        repetitions.stable_sort_by_key(order);
+        let mut nearest = repetitions.swap_remove(0);
+        if count > 1 {
+            let when = if first == last { String::new() } else { format!(", {first} to {last}") };
+            nearest.line.text += &format!(" [{count} similar{when}]");
+        }
+        folded.push(nearest);
+    }
+
+    // If several nodes log the same, the other lines of the first node say more than those repetitions.
+    folded.stable_sort_by_key(order);
+    let mut patterns = SortedSet::new();
+    for candidate in folded.iter_mut().filter(|it| it.severity != Severity::Damage) {
+        if !patterns.insert(candidate.pattern.clone()) {
+            candidate.remoteness += 1;
+        }
+    }
+    folded.retain(|it| it.remoteness <= MAX_REMOTENESS);
+    folded.stable_sort_by_key(order);
+
+    let mut ranked = Vec::new();
+    for (place, Candidate { line, remoteness, .. }) in folded.into_iter().take(MAX_LINES).enumerate() {
+        let rank = if remoteness > MAX_EVIDENCE_REMOTENESS {
+            StepRank::Context(place + remoteness)
+        } else if place < MAX_EVIDENCE_LINES {
+            StepRank::Evidence(place + 1)
+        } else {
+            StepRank::Context(place - MAX_EVIDENCE_LINES)
+        };
+        ranked.push((line, rank));
+    }
+    ranked
+}
+
+impl Collector<'_> {
+    /// `node` is where it happened. Lines of one node with the same `pattern` are shown once.
+    fn add(&mut self, line: Line, node: &str, about: About, severity: Severity, pattern: String) {
+        let Affected { nodes, replicas, .. } = self.affected;
+        // Damage to an affected log matters on any replica, because the replicas repair each other.
+        let is_log_damage = about == About::AffectedLog && severity == Severity::Damage;
+        let node_remoteness = if nodes.contains(node) || is_log_damage {
+            0
+        } else if about == About::AffectedLog || replicas.contains(node) || nodes.is_empty() {
+            1
+        } else {
+            3
+        };
+        let is_later = line.at.at_ns > self.times.noticed;
+        let remoteness = about as usize + node_remoteness + severity as usize + usize::from(is_later);
+
+        if line.at.at_ns <= self.times.until {
+            let key = Key { host: node.to_owned(), about, pattern: pattern.clone() };
+            self.candidates.entry(key).or_default().push(Candidate { line, pattern, severity, remoteness });
+        }
+    }
+
+    fn classify(&self, log: Option<&TopicPartition>) -> About {
+        match log {
+            Some(log) if self.affected.has_log(log) => About::AffectedLog,
+            // Everything on a node depends on its metadata log. A failure without a log may be about any of them.
+            Some(log) if *log != metadata_log() && !self.affected.focuses.is_empty() => About::OtherLog,
+            _ => About::WholeNode,
+        }
+    }
+
+    fn add_warnings(&mut self) {
+        for logged in self.run.transcript.log.iter().filter(|it| it.is_warning) {
+            let about = if self.affected.focuses.iter().any(|focus| focus.has_log(logged)) {
+                About::AffectedLog
+            } else {
+                self.classify(self.find_named_log(logged).as_ref())
+            };
+            let severity = if logged.is_error { Severity::Error } else { Severity::Warning };
+            self.add(Line::of_log(logged), &logged.host, about, severity, pattern_of(&logged.text));
+        }
+    }
+
+    /// The first partition of the run whose name or directory occurs in a line.
+    fn find_named_log(&self, logged: &LogLine) -> Option<TopicPartition> {
+        let parse = |word: &str| parse_partition(word).or_else(|| word.split('/').find_map(partition_of));
+        words(&logged.text).filter_map(parse).find(|log| !self.run.events_of(log).is_empty())
+    }
+
+    /// One line for the files of a directory that one kind of fault has changed, at the time of the first change.
+    fn add_corrupted_files(&mut self) {
+        let mut directories: SortedMap<(&str, &str, &str), Vec<(&Stamped, &str)>> = SortedMap::new();
+        for &event in self.run.events.iter().take_while(|event| event.at_ns <= self.times.until) {
+            if let Observation::DiskFault { fault, path, error: false } = &event.what {
+                let directory = path.rsplit_once('/').map_or("", |(directory, _)| directory);
+                directories.entry((&event.host, fault, directory)).or_default().push((event, path));
+            }
+        }
+
+        for ((host, fault, directory), changes) in directories {
+            let (first, _) = changes[0];
+            let files = list_files(&changes);
+            let text = if FaultKind::named(fault) == Some(FaultKind::FsyncLie) {
+                format!("{fault}: a power failure drops data that an fsync had reported as durable, in {files}")
+            } else {
+                format!("{fault} corrupts {files}")
+            };
+            let line = Line::new(moment(first), host, text, Class::Pinned);
+            let about = self.classify(log_of(&first.what).as_ref());
+            self.add(line, host, about, Severity::Damage, format!("{fault} {directory}"));
+        }
+    }
+
+    /// Failed disk operations and replaced disks.
+    fn add_disk_events(&mut self) {
+        for event in &self.run.events {
+            let (text, severity, pattern) = match &event.what {
+                Observation::DiskFault { fault, path, error: true } => {
+                    let text = match FaultKind::named(fault) {
+                        Some(FaultKind::FsyncError) => format!("an fsync of {path} fails ({fault})"),
+                        Some(FaultKind::WriteError) => format!("a write to {path} fails ({fault})"),
+                        _ => describe(&event.what),
+                    };
+                    (text, Severity::Error, format!("failed by {fault}"))
+                }
+                Observation::DiskReplaced => (describe(&event.what), Severity::Damage, describe(&event.what)),
+                _ => continue,
+            };
+            let line = Line::new(moment(event), &event.host, text, Class::Pinned);
+            let about = self.classify(log_of(&event.what).as_ref());
+            self.add(line, &event.host, about, severity, pattern);
+        }
+    }
+
+    /// Disk faults for which the simulator names no file, such as a stall, or a lying fsync of a directory.
+    fn add_disk_faults_without_file(&mut self) {
+        for span in self.run.result.measured.faults.iter().map(|row| &row.span) {
+            let is_of_disk = FaultKind::named(&span.kind).is_some_and(FaultKind::is_of_disk);
+            if !is_of_disk || span.hits == 0 || self.run.names_file(span) {
+                continue;
+            }
+            let affected_host = span.hosts.iter().find(|host| self.affected.nodes.contains(*host));
+            let Some(host) = affected_host.or(span.hosts.first()) else { continue };
+
+            let mut text = describe_fault(span, self.times.noticed);
+            if let [action] = self.run.actions_of(span)[..]
+                && !action.arguments().is_empty()
+            {
+                text += &format!("; {}", action.arguments().join(", "));
+            }
+            let line = Line::new(Moment::of_event(span.start_ns, 0), WORLD, text, Class::Pinned);
+            self.add(line, host, About::WholeNode, Severity::Damage, span.kind.clone());
+        }
+    }
+
+    /// The records of affected logs that a replica lost in a power failure, or that the whole partition lost.
+    fn add_losses(&mut self) {
+        let Self { run, affected, .. } = *self;
+        let is_affected = |name: &str| parse_partition(name).is_some_and(|log| affected.has_log(&log));
+
+        for loss in run.result.losses.iter().filter(|loss| is_affected(&loss.partition)) {
+            let host = host_of(NodeId(loss.node));
+            let text = format!("restarts without offsets {}..{} of {}", loss.from, loss.to - 1, loss.partition);
+            let line = Line::new(Moment::end_of(loss.at_ns), &host, text, Class::Pinned);
+            self.add(line, &host, About::AffectedLog, Severity::Warning, loss.partition.clone());
+        }
+
+        for loss in run.result.borders.iter().flatten().filter(|loss| is_affected(&loss.partition)) {
+            let cause = if loss.is_unclean { "unclean election" } else { "the new leader's disk had lost them" };
+            let text = format!(
+                "permitted data loss: {} loses committed offsets {}..{} ({cause})",
+                loss.partition,
+                loss.from,
+                loss.to - 1
+            );
+            let line = Line::new(Moment::of_event(loss.opened_ns, 0), WORLD, text, Class::Pinned);
+            self.add(line, WORLD, About::AffectedLog, Severity::Damage, loss.partition.clone());
+        }
+    }
+}
+
+/// For example `orders-0/00000000000000000000.log, …7.log; at 6.257s …7.index`. Each file is named once.
+fn list_files(changes: &[(&Stamped, &str)]) -> String {
+    let (first, first_path) = changes[0];
+    let mut text = first_path.to_owned();
+    let mut listed = SortedSet::from([first_path]);
+    let mut last_ns = first.at_ns;
+    for &(event, path) in changes {
+        if !listed.insert(path) {
+            continue;
+        }
+        if event.at_ns == last_ns {
+            text += ", ";
+        } else {
+            text += &format!("; at {} ", story_time(event.at_ns));
+            last_ns = event.at_ns;
+        }
+        text += &shorten_file_name(path);
+    }
+    text
+}
+
+/// The name of a file without its directory and the leading zeros of its base offset.
+fn shorten_file_name(path: &str) -> String {
+    let name = path.rsplit_once('/').map_or(path, |(_, name)| name);
+    if let Some((stem, extension)) = name.split_once('.')
+        && let Ok(base_offset) = stem.parse::<u64>()
+    {
+        return format!("…{base_offset}.{extension}");
+    }
+    name.to_owned()
+}
+
+/// What the repetitions of a log line have in common.
+fn pattern_of(text: &str) -> String {
+    let without_numbers = words(text).filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
+    without_numbers.take(PATTERN_WORDS).collect()
+}
