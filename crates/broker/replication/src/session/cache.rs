@@ -140,6 +140,14 @@ impl<K: Clone + Ord> SessionCache<K> {
         self.shard(id).remove(id);
     }
 
+    /// Records the isolation level of a Fetch that has begun. If the level has changed, all partitions are due: a quiet
+    /// partition may have records for the new level, and its owner waits for the limit of the old level to advance.
+    pub fn set_isolation_level(&mut self, id: SessionId, read_committed: bool) {
+        if let Some(session) = self.session(id) {
+            session.set_isolation_level(read_committed);
+        }
+    }
+
     /// The partitions that the Fetch must read, in order.
     pub fn due(&self, id: SessionId) -> Vec<Due<K>> {
         self.list(id, false)

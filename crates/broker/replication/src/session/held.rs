@@ -18,6 +18,8 @@ pub(super) struct Session<K> {
     /// The number of partitions when the session was last used. The sets of the shard are ordered by it.
     pub size: usize,
     pub broker_epoch: BrokerEpoch,
+    /// The isolation level of the last Fetch.
+    read_committed: bool,
     /// By rank, which is the order in the responses and the key for the work of every Fetch.
     entries: SortedMap<u64, Entry<K>>,
     /// By partition, for a Fetch that lists or forgets it. Invariant: the rank of every entry, and no other.
@@ -72,6 +74,7 @@ impl<K: Clone + Ord> Session<K> {
             last_used: now,
             size: 0,
             broker_epoch: request.broker_epoch,
+            read_committed: false,
             entries: SortedMap::new(),
             ranks: SortedMap::new(),
             present: Arc::default(),
@@ -162,6 +165,17 @@ impl<K: Clone + Ord> Session<K> {
 
     pub(super) fn mark(&mut self, rank: u64) {
         self.change(rank, |entry| entry.watched = None);
+    }
+
+    pub(super) fn set_isolation_level(&mut self, read_committed: bool) {
+        if self.read_committed == read_committed {
+            return;
+        }
+
+        self.read_committed = read_committed;
+        for &rank in Arc::clone(&self.present).iter() {
+            self.mark(rank);
+        }
     }
 
     /// Whether the response must contain the partition. The client then knows these values.

@@ -195,6 +195,21 @@ fn quiet_partitions_become_due_when_marked_or_listed() {
 }
 
 #[test]
+fn quiet_partitions_become_due_when_the_isolation_level_changes() {
+    let mut leader = Leader::new(1000);
+    let id = leader.open(at(0), &[1]);
+    let place = SessionEntry { session: id, rank: 0 };
+    leader.cache.tell(place, partition_response(5));
+
+    for (read_committed, due) in [(false, 0), (true, 1), (true, 0), (false, 1)] {
+        leader.cache.watched(place, Offset(5), Offset::ZERO, true);
+        leader.cache.set_isolation_level(id, read_committed);
+        assert_eq!(leader.cache.due(id).len(), due);
+        leader.cache.check_invariants();
+    }
+}
+
+#[test]
 fn a_partition_that_had_data_comes_last_although_it_is_not_listed_again() {
     let mut leader = Leader::new(1000);
     let session = leader.open(at(0), &[1, 2, 3]);

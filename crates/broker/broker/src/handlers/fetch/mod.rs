@@ -254,7 +254,10 @@ impl Fetching {
         let is_restricted = self.limits.as_ref().is_some_and(|limits| limits.rights.are_restricted());
         let all = self.min_bytes > 1 || self.context.api_version <= 10 || is_restricted;
         let mut due = SmallVec::<[_; 2]>::new();
-        hold.sessions.cache(|cache| cache.visit(id, all, |part| due.push(part)));
+        hold.sessions.cache(|cache| {
+            cache.set_isolation_level(id, self.read_committed);
+            cache.visit(id, all, |part| due.push(part));
+        });
         if due.is_empty() {
             return;
         }

@@ -1,11 +1,12 @@
 //! Coordinators that are loading, offline or without followers, and transactional requests that come to the wrong one.
 
 use protocol::batch::{BatchBuilder, Codec};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestTopic;
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::{
-    InitProducerIdRequest, ListGroupsRequest, ListTransactionsRequest, ProduceRequest, TxnOffsetCommitRequest,
-    WriteTxnMarkersRequest,
+    FetchRequest, InitProducerIdRequest, ListGroupsRequest, ListTransactionsRequest, ProduceRequest,
+    TxnOffsetCommitRequest, WriteTxnMarkersRequest,
 };
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{ErrorCode, Timestamp, Uuid};
@@ -144,6 +145,37 @@ fn transactional(topic_id: Uuid, producer_id: i64, epoch: i16) -> ProduceRequest
     let mut batch = BatchBuilder::new(Codec::None).transactional().producer(producer_id, epoch, 0);
     batch.append(Timestamp(1), None, None, &[]);
     ProduceRequest { transactional_id: Some(ID.into()), ..produce(topic_id, batch.build().expect("a small batch")) }
+}
+
+#[test]
+fn a_fetch_session_returns_an_open_transaction_once_it_reads_uncommitted() {
+    const READ_UNCOMMITTED: i8 = 0;
+    const READ_COMMITTED: i8 = 1;
+
+    run(1, &[], async |rig| {
+        let topic_id = rig.create(&[2]).await;
+        let (_, producer) = rig.init(ID).await;
+        let written = rig.send(2, &transactional(topic_id, producer, 0), 13).await.await.expect("an answer");
+        assert_eq!(written.responses[0].partition_responses[0].error_code, 0);
+
+        let partitions = vec![FetchPartition { partition_max_bytes: 1 << 20, ..Default::default() }];
+        let topics = vec![FetchTopic { topic_id, partitions, ..Default::default() }];
+        let full = FetchRequest { session_epoch: 0, isolation_level: READ_COMMITTED, topics, ..Default::default() };
+        let session_id = rig.ask(2, &full).await.session_id;
+        let incremental = |session_epoch, isolation_level| FetchRequest {
+            session_id,
+            session_epoch,
+            isolation_level,
+            ..Default::default()
+        };
+
+        let committed = rig.ask(2, &incremental(1, READ_COMMITTED)).await;
+        assert_eq!((committed.error_code, committed.responses.len()), (0, 0));
+
+        let uncommitted = rig.ask(2, &incremental(2, READ_UNCOMMITTED)).await;
+        let topic = uncommitted.responses.first().expect("the response has the partition");
+        assert!(topic.partitions[0].records.as_ref().is_some_and(|records| !records.is_empty()));
+    });
 }
 
 #[test]
