@@ -7,12 +7,14 @@ use history::hosts::partition_of_file;
 use protocol::batch::Batch;
 use protocol::run_time::Time;
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
+use runtime::observation::ProducerBatch;
 use runtime::{CoordinatorStep, Fact, Hindrance, WireMessage};
 
 use crate::event::{MessageTimes, StampedFact};
 use crate::known;
 use crate::model::node::client_name;
 use crate::model::node::host::Host;
+use crate::model::partition::committed::FirstAppend;
 use crate::model::partition::written::Written;
 use crate::model::replica::Replica;
 use crate::model::{Model, RequestKey, link};
@@ -100,6 +102,18 @@ impl Model {
         self.writing = Some((partition.written.lineage.submit(epoch, base, next, fact.at()), Written::of(batch)));
         partition.written.sizes.written(base, batch.bytes.len());
         partition.bounds.get_or_insert_default().written(epoch, base, &batch.header);
+
+        // A process that a duplicate broker has replaced writes to another disk.
+        if !fact.node.is_none() {
+            let header = &batch.header;
+            let producer = header.has_producer().then_some(ProducerBatch {
+                id: header.producer_id,
+                epoch: header.producer_epoch,
+                base_sequence: header.base_sequence,
+            });
+            let append = FirstAppend { node: fact.node, last: next.plus(-1), crc: header.crc, at: fact.at(), producer };
+            partition.committed.unreported.insert((base, epoch), append);
+        }
 
         // A transactional batch may have waited long for its coordinator since its size was validated.
         if !batch.header.is_transactional()

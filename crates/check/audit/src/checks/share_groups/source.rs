@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
+use collections::SortedMap;
 use protocol::{LeaderEpoch, Offset};
 
 use crate::checks::share_groups::spans::Offsets;
 use crate::checks::share_groups::state::{Leader, Term};
-use crate::model::partition::committed::{CommittedLog, FirstAppend};
+use crate::model::partition::committed::{BatchId, CommittedLog, FirstAppend};
 use crate::model::partition::lineage::View;
 use crate::model::partition::written::{TransactionEnd, WrittenLog};
 
@@ -33,15 +34,15 @@ impl<'a> Source<'a> {
             if self.committed.origins.epoch_at(at) != Some(epoch) {
                 instrument::sometimes!("share_batch_without_append");
             }
-            return self.batch_of(epoch, offset);
-        }
-        self.batch_of(self.committed.origins.epoch_at(at)?, offset)
-    }
+            if let Some(reported) = find_batch(&self.committed.first_seen, epoch, at) {
+                return Some(reported);
+            }
 
-    fn batch_of(self, epoch: LeaderEpoch, offset: i64) -> Option<(i64, &'a FirstAppend)> {
-        let mut before = self.committed.first_seen.range(..=(Offset(offset), LeaderEpoch(i32::MAX)));
-        let ((base, _), batch) = before.rfind(|((_, of), _)| *of == epoch)?;
-        (batch.last.0 >= offset).then_some((base.0, batch))
+            let unreported = find_batch(&self.committed.unreported, epoch, at)?;
+            instrument::sometimes!("share_batch_never_reported");
+            return Some(unreported);
+        }
+        find_batch(&self.committed.first_seen, self.committed.origins.epoch_at(at)?, at)
     }
 
     pub fn producer_at(self, offset: i64) -> Option<i64> {
@@ -99,4 +100,15 @@ impl<'a> Source<'a> {
     pub fn highest_start(self, leader: &Leader, term: &Term) -> i64 {
         self.unfinished(leader.start.max(term.stored_start)..i64::MAX, term).next().unwrap_or(i64::MAX)
     }
+}
+
+/// The batch of an epoch that has an offset, with its first offset.
+fn find_batch(
+    batches: &SortedMap<BatchId, FirstAppend>,
+    epoch: LeaderEpoch,
+    at: Offset,
+) -> Option<(i64, &FirstAppend)> {
+    let mut before = batches.range(..=(at, LeaderEpoch(i32::MAX)));
+    let ((base, _), batch) = before.rfind(|((_, of), _)| *of == epoch)?;
+    (batch.last >= at).then_some((base.0, batch))
 }

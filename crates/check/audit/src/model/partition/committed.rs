@@ -72,7 +72,10 @@ pub struct CommittedLog {
     pub readable_end: Offset0,
     /// All batches that were appended, committed or not.
     pub first_seen: SortedMap<BatchId, FirstAppend>,
-    /// Those that a process appended after another had become its node.
+    /// The batches that a leader has handed to its log, until a replica reports their append. If the fsync fails or the
+    /// process ends first, no report comes, but recovery may find the batch and the next leader may commit it.
+    pub unreported: SortedMap<BatchId, FirstAppend>,
+    /// The batches that a process appended after another had become its node.
     pub superseded: SortedMap<BatchId, FirstAppend>,
     /// The leader of each epoch, and the highest high watermark that it reported.
     pub led: SortedMap<LeaderEpoch, (NodeId, Offset)>,
@@ -142,6 +145,7 @@ impl CommittedLog {
 
     /// A copy of a compacted batch takes its place, and keeps its time.
     pub fn append(&mut self, id: BatchId, seen: FirstAppend) {
+        self.unreported.remove(&id);
         let first = self.first_seen.entry(id).or_insert(seen);
         if id.0 < self.cleaned.0 {
             *first = FirstAppend { at: first.at, ..seen };

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use protocol::batch::{Batch, ControlRecord};
 use protocol::topics::SHARE_GROUPS_TOPIC as STATE;
-use protocol::{ErrorCode, Offset, Timestamp, Uuid};
-use runtime::{Observation, ShareLimits, ShareStep};
+use protocol::{ErrorCode, LeaderEpoch, Offset, Timestamp, Uuid};
+use runtime::{Fact, Observation, ShareLimits, ShareStep};
 
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::requests::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, marker, partition, pick};
@@ -205,6 +205,33 @@ fn the_start_offset_passes_only_what_is_finished() {
             |lab| lab.initialize(pick(wrong, 1, 2), 0),
             &m!(AlterShareGroupOffsetsResponse { responses }),
         );
+    });
+}
+
+#[test]
+fn a_batch_whose_append_was_never_reported_is_compared_with_what_the_leader_wrote() {
+    queue("share-true/other-batch", 1, |lab, wrong| {
+        let written = batch(0, 1, false);
+        lab.fact(Fact::BatchWritten {
+            partition: partition(ORDERS),
+            leader_epoch: LeaderEpoch(1),
+            base: Offset(1),
+            batch: written.clone(),
+        });
+
+        // The fsync fails, but recovery finds the batch.
+        lab.event(Observation::LogOpened {
+            partition: partition(ORDERS),
+            start: Offset::ZERO,
+            end: Offset(2),
+            clean: false,
+            producers: Vec::new(),
+        });
+        lab.lead(ORDERS, 2);
+        lab.commit(ORDERS);
+        lab.load(2, 1);
+
+        lab.deliver(1..2, &pick(wrong, batch(0, 2, false), written));
     });
 }
 
