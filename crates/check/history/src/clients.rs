@@ -249,6 +249,12 @@ impl History {
         self.loads.get(usize::from(load))?.group.as_ref()
     }
 
+    /// Whether loads use this group with the classic protocol and with the consumer protocol (KIP-848).
+    pub fn has_both_protocols(&self, group: &str) -> bool {
+        let infos = || self.loads.iter().filter_map(|load| load.group.as_ref()).filter(|info| info.name == group);
+        infos().any(|info| info.is_modern) && infos().any(|info| !info.is_modern)
+    }
+
     /// The name under which reports have what a load reads: that of its consumer group or share group, or its own.
     pub fn reader_of(&self, load: u16) -> &str {
         let of_group = self.group_of(load).map(|group| &group.name).or(self.queues.groups.get(&load));

@@ -29,6 +29,8 @@ pub struct GroupFacts {
     pub late_heartbeats: Vec<(u64, ClientId)>,
     /// When a coordinator removed a member (KIP-848) that had not given up partitions for its rebalance timeout.
     pub missed_revocations: Vec<(u64, ClientId)>,
+    /// When a classic rebalance formed a generation, and its number. Only groups with both protocols need it.
+    pub classic_generations: Vec<(u64, i32)>,
     pub rollbacks: Vec<Rollback>,
     /// The shortest rebalance timeout of its members, in ns, and when one first named it.
     pub rebalance_timeout: Option<(u64, u64)>,

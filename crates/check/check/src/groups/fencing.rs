@@ -1,7 +1,7 @@
 //! C-GRP-FENCE: only present members commit.
 
 use collections::StableSort;
-use history::{CommitOutcome, GroupAct, GroupStep, History, Run, Seconds};
+use history::{CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Run, Seconds};
 use protocol::Offset;
 use protocol::run_time::Time;
 
@@ -62,11 +62,13 @@ impl<'a> Generations<'a> {
 pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     for (group, steps) in by_group(history) {
+        let facts = facts_of(run, group);
+        let has_both_protocols = history.has_both_protocols(group);
         let mut beginnings = Vec::new();
         for at in removals(run, group, &steps) {
             beginnings.push((at, GROUP_EXPIRED));
         }
-        for rollback in &facts_of(run, group).rollbacks {
+        for rollback in &facts.rollbacks {
             // The new coordinator counts again at once, and the former one may go on until the data-loss event closes.
             beginnings.push((Time(rollback.elected_ns), GROUP_CROSSED));
             beginnings.push((Time(rollback.lost_ns.max(rollback.elected_ns)), GROUP_CROSSED));
@@ -85,8 +87,15 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
                 }
                 GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => {
                     let commit = Commit { step, offsets, sent_at: Time(*sent_ns) };
+                    let is_classic_member = history.group_of(step.load).is_none_or(|group| !group.is_modern);
+                    let is_fenced_by = |newer: &GroupStep| {
+                        let is_classic =
+                            is_classic_member && (!has_both_protocols || is_of_classic_group(facts, newer));
+                        commit.is_fenced_by(newer, is_classic)
+                    };
+
                     let mut later = generations.assigned.iter().rev().take_while(|(_, highest)| *highest > step.epoch);
-                    if let Some((newer, _)) = later.find(|(newer, _)| commit.is_fenced_by(history, newer)) {
+                    if let Some((newer, _)) = later.find(|(newer, _)| is_fenced_by(newer)) {
                         tally.count_violation(None, || commit.violation(history, group, newer));
                     } else if let Some((_, why)) = generations.began
                         && generations.former > Some(step.epoch)
@@ -103,6 +112,17 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
     tally.verdict("no group accepted an offset commit with a known generation")
 }
 
+/// Whether a group with members of both protocols was a classic group when it made an assignment. While it is a
+/// consumer group, each classic member has its own epoch, like the other members.
+fn is_of_classic_group(facts: &GroupFacts, assignment: &GroupStep) -> bool {
+    let last = facts.classic_generations.iter().rfind(|(at_ns, _)| *at_ns <= assignment.at_ns);
+    let Some(&(formed_ns, generation)) = last else { return false };
+
+    // After the group's removal, or at a coordinator that lacks the generation, a consumer group may reuse the number.
+    let mut restarts = facts.removed.iter().chain(&facts.new_coordinators);
+    generation == assignment.epoch && !restarts.any(|at_ns| formed_ns < *at_ns && *at_ns <= assignment.at_ns)
+}
+
 /// A commit that a group has accepted.
 struct Commit<'a> {
     step: &'a GroupStep,
@@ -115,13 +135,12 @@ impl Commit<'_> {
     ///
     /// 1. A member got an assignment of a later generation.
     /// 2. It got it before the commit was sent.
-    /// 3. With KIP-848 the assignment gave a partition of the commit to another member: a member may commit with an
-    ///    older epoch what it still has (KIP-1251). Classic groups have no such rule.
-    fn is_fenced_by(&self, history: &History, newer: &GroupStep) -> bool {
+    /// 3. In a consumer group (KIP-848) the assignment gave a partition of the commit to another member: a member may
+    ///    commit with an older epoch what it still has (KIP-1251). Classic groups have no such rule.
+    fn is_fenced_by(&self, newer: &GroupStep, is_classic: bool) -> bool {
         let GroupAct::Assigned { partitions, .. } = &newer.what else { return false };
         let is_later = newer.epoch > self.step.epoch;
         let was_known = Time(newer.at_ns) < self.sent_at;
-        let is_classic = history.group_of(self.step.load).is_none_or(|group| !group.is_modern);
         let has_moved = || {
             let is_committed = |partition: u32| self.offsets.iter().any(|(own, _)| *own == partition);
             newer.client_id() != self.step.client_id() && partitions.iter().any(|(it, _)| is_committed(*it))

@@ -122,6 +122,34 @@ fn only_the_commit_that_lacks_its_generation_is_unchecked() {
 }
 
 #[test]
+fn a_classic_member_is_fenced_by_the_rule_of_the_group_type() {
+    // A member commits partition 0 in generation 1, after another member has got an assignment in generation 3.
+    let is_accepted = |has_moved: bool, classic_generations: &[(u64, i32)], new_coordinators: &[u64]| {
+        let partitions = if has_moved { vec![(0, None)] } else { Vec::new() };
+        let newer = GroupAct::Assigned { partitions, asked_ns: 19 };
+        let mut fixture = group(vec![(20, 1, newer), (30, 0, committed(7, 25))]);
+        let history = fixture.run.history.to_mut();
+        history.groups[0].epoch = 3;
+
+        let mut upgraded = history.loads[0].clone();
+        upgraded.group.as_mut().expect("a group").is_modern = true;
+        history.loads.push(upgraded);
+
+        let checked = exempted("C-GRP-FENCE", fixture, |facts| {
+            facts.classic_generations = classic_generations.to_vec();
+            facts.new_coordinators = new_coordinators.to_vec();
+        });
+        checked.is_some()
+    };
+
+    assert!(is_accepted(false, &[(5, 1)], &[]), "the group was upgraded, and the member still owns the partition");
+    assert!(!is_accepted(true, &[(5, 1)], &[]), "the group was upgraded, and the partition has moved");
+    assert!(!is_accepted(false, &[(5, 1), (15, 3)], &[2]), "the group was classic in generation 3");
+    assert!(!is_accepted(false, &[(15, 3), (22, 4)], &[]), "a later rebalance does not matter");
+    assert!(is_accepted(false, &[(15, 3)], &[17]), "the new coordinator may have upgraded an earlier generation");
+}
+
+#[test]
 fn a_process_that_ended_explains_only_the_commit_that_it_had_sent() {
     let last = GroupAct::Committed { offsets: vec![(0, Offset(9))], sent_ns: 25, outcome: CommitOutcome::Unknown };
     let steps = |returned| {

@@ -403,6 +403,9 @@ impl Writer<'_> {
                 self.group_fact(kind, group, *at_ns).client(*client).done()?;
             }
         }
+        for (at_ns, generation) in &facts.classic_generations {
+            self.group_fact("classic_generation", group, *at_ns).field("generation", *generation).done()?;
+        }
         for rollback in &facts.rollbacks {
             self.group_fact("rollback", group, rollback.elected_ns).field("written_ns", rollback.written_ns);
             self.field("lost_ns", rollback.lost_ns).field("seen_ns", rollback.seen_ns).done()?;

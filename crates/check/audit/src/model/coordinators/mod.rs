@@ -64,6 +64,8 @@ pub struct Coordinators {
     groups: SortedMap<Str, (TopicPartition, GroupFacts)>,
     /// By group: when a member was removed that had not given up partitions in time, and its host.
     missed_revocations: SortedMap<Str, Vec<(Time, Arc<str>)>>,
+    /// By group: when a classic rebalance formed a generation, and its number.
+    classic_generations: SortedMap<Str, Vec<(u64, i32)>>,
     /// The groups and transactional ids of each partition.
     homes: SortedSet<(TopicPartition, Str)>,
     begun: Begun,
@@ -83,6 +85,9 @@ impl Coordinators {
 
     /// Takes an event of any process, including one that a duplicate broker has replaced.
     pub fn observe_group_state(&mut self, event: &Stamped) {
+        if let Observation::GroupState { group, state: "CompletingRebalance", generation, .. } = &event.what {
+            self.classic_generations.entry(group.clone()).or_default().push((event.at_ns, *generation));
+        }
         if let Observation::GroupState { group, state, .. } = &event.what
             && let Some(succession) = partition_of(&event.what).and_then(|it| self.successions.get_mut(it))
             && let Some(instance) = succession.instances.get_mut(&event.host)
@@ -262,6 +267,9 @@ impl Coordinators {
                     self.requests.rebalance_timeouts.get(name).map(|(timeout, since)| (nanos(*timeout), since.0));
                 facts.late_heartbeats = of_members(self.requests.late_heartbeats.get(name));
                 facts.missed_revocations = of_members(self.missed_revocations.get(name));
+            }
+            if history.has_both_protocols(name) {
+                facts.classic_generations = self.classic_generations.get(name).cloned().unwrap_or_default();
             }
             facts.expired.clone_from(&own.expired);
             run.group_facts.insert(name.to_string(), facts);

@@ -90,6 +90,12 @@ pub fn missed_revocation(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     Ok(())
 }
 
+pub fn classic_generation(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let (facts, at_ns) = facts(reader, fields)?;
+    facts.classic_generations.push((at_ns, fields.need("generation")?.int()?));
+    Ok(())
+}
+
 pub fn rollback(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let (facts, elected_ns) = any_facts(reader, fields)?;
     facts.rollbacks.push(Rollback {

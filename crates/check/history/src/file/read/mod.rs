@@ -58,6 +58,7 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("rebalance_timeout", coordinators::rebalance_timeout),
     ("late_heartbeat", coordinators::late_heartbeat),
     ("missed_revocation", coordinators::missed_revocation),
+    ("classic_generation", coordinators::classic_generation),
     ("rollback", coordinators::rollback),
     ("upset", coordinators::upset),
     ("halted", coordinators::halted),

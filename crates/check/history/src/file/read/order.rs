@@ -90,6 +90,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
         facts.removed.stable_sort();
         facts.new_coordinators.stable_sort();
         facts.sole_coordinator.stable_sort_by_key(|time| time.start);
+        facts.classic_generations.stable_sort();
         facts.rollbacks.stable_sort_by_key(|rollback| rollback.elected_ns);
     }
     run.history = Cow::Owned(history);

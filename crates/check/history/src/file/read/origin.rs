@@ -117,6 +117,9 @@ fn of_group(facts: &mut GroupFacts, visit: Visit<'_>) {
     for (at_ns, _) in facts.late_heartbeats.iter_mut().chain(&mut facts.missed_revocations) {
         visit(at_ns);
     }
+    for (at_ns, _) in &mut facts.classic_generations {
+        visit(at_ns);
+    }
     for rollback in &mut facts.rollbacks {
         visit(&mut rollback.written_ns);
         visit(&mut rollback.lost_ns);

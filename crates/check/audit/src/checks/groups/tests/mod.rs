@@ -507,6 +507,19 @@ fn a_revocation_is_missed_only_after_the_rebalance_timeout() {
 }
 
 #[test]
+fn the_history_has_the_classic_generations_of_a_group_with_both_protocols() {
+    let mut scene = Scene::new(OFFSETS_TOPIC);
+    let mut upgraded = scene.end.history.loads[0].clone();
+    upgraded.group.as_mut().expect("a group").is_modern = true;
+    scene.end.history.loads.push(upgraded);
+
+    scene.empty_group(10);
+    scene.state(20, "CompletingRebalance", 1);
+    scene.state(30, "Reconciling", 2);
+    assert_eq!(scene.history().group_facts["billing"].classic_generations, [(20 * MILLISECOND, 1)]);
+}
+
+#[test]
 fn only_a_damaged_segment_of_its_own_log_exempts_a_coordinator_that_loads() {
     let is_halted = |serves: bool, node: i32, path: &str| {
         let mut auditor = Auditor::new(&Setup::default());
