@@ -415,6 +415,7 @@ pub const PROBES: &[Probe] = &[
     probe("follower_last_stable_behind", "a follower returned no records because of its last stable offset"),
     probe("group_described_before_commit", "a group had uncommitted records when it was described at the end"),
     probe("lookup_in_former_topic", "a lookup of the final read may have reached an earlier topic of the same name"),
+    probe("final_read_before_deletion_applied", "a broker had not applied a topic's deletion during the final read"),
     probe("share_batch_never_reported", "a share group read a committed batch whose append no replica had reported"),
     probe("flush_ended_during_truncation", "a flush reported offsets that a pending truncation removes"),
     probe("log_lost_before_open", "a log that the previous process never opened was missing at the next start"),

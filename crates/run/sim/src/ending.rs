@@ -191,3 +191,11 @@ pub(super) async fn await_unmuted(world: &World, watch: &Mutex<Watch>, driver: &
         driver.wait_until(due().0).await;
     }
 }
+
+/// Waits until `due` at most, until every running broker has applied the deletions of topics.
+pub(super) async fn await_deletions(world: &World, watch: &Mutex<Watch>, driver: &mut timeline::Driver<'_>, due: Time) {
+    while world.now() < due && lock(watch).changes.is_deletion_pending() {
+        instrument::sometimes!("final_read_before_deletion_applied");
+        driver.wait_until(due.min(world.now() + RECOVERY_POLL_INTERVAL).0).await;
+    }
+}

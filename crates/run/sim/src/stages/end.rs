@@ -204,6 +204,13 @@ impl Ending for Recovering<'_, '_> {
         for partition in partitions {
             self.read_at.insert(partition.clone(), Time(read_back.began_ns.unwrap_or(0)));
         }
+
+        // A broker with outdated metadata may have answered from a deleted topic of the same name. The reading counts
+        // as outdated once that broker catches up.
+        if let Some(healed) = self.healed {
+            let Stage { world, driver, watch, .. } = &mut *self.stage;
+            ending::await_deletions(world, watch, driver, healed.due()).await;
+        }
         Reading { read_back, is_consistent: self.outdated(partitions).is_empty() }
     }
 

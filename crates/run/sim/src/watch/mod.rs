@@ -337,6 +337,7 @@ impl Watch {
         if stamped.what.message().is_none() {
             self.disks.follow(fact.host, &stamped.what);
             self.properties.observe_fact(&stamped.what);
+            self.changes.observe_fact(&stamped, &self.cluster);
             self.follow_directories(&stamped);
             if self.missing.observe_fact(&stamped) {
                 self.processes.note_missing_log(&stamped.host);
