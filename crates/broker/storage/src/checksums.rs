@@ -1,7 +1,7 @@
-//! Checksums of time indexes and of the files of aborted transactions, for which Kafka's formats have no place.
+//! Checksums of a segment's index files, for which Kafka's formats have no place.
 //!
-//! A start trusts these files without reading the batches, and a damaged entry may look valid. (A damaged offset index
-//! shows when it is used.) A wrong or stale checksum does no harm: the files are built again from the batches.
+//! A start trusts these files without reading the batches, and a damaged entry may look valid. A wrong or stale
+//! checksum does no harm: the files are built again from the batches.
 
 use collections::SortedMap;
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,9 @@ pub struct SegmentChecksums {
 pub(crate) struct Crcs {
     time: u32,
     txn: u32,
+    /// Unknown for an offset index that an earlier release has written, or that was loaded without a check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    offset: Option<u32>,
 }
 
 impl Crcs {
@@ -35,7 +38,8 @@ impl Crcs {
         match kind {
             Kind::TimeIndex => Some(self.time),
             Kind::TxnIndex => Some(self.txn),
-            Kind::Log | Kind::Index | Kind::Snapshot => None,
+            Kind::Index => self.offset,
+            Kind::Log | Kind::Snapshot => None,
         }
     }
 
@@ -44,7 +48,8 @@ impl Crcs {
         match kind {
             Kind::TimeIndex => self.time = crc32c::crc32c(bytes),
             Kind::TxnIndex => self.txn = crc32c::crc32c(bytes),
-            Kind::Log | Kind::Index | Kind::Snapshot => {}
+            Kind::Index => self.offset = Some(crc32c::crc32c(bytes)),
+            Kind::Log | Kind::Snapshot => {}
         }
     }
 }

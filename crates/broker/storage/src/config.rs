@@ -100,6 +100,8 @@ impl OpenHow {
 pub struct Opening {
     pub how: OpenHow,
     pub redundancy: Redundancy,
+    /// Whether no replica of the log is ever compacted, so that any gap between its offsets is corruption.
+    pub is_never_compacted: bool,
     /// Index files that do not match these are built again.
     pub(crate) checksums: Vec<SegmentChecksums>,
     /// The highest recovery point that the checkpoint on disk may contain.
@@ -111,6 +113,13 @@ pub struct Opening {
 impl Opening {
     pub fn new(how: OpenHow, checksums: Vec<SegmentChecksums>) -> Self {
         let checkpointed = how.recovery_point;
-        Self { how, redundancy: Redundancy::Unmanaged, checksums, checkpointed, has_wrong_epochs: false }
+        Self {
+            how,
+            redundancy: Redundancy::Unmanaged,
+            is_never_compacted: false,
+            checksums,
+            checkpointed,
+            has_wrong_epochs: false,
+        }
     }
 }

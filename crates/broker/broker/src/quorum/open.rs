@@ -7,7 +7,7 @@ use log::Retention;
 use protocol::{MetadataRecord, Offset, Str, TopicPartition, Uuid};
 use raft::{Election, Quorum, Restored, RestoredLog, SnapshotId, VoterKey};
 use runtime::{Env, Inbox, Observation, Post, Task, inbox};
-use storage::{Descriptors, Log, LogConfig, LogDir, MetaProperties, OpenHow, QuorumStateFile, SnapshotFiles};
+use storage::{Descriptors, Log, LogConfig, LogDir, MetaProperties, OpenHow, Opening, QuorumStateFile, SnapshotFiles};
 
 use super::committed::State;
 use super::driver::{Driver, SnapshotStore, Start};
@@ -133,8 +133,10 @@ pub async fn open(
     // All batches are checked at every start, as after an unclean stop. The node with the latest epoch wins elections,
     // so a damaged epoch must not count: a node stores each epoch in `quorum-state` before it appends records in it.
     let epoch_max = election.map_or(OpenHow::UNKNOWN.epoch_max, |election: Election| election.epoch);
-    let how = OpenHow { epoch_max, ..OpenHow::UNKNOWN };
-    let (mut log, recovery) = Log::open(log_dir.disk().clone(), &dir, log_config, how, completions).await?;
+    let mut opening = Opening::new(OpenHow { epoch_max, ..OpenHow::UNKNOWN }, Vec::new());
+    opening.is_never_compacted = true;
+    let (mut log, recovery) =
+        Log::open_partition(log_dir.disk().clone(), &dir, log_config, &opening, completions).await?;
     // The descriptors are its own, so that it never waits for the logs of partitions.
     let budget = FileBudget::of(config);
     log.limit_files(&Descriptors::new(budget.segments.div_ceil(8), budget.at_once));

@@ -3,15 +3,16 @@
 use std::io;
 
 use ::log::{BadBatch, LeaderEpochCache};
-use protocol::{Chunks, Offset};
+use protocol::{Chunks, LeaderEpoch, Offset};
 use runtime::OpenMode;
 
+use super::batch_epochs::BatchEpochs;
 use super::{Loader, failed};
 use crate::error::OpenError;
 use crate::names::{EPOCH_FILE, join};
 use crate::scan::{Scan, VerifiedScan};
 use crate::segment::Segment;
-use crate::verify::{Verified, Verifier};
+use crate::verify::{Verified, Verifier, check_epoch};
 
 impl Loader<'_> {
     /// Reads the file of the epochs, and returns its text.
@@ -57,10 +58,10 @@ impl Loader<'_> {
             }
             _ if end == segments[0].base => LeaderEpochCache::new(),
             _ => {
-                let is_in_order = self.all_epochs(segments).await?;
+                let batches = self.all_epochs(segments, contradicted.as_ref()).await?;
+                self.epochs = batches.starts();
                 match contradicted {
-                    // Batches that contradict each other are corrupt, so they do not outweigh the file.
-                    Some(epochs) if !is_in_order && covers(&epochs) => {
+                    Some(epochs) if covers(&epochs) && !batches.outweigh_checkpoint(self.corruption.redundancy) => {
                         let known = if self.how.clean { end } else { self.how.recovery_point };
                         self.epochs.retain(|(epoch, base)| *base >= known && *epoch > epochs.latest_epoch());
                         epochs
@@ -104,10 +105,13 @@ impl Loader<'_> {
         Ok(matches!(batch, Some(Ok(batch)) if batch.span.magic < 2))
     }
 
-    /// Reads the epochs of all batches, and returns whether they are in order.
-    async fn all_epochs(&mut self, segments: &[Segment]) -> Result<bool, OpenError> {
-        self.epochs.clear();
-        let mut is_in_order = true;
+    /// Reads the epochs of all batches, and compares them with the `checkpoint`.
+    async fn all_epochs(
+        &mut self,
+        segments: &[Segment],
+        checkpoint: Option<&LeaderEpochCache>,
+    ) -> Result<BatchEpochs, OpenError> {
+        let mut batches = BatchEpochs::default();
         let mut previous = segments[0].base;
         for segment in segments {
             let path = segment.path(self.dir);
@@ -121,21 +125,21 @@ impl Loader<'_> {
                         continue;
                     }
                 };
+                if span.epoch == LeaderEpoch::NONE {
+                    continue;
+                }
 
                 // Either this epoch or the previous one is corrupt.
-                if let Some((before, _)) = self.epochs.last().copied()
-                    && span.epoch < before
-                    && !span.epoch.is_none()
-                {
-                    is_in_order = false;
+                if let Some(before) = batches.last_epoch().filter(|before| span.epoch < *before) {
                     let flaw = BadBatch::Epoch { epoch: span.epoch, before }.into();
                     self.note_doubtful(segment.base, position, flaw).await?;
                     self.note_doubtful(previous, 0, flaw).await?;
                 }
-                self.note_epoch(&span);
+                let contradicts = checkpoint.is_some_and(|epochs| check_epoch(&span, epochs).is_err());
+                batches.add(span.epoch, span.base, contradicts);
                 previous = segment.base;
             }
         }
-        Ok(is_in_order)
+        Ok(batches)
     }
 }

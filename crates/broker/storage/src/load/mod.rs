@@ -36,6 +36,7 @@ use crate::segment_id::SegmentId;
 use crate::verify::Flaw;
 
 mod aborted;
+mod batch_epochs;
 mod corruption;
 mod epochs;
 mod files;
@@ -74,6 +75,7 @@ impl Log {
             dir,
             config: &config,
             how,
+            is_never_compacted: opening.is_never_compacted,
             checksums: &opening.checksums,
             corruption: Corruption { redundancy: opening.redundancy, ..Corruption::default() },
             markers: SortedSet::new(),
@@ -99,6 +101,7 @@ struct Loader<'a> {
     dir: &'a str,
     config: &'a LogConfig,
     how: OpenHow,
+    is_never_compacted: bool,
     checksums: &'a [SegmentChecksums],
     corruption: Corruption,
     /// The markers of corruption that exist.
@@ -215,8 +218,9 @@ impl Loader<'_> {
     /// segment of this size.
     fn is_damaged(&self, segment: &mut Segment, size: u64, kind: Kind, bytes: &[u8]) -> bool {
         segment.crc.note(kind, bytes);
-        let is_damaged = self.stored_crcs(segment, size).is_some_and(|stored| stored.of(kind) != segment.crc.of(kind))
-            && !instrument::planted!(index_checksum_ignored);
+        let stored = self.stored_crcs(segment, size).and_then(|stored| stored.of(kind));
+        let is_damaged =
+            stored.is_some() && stored != segment.crc.of(kind) && !instrument::planted!(index_checksum_ignored);
         if is_damaged {
             let file = segment.index_path(kind, self.dir);
             tracing::warn!(%file, "an index does not match its checksum, and is built again from the batches");
@@ -325,6 +329,10 @@ impl Loader<'_> {
         let entry = OffsetIndex::ENTRY;
         let index =
             if files.index { self.load_index(base, Kind::Index, entry, OffsetIndex::parse).await? } else { None };
+        // A read notices a wrong entry of an offset index, which is cheaper than building the index again. But the
+        // index of the last segment is written again, and the new file must not inherit such an entry.
+        let index =
+            index.filter(|index| next.is_some() || !self.is_damaged(&mut segment, len, Kind::Index, &index.print()));
         let entry = TimeIndex::ENTRY;
         let time =
             if files.time { self.load_index(base, Kind::TimeIndex, entry, TimeIndex::parse).await? } else { None };

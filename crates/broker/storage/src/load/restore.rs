@@ -1,6 +1,7 @@
 //! Restores the two fields of a batch that its CRC does not cover: the base offset and the leader epoch. Otherwise the
 //! log would end at this batch, or at the sound one behind it.
 
+use ::log::{BatchSpan, LeaderEpochCache};
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, LeaderEpoch, Offset};
 use runtime::OpenMode;
@@ -49,16 +50,17 @@ impl Loader<'_> {
             return Ok(());
         }
         let before = self.epochs.last().map_or(LeaderEpoch::NONE, |last| last.0);
-        let after = self.epoch_at(found, found.walk.position + u64::from(span.size)).await?;
+        let after = self.later_epoch(found, found.walk.position + u64::from(span.size)).await?;
         // No batch limits the epoch of the last one. The file does, if another replica can confirm the result.
         let is_limited = is_durable && self.corruption.redundancy == Redundancy::OtherReplicas;
         let in_order = before..=after.unwrap_or(if is_limited { due } else { self.how.epoch_max });
         let is_wrong = !in_order.contains(&span.epoch) && in_order.contains(&due) && (is_durable || after.is_some());
 
         let flaw = Flaw::Epoch { base: span.base, stated: span.epoch, due };
-        // A file that is older than the batch lacks the batch's epoch. One segment is enough to find out who is right.
-        let is_file_current =
-            is_durable || self.stored_epochs.as_ref().is_some_and(|it| span.epoch <= it.latest_epoch());
+        // A file that is older than the batch has neither the batch's epoch nor one that begins behind the batch.
+        let latest = self.stored_epochs.as_ref().and_then(LeaderEpochCache::latest);
+        let is_file_current = is_durable || latest.is_some_and(|it| span.epoch <= it.epoch || span.end() <= it.start);
+        // One segment is enough to find out who is right.
         let is_first_contradiction = !is_wrong && is_file_current && !self.epochs_contradicted;
         if is_first_contradiction || is_wrong {
             self.note_doubtful(found.segment.base, found.walk.position, flaw).await?;
@@ -71,8 +73,27 @@ impl Loader<'_> {
         self.overwrite(found, span.base, EPOCH_AT as u64, &due.0.to_be_bytes()).await
     }
 
-    /// The epoch of the batch at `position`; at the end of the segment, that of the next segment's first batch.
-    async fn epoch_at(&self, found: &Found, position: u64) -> Result<Option<LeaderEpoch>, OpenError> {
+    /// The epoch of a batch from `position` on. The first one may be corrupt too, so a batch is preferred whose epoch
+    /// the file of epochs or the previous batch confirms.
+    async fn later_epoch(&self, found: &Found, mut position: u64) -> Result<Option<LeaderEpoch>, OpenError> {
+        let mut first = None;
+        let mut previous = None;
+        while position <= found.len
+            && let Some(span) = self.header_at(found, position).await?
+        {
+            let stored = self.stored_epochs.as_ref().and_then(|epochs| epochs.epoch_of(span.base));
+            if [stored, previous].contains(&Some(span.epoch)) {
+                return Ok(Some(span.epoch));
+            }
+            first = first.or(Some(span.epoch));
+            previous = Some(span.epoch);
+            position += u64::from(span.size);
+        }
+        Ok(first)
+    }
+
+    /// The header of the batch at `position`; at the end of the segment, that of the next segment's first batch.
+    async fn header_at(&self, found: &Found, position: u64) -> Result<Option<BatchSpan>, OpenError> {
         let (base, position) = match found.next {
             Some(next) if position == found.len => (next, 0),
             _ => (found.segment.base, position),
@@ -81,7 +102,7 @@ impl Loader<'_> {
         let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed("open", &path))?;
         let header = self.disk.read_at(&file, position, HEADER_SIZE as u64).await;
         let header = header.map_err(failed_at("read", &path, position))?;
-        Ok(peek(&header, u64::MAX).ok().flatten().map(|span| span.epoch))
+        Ok(peek(&header, u64::MAX).ok().flatten())
     }
 
     /// Writes `field` at `at` within the batch that the walk has reached.

@@ -67,7 +67,8 @@ impl Loader<'_> {
                 // The CRC does not cover the base offset. Compaction never removes offsets before the newest batch, so
                 // only the copy of a compacted log may have such a gap. An offset more than 2^31 above the base cannot
                 // belong to this segment.
-                let leaps = (is_last || may_keep) && span.base > found.walk.end && span.end() > self.how.high_watermark;
+                let suspects_gaps = is_last || may_keep || self.is_never_compacted;
+                let leaps = suspects_gaps && span.base > found.walk.end && span.end() > self.how.high_watermark;
                 let compacted = self.config.compacted || self.how.compacted(self.config);
                 let is_out_of_range = span.last.0 - found.segment.base.0 > i64::from(i32::MAX);
                 if (leaps && !found.trusted && !compacted) || is_out_of_range || is_misplaced {

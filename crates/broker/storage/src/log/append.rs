@@ -210,6 +210,11 @@ impl Log {
         if self.appending {
             return;
         }
+        // Below the checkpointed recovery point, recovery takes a batch for corrupt if the leader epoch checkpoint
+        // lacks its epoch. After a truncation new batches lie there, so their epoch must be stored first.
+        if self.is_careful() && self.epoch_file.is_writing() {
+            return;
+        }
         let mut waiting = self.pending.range_mut(self.submitted..).peekable();
         let Some(id) = waiting.peek().map(|first| first.segment) else { return };
         let mut data = Chunks::new();

@@ -108,6 +108,10 @@ impl Log {
         for ticket in self.epoch_file.clear() {
             self.fail(ticket, LogError::Disk(error.clone()));
         }
+        // These appends have waited for the file.
+        if self.is_careful() {
+            self.append_failed(self.submitted, &error);
+        }
         self.flush_failed(error);
     }
 }

@@ -150,12 +150,16 @@ impl Repair {
                         repair.add_patch(Patch { positions: position..position, offsets: end..span.base });
                     }
                     end = span.end();
-                    if check_epoch(&span, &repair.plan.epochs).is_ok() && span.epoch >= epoch {
-                        epoch = span.epoch;
-                    } else {
-                        let positions = position..position + u64::from(span.size);
+                    let positions = position..position + u64::from(span.size);
+                    if check_epoch(&span, &repair.plan.epochs).is_err() {
                         repair.add_patch(Patch { positions, offsets: span.base..end });
+                        continue;
                     }
+                    // An earlier epoch may be the wrong one, because the checkpoint has none below the log start.
+                    if span.epoch < epoch {
+                        repair.patches = vec![Patch { positions: 0..positions.end, offsets: whole.offsets.start..end }];
+                    }
+                    epoch = span.epoch;
                 }
                 Verified::Corrupt(range) => {
                     end = range.offsets.end;

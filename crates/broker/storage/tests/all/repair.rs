@@ -81,6 +81,8 @@ impl Source {
 
 const BATCH_BYTES: usize = 128;
 const END: i64 = 16;
+/// The lowest byte of a batch's leader epoch.
+const EPOCH_BYTE: usize = 15;
 
 struct Replica {
     driver: Driver,
@@ -90,6 +92,10 @@ struct Replica {
 
 fn segment(base: i64) -> String {
     format!("{DIR}/{base:020}.log")
+}
+
+fn epoch_checkpoint() -> String {
+    format!("{DIR}/leader-epoch-checkpoint")
 }
 
 impl Replica {
@@ -478,13 +484,12 @@ fn a_source_without_the_batch_leaves_the_log_as_it_is() {
 /// A leader with the epochs of these batches would make its followers truncate their sound logs.
 #[test]
 fn batches_whose_epochs_are_out_of_order_do_not_outweigh_the_checkpoint() {
-    const LOWEST_BYTE: usize = 15;
     let mut replica = Replica::copy_of(&Source::plain(), 1 << 20);
     let opening = replica.close();
-    let checkpoint = |replica: &Replica| replica.driver.disk.get(&format!("{DIR}/leader-epoch-checkpoint"));
+    let checkpoint = |replica: &Replica| replica.driver.disk.get(&epoch_checkpoint());
     let before = checkpoint(&replica);
     for batch in 0..8 {
-        replica.flip(0, batch * BATCH_BYTES + LOWEST_BYTE, 7 - batch as u8 % 3);
+        replica.flip(0, batch * BATCH_BYTES + EPOCH_BYTE, 7 - batch as u8 % 3);
     }
 
     replica.open(opening);
@@ -496,7 +501,7 @@ fn batches_whose_epochs_are_out_of_order_do_not_outweigh_the_checkpoint() {
 fn a_follower_whose_last_epoch_was_raised_is_repaired_and_goes_on() {
     let source = Source::plain();
     let mut replica = Replica::copy_of(&source.clone().without(&[6, 8, 10, 12, 14, 16]), 1 << 20);
-    replica.flip(0, BATCH_BYTES + 15, 0);
+    replica.flip(0, BATCH_BYTES + EPOCH_BYTE, 0);
     replica.open(Opening::new(OpenHow::UNKNOWN, Vec::new()));
     let next = || Chunks::from(source.batches[2].1.clone());
 
@@ -515,15 +520,15 @@ fn a_repair_does_not_keep_a_wrong_epoch_that_the_checkpoint_has_taken_over() {
     for is_found_by_read in [false, true] {
         let mut replica = Replica::copy_of(&source.clone().without(&[10, 12, 14, 16]), 1 << 20);
         let opening = replica.close();
-        replica.flip(0, 2 * BATCH_BYTES + 15, 0);
-        replica.driver.disk.put(&format!("{DIR}/leader-epoch-checkpoint"), b"0\n2\n2 0\n3 4\n");
+        replica.flip(0, 2 * BATCH_BYTES + EPOCH_BYTE, 0);
+        replica.driver.disk.put(&epoch_checkpoint(), b"0\n2\n2 0\n3 4\n");
         if is_found_by_read {
-            replica.flip(0, 3 * BATCH_BYTES + 15, 0);
+            replica.flip(0, 3 * BATCH_BYTES + EPOCH_BYTE, 0);
         }
 
         replica.open(opening);
         if is_found_by_read {
-            replica.flip(0, 3 * BATCH_BYTES + 15, 0);
+            replica.flip(0, 3 * BATCH_BYTES + EPOCH_BYTE, 0);
             replica.read(6, false).expect_err("the epoch goes back");
         }
         replica.repair(&source);
@@ -538,7 +543,7 @@ fn a_raised_epoch_of_the_last_batch_does_not_outweigh_the_checkpoint() {
     let source = Source::plain();
     let mut replica = Replica::copy_of(&source, 1 << 20);
     let opening = replica.close();
-    replica.flip(0, 7 * BATCH_BYTES + 15, 6);
+    replica.flip(0, 7 * BATCH_BYTES + EPOCH_BYTE, 6);
 
     replica.open(opening);
 
@@ -549,7 +554,7 @@ fn a_raised_epoch_of_the_last_batch_does_not_outweigh_the_checkpoint() {
 fn a_wrong_epoch_is_corrected_when_no_repair_comes() {
     let source = Source::plain();
     let mut replica = Replica::copy_of(&source, 1 << 20);
-    replica.flip(0, BATCH_BYTES + 15, 7);
+    replica.flip(0, BATCH_BYTES + EPOCH_BYTE, 7);
     replica.read(2, true).expect_err("a repair is expected");
 
     replica.driver.log.set_repair_overdue(true);
@@ -614,4 +619,159 @@ fn a_corrupt_marker_below_the_log_start_leaves_no_transaction_open() {
 
     assert!(replica.driver.log.producers().open_transactions().is_empty());
     assert!(replica.content() == source.without(&[1, 2, 3, 4]).bytes_below(6));
+}
+
+/// The checkpointed recovery point stays above the new batch, so recovery trusts the leader epoch checkpoint there.
+#[test]
+fn a_kill_after_a_truncation_does_not_change_the_epoch_of_a_new_batch() {
+    let source = Source::plain();
+    let new_batch = batch(4, 7, 2, 30, 29).bytes;
+    let mut expected = source.bytes_below(4);
+    expected.extend(new_batch.to_vec());
+
+    let mut kills_after_append = 0;
+    for (seed, steps) in (0..8).flat_map(|seed| (0..12).map(move |steps| (seed, steps))) {
+        let mut replica = Replica::copy_of(&source, 1 << 20);
+        replica.random = Random::new(seed);
+        replica.close();
+        let checkpointed = OpenHow { recovery_point: Offset(END), ..OpenHow::UNKNOWN };
+        replica.open(Opening::new(checkpointed, Vec::new()));
+        replica.driver.log.truncate(Offset(4));
+        replica.settle();
+
+        replica.driver.log.append_as_follower(new_batch.clone(), LeaderEpoch(9), NOW).expect("a sound batch");
+        for _ in 0..steps {
+            replica.driver.disk.step(&mut replica.random);
+            while replica.driver.deliver() {}
+        }
+        replica.driver.disk.kill(&mut replica.random);
+        replica.open(Opening::new(checkpointed, Vec::new()));
+
+        assert_eq!(replica.driver.log.corrupt_segments(), 0, "seed {seed}, {steps} steps");
+        if replica.driver.log.log_end_offset() > Offset(4) {
+            kills_after_append += 1;
+            assert!(replica.content() == expected, "seed {seed}, {steps} steps");
+        }
+    }
+    assert!(kills_after_append > 0);
+}
+
+/// The epochs are still in order, and the repair has another reason to fetch a part of the segment.
+#[test]
+fn a_repair_also_restores_a_batch_that_has_taken_the_next_epoch() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.close();
+    replica.flip(0, BATCH_BYTES + 100, 0);
+    replica.flip(0, 3 * BATCH_BYTES + EPOCH_BYTE, 0);
+
+    replica.open(Opening::new(OpenHow { recovery_point: Offset(END), ..OpenHow::UNKNOWN }, Vec::new()));
+    replica.repair(&source);
+
+    assert!(replica.content() == source.bytes_below(END));
+}
+
+#[test]
+fn a_repair_corrects_a_checkpoint_that_is_wrong_about_one_batch() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.close();
+    let before = replica.driver.disk.get(&epoch_checkpoint());
+    replica.driver.disk.put(&epoch_checkpoint(), b"0\n2\n2 0\n3 6\n");
+
+    replica.open(Opening::new(OpenHow { recovery_point: Offset(END), ..OpenHow::UNKNOWN }, Vec::new()));
+    replica.repair(&source);
+
+    assert!(replica.content() == source.bytes_below(END));
+    assert_eq!(replica.driver.disk.get(&epoch_checkpoint()), before);
+}
+
+/// A leader with that checkpoint would make its followers truncate their sound logs.
+#[test]
+fn one_corrupt_epoch_does_not_make_a_corrupt_checkpoint_win() {
+    for corrupt_batch in [0, 1] {
+        let mut replica = Replica::copy_of(&Source::plain(), 1 << 20);
+        let opening = replica.close();
+        let before = replica.driver.disk.get(&epoch_checkpoint());
+        replica.driver.disk.put(&epoch_checkpoint(), b"0\n2\n2 0\n7 8\n");
+        replica.flip(0, corrupt_batch * BATCH_BYTES + EPOCH_BYTE, 6);
+
+        replica.open(opening);
+
+        assert_eq!(replica.driver.disk.get(&epoch_checkpoint()), before, "batch {corrupt_batch}");
+    }
+}
+
+#[test]
+fn recovery_truncates_nothing_for_two_raised_epochs_in_a_row() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.flip(0, BATCH_BYTES + EPOCH_BYTE, 2);
+    replica.flip(0, 2 * BATCH_BYTES + EPOCH_BYTE, 6);
+
+    replica.open(Opening::new(OpenHow::UNKNOWN, Vec::new()));
+
+    assert!(replica.content() == source.bytes_below(END));
+}
+
+#[test]
+fn a_wrong_entry_in_the_offset_index_of_the_last_segment_is_not_written_again() {
+    const FIRST_POSITION_BYTE: usize = 7;
+    let path = format!("{DIR}/{:020}.index", 0);
+    let mut replica = Replica::copy_of(&Source::plain(), 1 << 20);
+    let opening = replica.close();
+    let sound = replica.driver.disk.get(&path).expect("a clean shutdown writes the index");
+    let mut corrupt = sound.clone();
+    corrupt[FIRST_POSITION_BYTE] ^= 1;
+    replica.driver.disk.corrupt(&path, &corrupt);
+
+    replica.open(opening);
+    replica.close();
+
+    assert_eq!(replica.driver.disk.get(&path), Some(sound));
+}
+
+#[test]
+fn a_repair_drops_a_deleted_batch_with_a_raised_epoch() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.driver.log.raise_log_start(Offset(4));
+    replica.settle();
+    replica.flip(0, BATCH_BYTES + EPOCH_BYTE, 6);
+    replica.flip(0, 5 * BATCH_BYTES + 100, 0);
+    replica.read(10, false).expect_err("the batch is corrupt");
+
+    replica.repair(&source);
+
+    assert!(replica.driver.disk.get(&segment(0)) == Some(source.without(&[2, 4]).bytes_below(END)));
+}
+
+/// This replica was elected after its last append, so its checkpoint cannot be older than that batch.
+#[test]
+fn a_raised_epoch_before_the_last_entry_of_the_checkpoint_is_repaired_after_a_crash() {
+    let source = Source::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.driver.log.assign_epoch(LeaderEpoch(4));
+    replica.settle();
+    replica.flip(0, 7 * BATCH_BYTES + EPOCH_BYTE, 2);
+
+    replica.open(Opening::new(OpenHow::UNKNOWN, Vec::new()));
+    replica.repair(&source);
+
+    assert!(replica.content() == source.bytes_below(END));
+}
+
+/// A voter with such a gap would fetch from the middle of one of the leader's batches.
+#[test]
+fn a_raised_base_offset_is_no_gap_in_the_metadata_log() {
+    let mut replica = Replica::copy_of(&Source::plain(), 1 << 20);
+    replica.flip(0, BATCH_BYTES + 7, 4);
+    replica.flip(0, 2 * BATCH_BYTES, 2);
+
+    let disk = replica.driver.disk.clone();
+    let mut opening = Opening::new(OpenHow::UNKNOWN, Vec::new());
+    opening.is_never_compacted = true;
+    let driver = Driver::open_partition(&disk, &mut replica.random, &replica.config, &opening).expect("the log opens");
+
+    assert_eq!(driver.log.log_end_offset(), Offset(2));
 }
