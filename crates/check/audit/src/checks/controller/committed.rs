@@ -6,6 +6,7 @@ use collections::SortedMap;
 use protocol::{NodeId, Offset};
 
 use crate::disk::metadata_records::{self, Batch, ReadError, Snapshot};
+use crate::model::metadata::logs::MetadataLogs;
 use crate::run_end::{HostDisk, RunEnd};
 
 check::reasons! {
@@ -63,12 +64,16 @@ fn end(batches: &[Batch]) -> Offset {
 }
 
 /// Reads the log from the disk that has most of it, behind what the archive has.
-pub(super) fn read_committed(run: &RunEnd, high_watermark: Offset, archive: &Archive) -> CommittedBatches {
+pub(super) fn read_committed(run: &RunEnd, logs: &MetadataLogs, archive: &Archive) -> CommittedBatches {
+    let high_watermark = logs.committed.0;
     let voters: Vec<NodeId> = run.setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
     let mut longest: Vec<Batch> = archive.batches.clone();
     for disk in run.disks.iter().filter(|disk| voters.is_empty() || voters.contains(&disk.node)) {
-        let batches = metadata_records::read(disk, archive.end())
+        let mut batches = metadata_records::read(disk, archive.end())
             .map_err(|why| UnreadableLog { host: Arc::clone(&disk.host), why })?;
+        if let Some(diverging) = logs.diverges_at(disk.node) {
+            batches.retain(|batch| batch.last < diverging);
+        }
         let follows = batches.first().is_some_and(|first| first.base == archive.end());
         if follows && end(&batches) > end(&longest) {
             longest.truncate(archive.batches.len());

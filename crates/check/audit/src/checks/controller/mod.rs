@@ -61,7 +61,7 @@ impl Checker for MetadataChecker {
     }
 
     fn finish(&mut self, model: &Model, run: &RunEnd) -> Vec<Judgement> {
-        let log = read_committed(run, model.metadata_logs.committed.0, &self.archive);
+        let log = read_committed(run, &model.metadata_logs, &self.archive);
         vec![self.isr.finish(run, &log), self.same.finish(&model.setup, run, &log, &mut self.archive)]
     }
 }

@@ -170,13 +170,16 @@ impl MetadataFixture {
     }
 
     fn judge(&mut self) -> [Judgement; 2] {
-        let path = "data/__cluster_metadata-0/00000000000000000000.log".to_owned();
-        let files = [(path, self.bytes.clone().into())].into();
-        let disk = HostDisk { host: Arc::from("c1"), node: NodeId(101), files, damage: Vec::new() };
-        let node = NodeInfo { host: Arc::from("c1"), id: NodeId(101), broker: false, controller: true };
+        self.judge_disks(vec![metadata_disk(101, &self.bytes)])
+    }
+
+    /// Each disk is that of a voter.
+    fn judge_disks(&mut self, disks: Vec<HostDisk>) -> [Judgement; 2] {
+        let voter =
+            |disk: &HostDisk| NodeInfo { host: Arc::clone(&disk.host), id: disk.node, broker: false, controller: true };
         let topic = TopicInfo { name: "orders".to_owned(), partitions: 1, replicas: 3, min_isr: 2 };
-        let setup = Setup { nodes: vec![node], topics: vec![topic], ..Setup::default() };
-        let run = RunEnd { setup, disks: vec![disk], ..RunEnd::default() };
+        let setup = Setup { nodes: disks.iter().map(voter).collect(), topics: vec![topic], ..Setup::default() };
+        let run = RunEnd { setup, disks, ..RunEnd::default() };
         self.auditor.retain(|check| check.id == "C-META");
         let mut findings = self.auditor.finish(&run);
         [findings.remove(1).judgement, findings.remove(0).judgement]
@@ -196,6 +199,12 @@ impl MetadataFixture {
     fn isr(&mut self) -> Option<String> {
         self.claims()[1].take()
     }
+}
+
+fn metadata_disk(node: i32, log: &[u8]) -> HostDisk {
+    let path = "data/__cluster_metadata-0/00000000000000000000.log".to_owned();
+    let files = [(path, log.to_vec().into())].into();
+    HostDisk { host: Arc::from(format!("c{}", node - 100)), node: NodeId(node), files, damage: Vec::new() }
 }
 
 fn nodes(ids: &[i32]) -> Vec<NodeId> {
@@ -393,4 +402,25 @@ fn the_removal_of_the_last_eligible_replica_is_found() {
         before.elr = eligible;
         assert_eq!(crate::checks::controller::moves::removed_last_copy(&orders(), &before, &after).is_some(), is_found);
     }
+}
+
+#[test]
+fn the_uncommitted_batches_of_a_deposed_leader_are_not_read_as_the_metadata_log() {
+    let appended = |offset, epoch| Observation::QuorumAppended {
+        base: Offset(offset),
+        last: Offset(offset),
+        epoch: LeaderEpoch(epoch),
+        crc: 0,
+    };
+    let mut deposed = MetadataFixture::new();
+    deposed.batch(&[isr(&[1, 3])]);
+
+    let mut fixture = MetadataFixture::new();
+    let offset = fixture.next;
+    fixture.emit(102, appended(offset, 1)).emit(101, appended(offset, 2));
+    fixture.batch(&[isr(&[1, 2])]).image(0);
+
+    let disks = vec![metadata_disk(102, &deposed.bytes), metadata_disk(101, &fixture.bytes)];
+    let [same_metadata, _] = fixture.judge_disks(disks);
+    assert!(matches!(same_metadata, Judgement::Held { .. }), "{same_metadata:?}");
 }

@@ -75,6 +75,8 @@ pub struct MetadataLogs {
     nodes: SortedMap<NodeId, NodeLog>,
     /// The highest high watermark of any node.
     pub committed: Offset0,
+    /// The batches below it, by base offset, as far as their appends were reported.
+    committed_batches: SortedMap<Offset, QuorumBatch>,
 }
 
 impl MetadataLogs {
@@ -104,10 +106,20 @@ impl MetadataLogs {
             Observation::QuorumFlushed { end } => log.flushed = log.flushed.max(*end),
             Observation::QuorumHighWatermark { offset } => {
                 log.high_watermark = *offset;
+                for batch in log.between(self.committed.0, *offset) {
+                    self.committed_batches.insert(batch.base, batch);
+                }
                 self.committed = self.committed.max(Offset0(*offset));
             }
             _ => {}
         }
+    }
+
+    /// The offset from which a node has batches that were never committed, and that it has yet to truncate.
+    pub(crate) fn diverges_at(&self, node: NodeId) -> Option<Offset> {
+        let mut batches = self.nodes.get(&node)?.batches.values();
+        let diverging = batches.find(|batch| self.committed_batches.get(&batch.base).is_some_and(|it| it != *batch));
+        diverging.map(|batch| batch.base)
     }
 
     pub fn node(&self, node: NodeId) -> Option<&NodeLog> {
