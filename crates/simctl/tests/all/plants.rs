@@ -297,6 +297,14 @@ fn an_append_waits_until_a_lower_first_dirty_offset_is_stored() {
 }
 
 #[test]
+fn the_simulated_operator_and_the_fault_budget_cause_no_violation() {
+    for seed in ["1", "2", "3"] {
+        holds("regressions/upgrade-without-disk", seed);
+        holds("regressions/stop-of-corrupt-voter", seed);
+    }
+}
+
+#[test]
 fn a_corrupt_log_that_is_trusted_or_never_repaired_is_found() {
     for seed in ["1", "2", "3"] {
         finds("truncation_trusts_header", "regressions/corrupt-header-before-truncation", seed, "acked-durable");

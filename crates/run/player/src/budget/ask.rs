@@ -6,7 +6,7 @@ use std::fmt;
 use history::Keep;
 use history::hosts::host_of;
 use protocol::run_time::Time;
-use protocol::{NodeId, Offset, TopicPartition};
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::QuorumRole;
 
 use crate::budget::impact::{Harm, Impact};
@@ -173,7 +173,11 @@ impl Budget {
         });
         // A state that is already bad, and that this fault does not make worse, is no reason to refuse the fault.
         let deafens = self.controller.is_some_and(|(_, leader)| disturbs(&leader) && !impact.ended.contains(&leader));
+        // Damaged members can still be repaired from a sound replica that is outside the ISR for now.
+        let damages_last_replica = partition.replicas.iter().all(is_damaged)
+            && partition.replicas.iter().any(|id| !partition.damaged.contains_key(id));
         let worse = deafens
+            || damages_last_replica
             || members().any(|id| {
                 // A replica on a disk that may have damaged something can still have all records, and lose them now.
                 // So can a damaged one that runs, since it may have caught up.
@@ -298,7 +302,9 @@ impl Budget {
         let rots = !node.rot.is_empty() || impact.harm.contains(&(id, Harm::Rot));
         // A process that is asked to stop goes on for a while.
         let is_stopping = node.running && !node.ending.is_empty();
-        rots && (is_stopping || !node.later.is_empty() || impact.later.contains(&id))
+        // A process exits when its replay meets a corrupt batch, and acknowledges new records until then.
+        let will_read = node.running && self.voters[&id].must_replay && impact.harm.contains(&(id, Harm::Rot));
+        rots && (is_stopping || will_read || !node.later.is_empty() || impact.later.contains(&id))
     }
 
     fn check_quorum(&self, impact: &Impact) -> Result<(), BudgetRefusal> {
@@ -326,7 +332,9 @@ impl Budget {
         // of its acknowledgement.
         let acknowledged = harmed.iter().map(|id| self.voters[id].end).max().unwrap_or(Offset::ZERO);
         let owed = acknowledged.max(self.quorum_high_watermark);
-        if sound().any(|(_, voter)| voter.flushed < owed) {
+        // A log that ends in an older epoch may have other records at those offsets.
+        let log_epoch = harmed.iter().map(|id| self.voters[id].log_epoch).max().unwrap_or(LeaderEpoch::NONE);
+        if sound().any(|(_, voter)| voter.flushed < owed || voter.log_epoch < log_epoch) {
             return refuse("another voter has not caught up");
         }
         // A forgotten vote may be given again if a candidate of that epoch still asks for it.

@@ -48,11 +48,13 @@ impl Budget {
                 if let Some(voter) = self.voters.get_mut(&node) {
                     voter.end = *end;
                     voter.flushed = Offset::ZERO;
+                    voter.must_replay = true;
                 }
             }
-            Observation::QuorumAppended { last, .. } => {
+            Observation::QuorumAppended { last, epoch, .. } => {
                 if let Some(voter) = self.voters.get_mut(&node) {
                     voter.end = last.plus(1);
+                    voter.log_epoch = *epoch;
                 }
             }
             Observation::QuorumTruncated { end } => {
@@ -70,6 +72,9 @@ impl Budget {
             Observation::QuorumFlushed { end } => self.quorum_flushed(node, *end),
             Observation::QuorumHighWatermark { offset } => {
                 self.quorum_high_watermark = self.quorum_high_watermark.max(*offset);
+                if let Some(voter) = self.voters.get_mut(&node) {
+                    voter.must_replay = false;
+                }
                 if let Some(changing) = &mut self.changing_voters
                     && let Some(voter) = self.voters.get(&node)
                     && voter.role == QuorumRole::Leader

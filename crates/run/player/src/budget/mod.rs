@@ -19,7 +19,8 @@
 //! - *A replica is whole again* once it has **newly** joined the ISR in an incarnation that registered after the
 //!   damage. An ISR that still lists it proves nothing, and neither does an expansion that had already begun.
 //! - *Damaged bytes stay damaged*: a replica that joins again does not copy a sector that has changed on its disk.
-//!   Only a wiped disk is clean.
+//!   Only a wiped disk is clean. The last sound replica is spared even outside the ISR, since the others need it for
+//!   their repair.
 //! - *A voter that has forgotten data* may vote twice, and may elect a log that lacks committed records. Therefore a
 //!   voter is harmed only while a majority of the voters is unharmed, and all others have durably everything that it
 //!   may have acknowledged, and follow the leader of one epoch. It is whole again once it has durably caught up with

@@ -103,6 +103,10 @@ pub(super) struct Damage {
 pub(super) struct Voter {
     pub(super) end: Offset,
     pub(super) flushed: Offset,
+    /// The epoch of the last batch that it has appended.
+    pub(super) log_epoch: LeaderEpoch,
+    /// Whether its process has yet to read the log that it has opened, which it does once it knows the high watermark.
+    pub(super) must_replay: bool,
     pub(super) role: QuorumRole,
     pub(super) epoch: LeaderEpoch,
     pub(super) leader: NodeId,
@@ -113,6 +117,8 @@ impl Default for Voter {
         Self {
             end: Offset::ZERO,
             flushed: Offset::ZERO,
+            log_epoch: LeaderEpoch::NONE,
+            must_replay: false,
             role: QuorumRole::Unattached,
             epoch: LeaderEpoch::NONE,
             leader: NodeId::NONE,

@@ -77,7 +77,8 @@ impl Driver<'_> {
                 Some(interruption) => PendingInterruption::Due(self.world.now() + interruption.after, interruption.by),
                 None => PendingInterruption::None,
             };
-            let bad = BadStart { index, host: host.clone(), mistake, saved, interruption };
+            let had_directory_ids = self.with_watch(|watch| watch.has_directory_ids(node_id(host)));
+            let bad = BadStart { index, host: host.clone(), mistake, saved, interruption, had_directory_ids };
             self.announce_disk_change(&bad, matches!(mistake, Mistake::Unmounted | Mistake::Emptied));
             self.processes.bad_starts.push(bad);
         }
@@ -153,7 +154,7 @@ impl Driver<'_> {
                 && mistake.changes_data()
                 && !deletes_logs(*mistake)
             {
-                self.remove_ambiguous_duplicates(host, device);
+                self.remove_ambiguous_duplicates(&bad, device);
             }
             self.cluster.drop_directory(self.scenario, host, None);
             self.with_watch(|watch| watch.processes.misconfigured.remove(&node_id(host)));
@@ -178,8 +179,9 @@ impl Driver<'_> {
 
     /// Deletes from a returning disk the logs that the broker is copying to another one, as Kafka's operator must.
     /// Until such a replica is in sync, the metadata may name either log, and the checks could not tell which serves.
-    /// Before `metadata.version` 3.7-IV2 the metadata name neither, and the broker keeps the replica offline.
-    fn remove_ambiguous_duplicates(&self, host: &str, device: &str) {
+    /// Before `metadata.version` 3.7-IV2 the metadata name neither, and the broker keeps the replica offline. An
+    /// upgrade during the fault does not change that until the broker has reported where its logs are.
+    fn remove_ambiguous_duplicates(&self, BadStart { host, had_directory_ids, .. }: &BadStart, device: &str) {
         let id = self.cluster.id(host).expect("a host of the cluster");
         let mut duplicates = SortedSet::new();
         for other in layout(self.scenario, host).all().filter(|other| *other != device) {
@@ -187,7 +189,7 @@ impl Driver<'_> {
         }
         self.with_watch(|watch| {
             let node = node_id(host);
-            if watch.has_directory_ids(node) {
+            if *had_directory_ids && watch.has_directory_ids(node) {
                 let partitions = &watch.cluster.partitions;
                 duplicates.retain(|partition| partitions.get(partition).is_some_and(|it| !it.isr.contains(&node)));
             }

@@ -103,6 +103,8 @@ pub(super) struct BadStart {
     /// The directories that it concerns, each with its content at the beginning of the fault.
     pub(super) saved: Vec<(String, DiskImage)>,
     pub(super) interruption: PendingInterruption,
+    /// Whether the metadata named the broker's directories at the beginning of the fault.
+    pub(super) had_directory_ids: bool,
 }
 
 /// What is left to do of the interruption of a bad start.

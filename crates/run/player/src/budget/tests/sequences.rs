@@ -382,3 +382,51 @@ fn a_damaged_replica_that_has_caught_up_can_be_damaged_again() {
     fixture.expanding(1, 1, &[1], &[1, 3]);
     assert!(refused_for_partition(&fixture.ask(&power_off(&[3]))));
 }
+
+#[test]
+fn the_last_sound_replica_is_spared_outside_the_isr() {
+    // The voters are no obstacle: a majority of them has no replica.
+    let mut fixture = BudgetFixture::of(Keep::Committed, 7);
+    fixture.isr(3, 2, &[3]);
+    fixture.begin(&harm(1, Harm::Rot));
+    assert_eq!(fixture.ask(&harm(2, Harm::Rot)), Ok(()));
+    fixture.begin(&harm(2, Harm::Rot));
+
+    fixture.isr(3, 2, &[3, 2]);
+    fixture.isr(2, 3, &[2]);
+
+    assert!(refused_for_partition(&fixture.ask(&harm(3, Harm::Rot))));
+}
+
+#[test]
+fn a_voter_with_a_diverging_log_has_not_caught_up() {
+    let mut fixture = BudgetFixture::new(Keep::Nothing);
+    let append = |fixture: &mut BudgetFixture, node, epoch| {
+        let offset = Offset(4);
+        fixture
+            .emit(node, Observation::QuorumAppended { base: offset, last: offset, epoch: LeaderEpoch(epoch), crc: 0 });
+        fixture.emit(node, Observation::QuorumFlushed { end: Offset(5) });
+    };
+    append(&mut fixture, 2, 1);
+    fixture.controller(1, 2);
+    append(&mut fixture, 1, 2);
+    append(&mut fixture, 3, 2);
+    assert_eq!(fixture.ask(&harm(3, Harm::Rot)), Err(BudgetRefusal::Quorum { why: "another voter has not caught up" }));
+
+    fixture.emit(2, Observation::QuorumTruncated { end: Offset(4) });
+    append(&mut fixture, 2, 2);
+    assert_eq!(fixture.ask(&harm(3, Harm::Rot)), Ok(()));
+}
+
+#[test]
+fn the_disk_of_a_running_voter_rots_only_after_its_replay() {
+    let mut fixture = BudgetFixture::new(Keep::Nothing);
+    for node in 1..=3 {
+        fixture.quorum_appends(node, 5);
+    }
+    fixture.emit(3, Observation::QuorumOpened { start: Offset::ZERO, end: Offset(5) });
+    assert!(matches!(fixture.ask(&harm(3, Harm::Rot)), Err(BudgetRefusal::Quorum { .. })));
+
+    fixture.emit(3, Observation::QuorumHighWatermark { offset: Offset(5) });
+    assert_eq!(fixture.ask(&harm(3, Harm::Rot)), Ok(()));
+}
