@@ -11,7 +11,8 @@ use super::markdown::{inline, paragraph, table};
 const RULES_INTRODUCTION: &str = "Each [check](docs/internals/checks.md) consists of rules. Search this page for the \
     rule name or the message that a report prints. Rule names are stable across releases; messages may change. `!` \
     marks a rule that detects a lost, changed or phantom record. One violation of a *critical* rule makes a \
-    [nightly sweep](docs/guides/ci.md#red-or-suspect) red. For a \
+    [nightly sweep](docs/guides/ci.md#red-or-suspect) red; the other rules with `!` concern a step or a single \
+    copy, and a critical rule reports any loss of committed data that follows. For a \
     [program rule](docs/reference/program-checks.md), the message is advice on how to fix the program.";
 
 const DEADLINE_TERMS: &str = "Deadlines are measured on a fault-adjusted clock, which stops while a fault holds up the \

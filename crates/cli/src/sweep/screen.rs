@@ -133,9 +133,10 @@ impl SweepResult<'_> {
         if let Some(text) = self.overview.situations() {
             screen.add_text("reach", &text);
         }
+        let has_suspects = self.nightly.is_some_and(|nightly| nightly.suspect_runs() > 0);
         match self.overview.canary() {
             Some(canary) if canary.is_silent() => screen.add_text("canary", &canary.sentence()),
-            Some(_) if self.code == 0 => screen.add_text("limit", &self.overview.rarity()),
+            Some(_) if self.code == 0 && !has_suspects => screen.add_text("limit", &self.overview.rarity()),
             _ => {}
         }
 

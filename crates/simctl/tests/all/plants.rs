@@ -28,16 +28,29 @@ fn broken(output: &Output) -> Vec<String> {
     text.lines().filter_map(line).collect()
 }
 
-fn finds(plant: &str, scenario: &str, seed: &str, check: &str) {
-    breaks(plant, scenario, seed, check);
-    holds(scenario, seed);
+/// The seeds to try for a bug. Each change of a trace changes which seeds find it, so no test relies on one.
+fn seeds_from(first: &str) -> impl Iterator<Item = String> {
+    let first: u64 = first.parse().expect("a seed");
+    (0..8).map(move |turn| (first + 100 * turn).to_string())
 }
 
-fn breaks(plant: &str, scenario: &str, seed: &str, check: &str) {
-    let wrong = run(scenario, seed, Some(plant));
-    let found = broken(&wrong);
-    assert_eq!(wrong.status.code(), Some(1), "{scenario} with {plant}: {}", String::from_utf8_lossy(&wrong.stdout));
-    assert!(found.iter().any(|line| line.starts_with(check)), "{scenario} with {plant} breaks {found:?}, not {check}");
+fn finds(plant: &str, scenario: &str, first_seed: &str, check: &str) {
+    let seed = breaks(plant, scenario, first_seed, check);
+    holds(scenario, &seed);
+}
+
+/// Returns the seed that violates the check.
+fn breaks(plant: &str, scenario: &str, first_seed: &str, check: &str) -> String {
+    let mut others = Vec::new();
+    for seed in seeds_from(first_seed) {
+        let wrong = run(scenario, &seed, Some(plant));
+        let found = broken(&wrong);
+        if wrong.status.code() == Some(1) && found.iter().any(|line| line.starts_with(check)) {
+            return seed;
+        }
+        others.extend(found);
+    }
+    panic!("{scenario} with {plant} breaks {others:?}, not {check}");
 }
 
 fn holds(scenario: &str, seed: &str) {
@@ -47,20 +60,23 @@ fn holds(scenario: &str, seed: &str) {
 
 /// Like [`finds`], in a scenario that is changed and has no SLOs. `violation` is the name of a rule.
 fn finds_with(plant: &str, scenario: &str, sets: &[&str], violation: &str) {
-    let right = run_with(scenario, "1", None, &[sets, &["expect.slo=[]"]].concat());
+    let seed = breaks_with(plant, scenario, sets, violation);
+    let right = run_with(scenario, &seed, None, &[sets, &["expect.slo=[]"]].concat());
     assert_eq!(right.status.code(), Some(0), "{scenario}: {}", String::from_utf8_lossy(&right.stdout));
-    breaks_with(plant, scenario, sets, violation);
 }
 
 /// Like [`finds_with`], without the run that has no bug.
-fn breaks_with(plant: &str, scenario: &str, sets: &[&str], violation: &str) {
-    let wrong = run_with(scenario, "1", Some(plant), &[sets, &["expect.slo=[]"]].concat());
-    let unwrapped = Vec::from_iter(String::from_utf8_lossy(&wrong.stdout).split_whitespace()).join(" ");
-    assert!(
-        unwrapped.contains(&format!("violated {}", headline(violation))),
-        "{scenario} with {plant} breaks {:?}",
-        broken(&wrong)
-    );
+fn breaks_with(plant: &str, scenario: &str, sets: &[&str], violation: &str) -> String {
+    let mut others = Vec::new();
+    for seed in seeds_from("1") {
+        let wrong = run_with(scenario, &seed, Some(plant), &[sets, &["expect.slo=[]"]].concat());
+        let unwrapped = Vec::from_iter(String::from_utf8_lossy(&wrong.stdout).split_whitespace()).join(" ");
+        if unwrapped.contains(&format!("violated {}", headline(violation))) {
+            return seed;
+        }
+        others.extend(broken(&wrong));
+    }
+    panic!("{scenario} with {plant} breaks {others:?}, not {violation}");
 }
 
 #[test]

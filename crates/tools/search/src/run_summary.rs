@@ -119,6 +119,9 @@ pub struct RunSummary {
     /// The rules that a check found violated after its symptom.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub later_rules: Vec<Fingerprint>,
+    /// The SLOs that a violation has left unchecked, and whose values are not within their limits.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unmet_slos: Vec<Fingerprint>,
     /// The faults before the first symptom; none if there is no symptom.
     pub struck: Vec<Struck>,
     /// The explanation of the failure, if the run wrote a report.
@@ -220,6 +223,15 @@ fn doubts(result: &RunResult) -> Vec<Fingerprint> {
     doubts
 }
 
+/// See [`RunSummary::unmet_slos`].
+fn unmet_slos(result: &RunResult) -> Vec<Fingerprint> {
+    if result.allowed.iter().any(|what| what == "slo") {
+        return Vec::new();
+    }
+    let unmet = result.slo.iter().filter(|row| row.verdict == SloVerdict::NotJudged && !row.is_within_limit());
+    unmet.map(|row| Fingerprint::with_detail(rules::MISSED, &row.expr)).collect()
+}
+
 impl RunSummary {
     /// Makes the line from a result.
     pub fn of(result: &RunResult, cost: &Cost) -> Self {
@@ -250,6 +262,7 @@ impl RunSummary {
             why,
             symptoms,
             later_rules: later_fingerprints(result),
+            unmet_slos: unmet_slos(result),
             struck,
             diagnosis: None,
             not_judged: crate::checked_items::not_checked(result),

@@ -1,4 +1,4 @@
-//! Sweeps that are checked against known failures.
+//! Sweeps that tolerate known failures or suspects.
 
 use crate::cli::support::{PLANT, Workdir, words};
 
@@ -49,4 +49,48 @@ fn a_lost_record_is_new_in_every_file_and_gets_no_entry() {
     workdir.run("run a.known.toml", 2, "--known a.known.toml");
     workdir.write("b.known.TOML", "");
     workdir.run("check b.known.TOML", 0, "");
+}
+
+/// Rewrites the result of one seed in a journal, as if it had violated a rule that is not critical.
+fn make_late(workdir: &Workdir, journal: &str, seed: u64) {
+    let mut lines = Vec::new();
+    for line in workdir.read(journal).lines() {
+        let mut row: serde_json::Value = serde_json::from_str(line).unwrap();
+        if row["seed"] == seed {
+            row["verdict"] = "fail".into();
+            row["line"]["fingerprint"] = "answered-in-time/waiting-fetch".into();
+        }
+        lines.push(format!("{row}\n"));
+    }
+    workdir.write(journal, &lines.concat());
+}
+
+#[test]
+fn one_late_response_in_a_hundred_seeds_is_a_suspect_and_two_are_red() {
+    let workdir = Workdir::new();
+    let short = "--set timeline.faults=[] --set timeline.phases=[{name='steady',for='300ms'}]";
+    workdir.run(&format!("sweep canary --seeds 100 {short} --suspects --out o"), 0, "GREEN: 0 suspects");
+    let journal = "o/canary/sweep.jsonl";
+
+    make_late(&workdir, journal, 7);
+    let screen = workdir.screen("report merge o --suspects --out m", 0, 30);
+    assert!(screen.starts_with("SUSPECTS   the nightly sweep is GREEN: 1 suspect,"), "{screen}");
+    workdir.run("report merge o --out m", 1, "FAIL");
+
+    make_late(&workdir, journal, 8);
+    workdir.run("report merge o --suspects --out m", 1, "red by repetition");
+}
+
+#[test]
+fn a_harmless_violation_does_not_hide_a_missed_slo() {
+    let workdir = Workdir::new();
+    let sweep = "sweep fenced-fetcher --seeds 100 --plant fenced_joins_isr --suspects --max-fail 1 --jobs 1 --out o";
+    workdir.run(&format!("{sweep} --set expect.slo=['p99<=1us']"), 1, "red at once: objective/missed");
+}
+
+#[test]
+fn records_that_a_running_replica_has_but_nobody_can_read_are_red_at_once() {
+    let workdir = Workdir::new();
+    let sweep = "sweep canary --seeds 100 --plant election_waits_for_timer --suspects --max-fail 1 --jobs 1 --out o";
+    workdir.run(sweep, 1, "red at once: progress/unreadable");
 }

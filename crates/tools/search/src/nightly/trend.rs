@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use collections::{SortedMap, StableSort};
+use collections::{SortedMap, SortedSet, StableSort};
 use computer::folder;
 use computer::lock::Lock;
 use report::Fingerprint;
@@ -98,10 +98,11 @@ impl Trend {
         }
     }
 
-    /// Counts a failure with any of its marks.
+    /// Counts a failure with any of its marks. The same sweep of the same build counts once, since its runs are equal.
     pub(super) fn recurrence(&self, fingerprint: &Fingerprint) -> Recurrence {
         let mut recurrence = Recurrence::default();
-        for nightly in &self.sweeps {
+        let mut counted = SortedSet::new();
+        for nightly in self.sweeps.iter().rev().filter(|nightly| counted.insert((&nightly.commit, &nightly.sweep))) {
             let runs: usize =
                 nightly.alarms.iter().filter(|(it, _)| it.is_like(fingerprint)).map(|(_, runs)| runs).sum();
             recurrence.sweeps += usize::from(runs > 0);

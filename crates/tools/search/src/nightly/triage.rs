@@ -7,6 +7,7 @@ use std::fmt;
 
 use collections::{SortedMap, SortedSet};
 use history::counted;
+use report::Fingerprint;
 use sim::catalog::NamedRule;
 
 use super::ceiling::MaxFailureRate;
@@ -120,11 +121,11 @@ impl<'a> Triage<'a> {
         }
     }
 
-    /// Like [`KnownFailures::standing`], but a known failure does not cover a critical rule that follows it.
+    /// Like [`KnownFailures::standing`], but a known failure does not cover a later one that is red at once.
     pub fn standing(&self, run: Member<'_>) -> Option<FailureStatus> {
         let status = self.known.standing(run.record)?;
         if status.entry.is_some() {
-            for later in run.record.fingerprints() {
+            for later in all_fingerprints(run) {
                 if red_at_once(&later.rule).is_some() && self.known.entry_of(later).is_none() {
                     return Some(FailureStatus { fingerprint: later.clone(), entry: None });
                 }
@@ -157,10 +158,15 @@ impl<'a> Triage<'a> {
     }
 }
 
+/// Those of a run's violations and of the SLOs that it did not meet.
+fn all_fingerprints(run: Member<'_>) -> impl Iterator<Item = &Fingerprint> {
+    run.record.fingerprints().chain(run.record.line.iter().flat_map(|line| &line.unmet_slos))
+}
+
 /// The names of all rules that a run violates, without the suffixes of their fingerprints.
 fn violated_rules(run: Member<'_>) -> SortedSet<String> {
     let first = run.record.fingerprint();
-    first.iter().chain(run.record.fingerprints()).map(|it| it.rule.clone()).collect()
+    first.iter().chain(all_fingerprints(run)).map(|it| it.rule.clone()).collect()
 }
 
 fn red_at_once(rule: &str) -> Option<RedReason> {

@@ -33,8 +33,9 @@ use crate::model::coordinators::table::{Item, Key, Table, value};
 use crate::run_end::RunEnd;
 
 check::rules! {
-    LOG_UNREADABLE = "coordinator-state/log-unreadable", "cannot read a __consumer_offsets log";
-    RECORD_UNREADABLE = "coordinator-state/record-unreadable", "cannot decode a __consumer_offsets record";
+    LOG_UNREADABLE = "coordinator-state/log-unreadable", "cannot read a __consumer_offsets log", tags: [Critical];
+    RECORD_UNREADABLE = "coordinator-state/record-unreadable", "cannot decode a __consumer_offsets record",
+        tags: [Critical];
     RESPONSE_DIFFERS = "coordinator-state/response-differs",
         "a group coordinator's response does not match the state in __consumer_offsets";
 }

@@ -14,7 +14,8 @@ use crate::model::replica::stored::{Held, HeldBatch};
 
 check::rules! {
     OTHER_BYTES = "log-matching/other-bytes",
-        "two batches have the same offset and the same leader epoch but different bytes", tags: [DataLoss, Offsets];
+        "two batches have the same offset and the same leader epoch but different bytes",
+        tags: [Critical, DataLoss, Offsets];
     REPLICAS_DIFFER = "log-matching/replicas-differ", "two replicas' logs differ below both high watermarks",
         tags: [Critical, DataLoss];
 }

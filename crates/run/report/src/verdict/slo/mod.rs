@@ -193,13 +193,7 @@ impl SloInput<'_> {
             return row;
         };
 
-        let met = match slo.op {
-            Op::AtMost => value <= limit,
-            Op::AtLeast => value >= limit,
-            Op::Below => value < limit,
-            Op::Above => value > limit,
-            Op::Equal => value == limit,
-        };
+        let met = is_met(slo.op, value, limit);
         let good_side = if matches!(slo.op, Op::AtLeast | Op::Above) { value - limit } else { limit - value };
         row.margin = (limit != 0.0).then_some(good_side / limit);
         row.verdict = self.verdict(met);
@@ -555,5 +549,25 @@ fn show(metric: Metric, value: f64) -> String {
         Quantity::Decimal => Unit::Count.show(value),
         Quantity::Share => percent(value),
         Quantity::Size => Unit::Bytes.show(value),
+    }
+}
+
+fn is_met(op: Op, value: f64, limit: f64) -> bool {
+    match op {
+        Op::AtMost => value <= limit,
+        Op::AtLeast => value >= limit,
+        Op::Below => value < limit,
+        Op::Above => value > limit,
+        Op::Equal => value == limit,
+    }
+}
+
+impl SloRow {
+    /// Whether it has a value within its limit. That also holds for an SLO that a violation has left unchecked.
+    #[doc(hidden)]
+    pub fn is_within_limit(&self) -> bool {
+        let (Some(value), Some(limit)) = (self.value_raw, self.limit_raw) else { return false };
+        let all = [Op::AtMost, Op::AtLeast, Op::Below, Op::Above, Op::Equal];
+        all.into_iter().any(|op| op.to_string() == self.op && is_met(op, value, limit))
     }
 }

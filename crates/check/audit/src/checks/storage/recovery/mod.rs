@@ -41,11 +41,13 @@ use crate::model::Model;
 use crate::run_end::{HostDisk, RunEnd};
 
 check::rules! {
-    GAP = "recovery-sound/gap", "a log has an offset gap in a range that was never compacted", tags: [DataLoss];
+    GAP = "recovery-sound/gap", "a log has an offset gap in a range that was never compacted",
+        tags: [Critical, DataLoss];
     LOG_START = "recovery-sound/log-start", "a recovered log start offset does not match the files on disk";
     LONGEST_PREFIX = "recovery-sound/longest-prefix",
         "log recovery did not keep exactly the longest valid prefix of the log on disk", tags: [DataLoss];
-    FSYNCED_BYTES = "recovery-sound/fsynced-bytes", "log recovery lost data that had been fsynced", tags: [DataLoss];
+    FSYNCED_BYTES = "recovery-sound/fsynced-bytes", "log recovery lost data that had been fsynced",
+        tags: [Critical, DataLoss];
     PRODUCERS = "recovery-sound/producers", "a broker's producer state does not match its log";
     LAST_BATCH_OF_PRODUCER = "recovery-sound/last-batch-of-producer",
         "compaction removed the last batch of an active producer";
@@ -56,7 +58,7 @@ check::rules! {
     PRODUCER_SNAPSHOT = "recovery-sound/producer-snapshot", "a producer state snapshot does not match the log";
     INDEX = "recovery-sound/index", "an index file does not match its log segment";
     REPLICAS_DIFFER = "recovery-sound/replicas-differ",
-        "two replicas share a batch, but their logs differ before that batch", tags: [DataLoss];
+        "two replicas share a batch, but their logs differ before that batch", tags: [Critical, DataLoss];
 }
 
 check::reasons! {
