@@ -215,7 +215,7 @@ fn kept_symptoms(case: &Case) -> String {
     Vec::from_iter(lines).join("\n")
 }
 
-/// Drops the least important steps, and then the last evidence, until the diagnosis fits. The first violation always stays.
+/// Drops the least important steps, and then the last evidence, until the diagnosis fits.
 fn brief_text(diagnosis: &Diagnosis, style: Style) -> String {
     let mut shown = diagnosis.clone();
     let mut note = "";

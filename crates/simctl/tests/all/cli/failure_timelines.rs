@@ -17,8 +17,7 @@ fn tells(workdir: &Workdir, run: &str, phrases: &[&str]) {
 
 /// With each of three seeds, the first screen, `summary.txt` and the HTML report have these phrases in this order.
 #[track_caller]
-fn first_screens_have(run: &str, phrases: &[&str]) {
-    let workdir = Workdir::new();
+fn first_screens_have(workdir: &Workdir, run: &str, phrases: &[&str]) {
     for seed in 1..=3 {
         let screen = workdir.screen(&format!("run {run} --seed {seed} --out ."), 1, 50);
         for text in [screen, workdir.read("latest/summary.txt")] {
@@ -36,14 +35,22 @@ fn first_screens_have(run: &str, phrases: &[&str]) {
 #[test]
 fn the_timeline_reaches_a_harm_that_follows_another_violation() {
     let phrases = ["rule committed-first/verification", "harm yes, ", "<- first violation", "client harm: "];
-    first_screens_have("hanging-transaction --plant late_produce_hangs_txn", &phrases);
+    first_screens_have(&Workdir::new(), "hanging-transaction --plant late_produce_hangs_txn", &phrases);
 }
 
 #[test]
 fn harm_is_denied_only_if_the_clients_history_was_checked() {
     let run = "canary --plant vote_not_persisted --set cluster.controllers=3 --set timeline.faults=[]";
-    first_screens_have(run, &["faults none had an effect", "harm no check found", "clients 0 of 35 operations failed"]);
-    first_screens_have(&format!("{run} --set timeline.fail_fast=true"), &["harm unknown: fail_fast stopped the run"]);
+    first_screens_have(
+        &Workdir::new(),
+        run,
+        &["faults none had an effect", "harm no check found", "clients 0 of 35 operations failed"],
+    );
+    first_screens_have(
+        &Workdir::new(),
+        &format!("{run} --set timeline.fail_fast=true"),
+        &["harm unknown: fail_fast stopped the run"],
+    );
 }
 
 #[test]
@@ -62,7 +69,30 @@ fn old_bit_rot_and_the_replicas_warnings_precede_routine_requests() {
         "<- first violation",
         "log: WARN truncating",
     ];
-    first_screens_have(&format!("canary --plant {PLANT} --set expect.keep=nothing {timeline}"), &phrases);
+    first_screens_have(
+        &Workdir::new(),
+        &format!("canary --plant {PLANT} --set expect.keep=nothing {timeline}"),
+        &phrases,
+    );
+}
+
+#[test]
+fn a_wrong_read_has_the_faults_between_the_write_and_the_read() {
+    let workdir = Workdir::new();
+    workdir.write("s.toml", include_str!("../../plans/damaged-transaction-index.toml"));
+    let phrases = ["earlier on b1: stop, bit_rot", "harm yes, at ", "bit_rot corrupts orders-0/", "Fetch", "readers-1"];
+    first_screens_have(&workdir, "s.toml --plant index_checksum_ignored", &phrases);
+}
+
+#[test]
+fn a_permitted_loss_is_named_with_the_file_of_its_lying_fsync() {
+    let lie = "{at='0s',fsync_lie='leader(orders/0)',for='4s'}";
+    let isolate = "{at='1s',isolate='follower(orders/0)',for='5500ms'}";
+    let power_off = "{at='3.5s',power_off='leader(orders/0)',restart_after='200ms'}";
+    let sets = "--set expect.keep=nothing --set log.flush.interval.messages=1";
+    let run = format!("canary --plant {PLANT} {sets} --set timeline.faults=[{lie},{isolate},{power_off}]");
+    let phrases = ["harm only what the scenario permits", "an fsync had reported as durable, in orders-0/"];
+    first_screens_have(&Workdir::new(), &run, &phrases);
 }
 
 #[test]

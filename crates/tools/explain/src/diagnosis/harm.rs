@@ -20,7 +20,7 @@ const DAMAGE: &str = "lost, changed, duplicated or wrongly visible data";
 
 /// A violated rule with a certain tag.
 pub struct TaggedViolation<'a> {
-    check: &'a str,
+    pub check: &'a str,
     rule: &'static NamedRule,
     /// `None` if the check described an earlier violation of another rule, and only named this rule.
     violation: Option<&'a ViolationRow>,
@@ -103,7 +103,9 @@ impl<'a> TaggedViolation<'a> {
 pub fn describe(result: &RunResult, shown: &str, is_fail_fast: bool) -> String {
     if let Some(harm) = TaggedViolation::find_harm(result, shown) {
         let mut text = format!("yes, {}: {} ({})", harm.describe_time(), harm.claim(), harm.rule.name);
-        if let Some(violation) = harm.violation.filter(|_| harm.check != shown) {
+        if harm.check != shown
+            && let Some(violation) = harm.violation
+        {
             for (label, evidence) in violation.details() {
                 text += &format!("; {label}: {evidence}");
             }
@@ -165,8 +167,10 @@ fn describe_gaps(result: &RunResult, client_checks: &[&CheckRow]) -> Vec<String>
 }
 
 fn time_of(symptom: &Symptom, violation: &ViolationRow) -> Option<u64> {
-    let is_found_at_end = clues(violation).any(|clue| clue == Clue::FoundAtEnd);
-    symptom.at_ns.or(violation.at_ns.filter(|_| !is_found_at_end))
+    if clues(violation).any(|clue| clue == Clue::FoundAtEnd) {
+        return symptom.at_ns;
+    }
+    symptom.at_ns.or(violation.at_ns)
 }
 
 fn clues(violation: &ViolationRow) -> impl Iterator<Item = Clue<'_>> {

@@ -2,8 +2,8 @@
 //!
 //! The run is played again for its transcript. `subject` finds what broke, and `analysis` follows it: `first_violation`
 //! finds the step that broke it, `stall` where it is stuck, `candidates` all that happened to it, and `line` chooses
-//! from that. `failure_timeline` adds the faults, `trouble` the warnings and disk faults of the `affected` nodes, `harm`
-//! what clients saw, and `crash` the evidence of a panic. `steps` merges them, each with a rank for short output.
+//! from that. `failure_timeline` adds the faults, `trouble` the warnings and disk faults of the `affected` nodes,
+//! `harm` what clients saw, and `crash` the evidence of a panic. `steps` merges them, each with a rank.
 
 mod acknowledgement;
 mod affected;
@@ -203,25 +203,28 @@ impl Diagnosis {
         let frame = failure_timeline::select(run, &root, &self.failure, time(at), &analysis.subject);
         let failed_at = wrong.or(shown).unwrap_or(at);
         let harm = TaggedViolation::find_harm(run.result, &self.check);
+        // Without a first violation, anything may matter until the check saw the result.
+        let seen_ns = harm.as_ref().filter(|harm| harm.check == check).map(|harm| harm.latest_time(run.result));
+        let violated_at = wrong.or(shown).unwrap_or(Moment::end_of(seen_ns.unwrap_or(run.result.virtual_ns)));
         let wrong_host = lines.iter().find(|line| Some(line.at) == wrong).map(|line| line.host.as_str());
         let harming_host = harm.as_ref().and_then(TaggedViolation::step).map(|step| step.host.as_str());
-        let affected = analysis.affected(&Vec::from_iter(wrong_host.into_iter().chain(harming_host)), failed_at);
+        let affected = analysis.affected(&Vec::from_iter(wrong_host.into_iter().chain(harming_host)), violated_at);
 
         let mut steps = rank_steps(frame, lines, wrong);
-        let noticed = time(shown.unwrap_or(failed_at).max(failed_at));
+        let noticed = time(shown.unwrap_or(violated_at).max(violated_at));
         let mut until = noticed + RESPONSE_TIME;
         if let Some(harm) = harm {
             harm.add_steps(run, &mut steps);
             until = until.max(Time(harm.latest_time(run.result)));
         }
-        let times = trouble::Times { first_violation: failed_at.at_ns, noticed: noticed.0, until: until.0 };
+        let times = trouble::Times { first_violation: violated_at.at_ns, noticed: noticed.0, until: until.0 };
         for (line, rank) in trouble::select(run, &affected, times) {
             steps.add_line(line, rank);
         }
 
         let failure = &mut self.failure;
         failure.evidence.extend(context.work.into_iter().chain(context.more).chain(evidence));
-        failure.evidence.push(("faults".to_owned(), affected.describe_faults(run, failed_at.at_ns)));
+        failure.evidence.push(("faults".to_owned(), affected.describe_faults(run, violated_at.at_ns)));
         (failure.story, self.ranks) = steps.finish();
         failure.first_wrong = wrong.map_or(root.first_wrong, |at| Some(at.id()).filter(|id| *id > 0));
         failure.partition = failure.partition.take().or(analysis.subject.partition.as_ref().map(ToString::to_string));
