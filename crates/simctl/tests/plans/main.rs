@@ -21,7 +21,8 @@ const MAX_SEEDS: u64 = 12;
 const REQUIRED_SEEDS: usize = 2;
 
 const PASSED: Option<i32> = Some(0);
-const FAILED: Option<i32> = Some(1);
+/// A guarantee was violated, or an SLO was missed.
+const FAILED: [Option<i32>; 2] = [Some(1), Some(3)];
 const INCONCLUSIVE: Option<i32> = Some(4);
 
 struct Plan {
@@ -103,7 +104,7 @@ impl Plan {
                 *held += usize::from(match claim {
                     Claim::Uses(id) => run.uses(id),
                     Claim::Reaches(name) => run.reaches(name),
-                    Claim::Finds(name) => self.run(seed, Some(name)).code == FAILED,
+                    Claim::Finds(name) => FAILED.contains(&self.run(seed, Some(name)).code),
                 });
             }
             open.retain(|(_, held)| *held < REQUIRED_SEEDS);

@@ -126,14 +126,20 @@ impl OverloadRow {
     /// The row of a time in which too few of the offered operations were acknowledged, without a cause. Less than a
     /// second or 50 operations are not enough to tell.
     pub fn of(from_ns: u64, to_ns: u64, offered: u64, acked: u64) -> Option<Self> {
-        Self::rates_of(from_ns, to_ns, offered, acked).filter(|_| offered >= 50 && !Self::is_enough(offered, acked))
+        if offered < 50 || Self::is_enough(offered, acked) {
+            return None;
+        }
+        Self::rates_of(from_ns, to_ns, offered, acked)
     }
 
     /// The same for fewer operations, of which most and at least five are missing. A few large records can fill a link.
     /// Such a row is an overload only if it turns out to be [certain](Self::is_certain).
     pub fn of_small_sample(from_ns: u64, to_ns: u64, offered: u64, acked: u64) -> Option<Self> {
         let missing = offered.saturating_sub(acked);
-        Self::rates_of(from_ns, to_ns, offered, acked).filter(|_| missing >= 5 && missing > acked)
+        if missing < 5 || missing <= acked {
+            return None;
+        }
+        Self::rates_of(from_ns, to_ns, offered, acked)
     }
 
     fn rates_of(from_ns: u64, to_ns: u64, offered: u64, acked: u64) -> Option<Self> {
