@@ -9,6 +9,8 @@ use std::fmt::Write;
 
 use protocol::{Offset, TopicPartition};
 
+use crate::topic_name::is_topic_name;
+
 /// Why a checkpoint cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum CheckpointError {
@@ -50,7 +52,8 @@ impl OffsetCheckpoint {
     pub fn parse(bytes: &[u8]) -> Result<Self, CheckpointError> {
         let offsets = parse_lines(bytes, |text| {
             let mut words = text.split_ascii_whitespace();
-            let topic = words.next()?;
+            // The broker makes a path from the name, so a corrupt one must not get through.
+            let topic = words.next().filter(|topic| is_topic_name(topic))?;
             let partition = words.next()?;
             let offset = words.next()?;
             let partition: i32 = partition.parse().ok().filter(|partition| *partition >= 0)?;
@@ -128,9 +131,18 @@ mod tests {
         assert_eq!(OffsetCheckpoint::parse(&[0xff]), Err(CheckpointError::NotText));
     }
 
+    #[test]
+    fn a_name_that_no_topic_can_have_is_damage() {
+        for name in ["/rders", "or/ers", "..", "orders\u{1}", "ordérs"] {
+            let text = format!("{name} 0 5");
+            let parsed = OffsetCheckpoint::parse(format!("0\n1\n{text}\n").as_bytes());
+            assert_eq!(parsed, Err(CheckpointError::Entry { line: 3, text }));
+        }
+    }
+
     proptest! {
         #[test]
-        fn what_is_printed_reads_back(entries in prop::collection::btree_map(("[a-z._-]{1,9}", 0..9i32), 0..i64::MAX, 0..9)) {
+        fn what_is_printed_reads_back(entries in prop::collection::btree_map(("[a-z][a-z._-]{0,8}", 0..9i32), 0..i64::MAX, 0..9)) {
             let offsets = entries.into_iter().map(|((topic, partition), offset)| (TopicPartition::new(topic, partition), Offset(offset)));
             let checkpoint = OffsetCheckpoint { offsets: offsets.collect() };
             prop_assert_eq!(OffsetCheckpoint::parse(checkpoint.print().as_bytes()), Ok(checkpoint));

@@ -30,6 +30,7 @@ mod retention;
 mod roll;
 mod snapshot;
 mod time;
+mod topic_name;
 mod transactions;
 mod walk;
 
@@ -44,5 +45,6 @@ pub use retention::{Expiry, Retention, SegmentFacts, expired};
 pub use roll::{ActiveSegment, Incoming, Roll, RollLimits, jitter, must_roll};
 pub use snapshot::{Snapshot, SnapshotId};
 pub use time::{TimeEntry, TimeIndex};
+pub use topic_name::is_topic_name;
 pub use transactions::{AbortedTransaction, AbortedTransactions, OpenTransactions, Undecided};
 pub use walk::{BadBatch, BatchProducer, BatchSpan, Walk, read_header, read_span};

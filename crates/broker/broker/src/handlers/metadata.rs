@@ -3,6 +3,7 @@
 
 use ::metadata::{Image, PartitionRegistration, TopicImage};
 use collections::SortedSet;
+pub use log::is_topic_name;
 use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use protocol::messages::{MetadataRequest, MetadataResponse};
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
@@ -198,13 +199,6 @@ impl Lookup<'_> {
         }
         partition
     }
-}
-
-/// Whether the name is not empty, `.` or `..`, and has at most 249 characters, each a letter, a digit, `.`, `_` or `-`.
-pub fn is_topic_name(name: &str) -> bool {
-    !matches!(name, "" | "." | "..")
-        && name.len() <= 249
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-'))
 }
 
 #[cfg(test)]
