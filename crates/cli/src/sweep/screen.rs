@@ -94,7 +94,7 @@ impl SweepResult<'_> {
                     let head = format!("  {:<4} ", failure.status.word());
                     let mut lines = paragraph(&head, &format!("{runs}: {}", failure.title()));
                     for text in [failure.entry_limits(), failure.assessment()].into_iter().flatten() {
-                        lines.extend(paragraph("       ", &text));
+                        lines.extend(paragraph(&" ".repeat(head.len()), &text));
                     }
                     if let Some(run) = failure.simplest() {
                         lines.extend(self.reproduction(run, failure.shrunk.as_ref()));

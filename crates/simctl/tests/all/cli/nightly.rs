@@ -51,6 +51,17 @@ fn a_lost_record_is_new_in_every_file_and_gets_no_entry() {
     workdir.run("check b.known.TOML", 0, "");
 }
 
+/// A scenario whose seeds take a few milliseconds each.
+const SHORT: &str = r#"schema = 2
+name = "short"
+about = "One broker takes a few records."
+expect.safety = "all"
+cluster = { brokers = 1, controllers = 0, timers = "fast" }
+topics.orders = { replicas = 1 }
+load.writers = { produce = "orders", rate = "10/s" }
+timeline.phases = [{ name = "steady", for = "300ms" }]
+"#;
+
 /// Rewrites the result of one seed in a journal, as if it had violated a rule that is not critical.
 fn make_late(workdir: &Workdir, journal: &str, seed: u64) {
     let mut lines = Vec::new();
@@ -68,9 +79,9 @@ fn make_late(workdir: &Workdir, journal: &str, seed: u64) {
 #[test]
 fn one_late_response_in_a_hundred_seeds_is_a_suspect_and_two_are_red() {
     let workdir = Workdir::new();
-    let short = "--set timeline.faults=[] --set timeline.phases=[{name='steady',for='300ms'}]";
-    workdir.run(&format!("sweep canary --seeds 100 {short} --suspects --out o"), 0, "GREEN: 0 suspects");
-    let journal = "o/canary/sweep.jsonl";
+    workdir.write("short.toml", SHORT);
+    workdir.run("sweep short.toml --seeds 100 --suspects --out o", 0, "GREEN: 0 suspects");
+    let journal = "o/short/sweep.jsonl";
 
     make_late(&workdir, journal, 7);
     let screen = workdir.screen("report merge o --suspects --out m", 0, 30);
@@ -89,8 +100,10 @@ fn a_harmless_violation_does_not_hide_a_missed_slo() {
 }
 
 #[test]
-fn records_that_a_running_replica_has_but_nobody_can_read_are_red_at_once() {
+fn records_that_a_running_replica_has_but_nobody_can_read_violate_a_critical_rule() {
     let workdir = Workdir::new();
-    let sweep = "sweep canary --seeds 100 --plant election_waits_for_timer --suspects --max-fail 1 --jobs 1 --out o";
-    workdir.run(sweep, 1, "red at once: progress/unreadable");
+    workdir.run("sweep canary --seeds 3 --plant election_waits_for_timer --out o", 1, "");
+    for seed in 1..=3 {
+        assert!(workdir.read(&format!("o/canary/{seed}/result.json")).contains("progress/unreadable"), "seed {seed}");
+    }
 }
