@@ -4,7 +4,7 @@
 
 use collections::{SortedMap, SortedSet};
 use history::topics::is_first_of_its_name;
-use history::{CommitOutcome, GroupAct, Input, Run, Seconds};
+use history::{CommitOutcome, GroupAct, Input, Run, Seconds, UpsetBy};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -42,7 +42,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
     let groups = history.transactions.iter().filter_map(|transaction| history.group_of(transaction.load));
     for group in SortedSet::from_iter(groups.map(|group| group.name.as_str())) {
-        let pipeline = Pipeline { facts, group, named_until: named_until(facts.run) };
+        let pipeline = Pipeline { facts, group, named_until: named_until(facts.run), late: reached_late(facts, group) };
         let copied = pipeline.copies(tallies);
         for (index, copied) in &copied {
             pipeline.check_end(*index as usize, copied, tallies);
@@ -63,10 +63,25 @@ fn named_until(run: &Run<'_>) -> Vec<u64> {
     until
 }
 
+/// The transactions of a group that a delayed request has left or joined.
+fn reached_late(facts: &Facts<'_>, group: &str) -> Vec<usize> {
+    let history = &facts.run.history;
+    let mut late = Vec::new();
+    for (index, transaction) in history.transactions.iter().enumerate() {
+        let is_of_group = history.group_of(transaction.load).is_some_and(|it| it.name == group);
+        if is_of_group && facts.upsets[index] == Some(UpsetBy::LateRequest) {
+            late.push(index);
+        }
+    }
+    late
+}
+
 struct Pipeline<'a> {
     facts: &'a Facts<'a>,
     group: &'a str,
     named_until: Vec<u64>,
+    /// See [`reached_late`].
+    late: Vec<usize>,
 }
 
 impl Pipeline<'_> {
@@ -117,6 +132,26 @@ impl Pipeline<'_> {
             })
     }
 
+    /// The transaction that answers for an offset which `by` committed, and which was gone by `until`. In version 1 of
+    /// the protocol, the delayed TxnOffsetCommit of an earlier transaction can join a later one, and rewind the group.
+    fn responsible(&self, (partition, offset): (usize, Offset), by: usize, until: Time) -> usize {
+        let transactions = &self.facts.run.history.transactions;
+        let copied_ns = transactions[by].began_ns;
+        for earlier in self.late.iter().map(|index| &transactions[*index]).filter(|it| it.began_ns < copied_ns) {
+            let inputs = earlier.inputs.iter().filter(|input| input.partition as usize == partition);
+            if inputs.map(|input| input.offset).max().is_none_or(|last| last >= offset) {
+                continue;
+            }
+            for &index in &self.late {
+                let later = &transactions[index];
+                if later.producer == earlier.producer && copied_ns < later.began_ns && Time(later.began_ns) < until {
+                    return index;
+                }
+            }
+        }
+        by
+    }
+
     fn copied_twice(&self, input: &Input, first: usize, second: usize, tallies: &mut Tallies) {
         let history = &self.facts.run.history;
         let index = input.partition as usize;
@@ -134,7 +169,11 @@ impl Pipeline<'_> {
             .about_times([again.began_ns])
             .with_place("record", place)
             .with("again", format!("by {} at {}", again.id, Seconds(again.began_ns)));
-        let by = if self.facts.upsets[second].is_some() { second } else { first };
+        let by = if self.facts.upsets[second].is_some() {
+            second
+        } else {
+            self.responsible((index, input.offset), first, Time(again.began_ns))
+        };
         self.facts.record_violation(tallies, Check::Once, by, violation);
     }
 
@@ -156,6 +195,7 @@ impl Pipeline<'_> {
                 tallies.of(Check::Once).exempt(1, why);
             } else {
                 let violation = Violation::of(COPY_WITHOUT_OFFSET).with_place("record", (partition, offset));
+                let by = self.responsible((index, offset), by, Time::NEVER);
                 facts.record_violation(tallies, Check::Once, by, violation.with("group", &place).about_offsets([end]));
             }
         }

@@ -307,3 +307,33 @@ fn an_election_exempts_no_copy_of_a_record_that_was_sent_after_it() {
     assert_eq!(violated_rule(1, 1), None);
     assert_eq!(violated_rule(1, 0).as_deref(), Some("exactly-once/copy-without-offset"));
 }
+
+#[test]
+fn a_delayed_offset_commit_that_joins_a_later_transaction_rewinds_a_pipeline_only_in_version_1() {
+    // Three transactions begin at 0, 10 and 20. The first two copy the offsets 0 and 1, and the group ends at offset 1.
+    let judge = |late_at_ns: &[u64], has_own_epoch: bool| {
+        let mut fixture = fixture(ALL);
+        let run = &mut fixture.run;
+        let name = "copiers".to_owned();
+        run.history.to_mut().loads[0].group = Some(GroupInfo { name: name.clone(), is_modern: false, session_ns: 1 });
+        let offsets = Some([(orders(), (Offset(1), LeaderEpoch::NONE))].into());
+        run.groups.push(GroupEnd { name, asked_ns: 0, offsets, answer: GroupAnswer::None });
+
+        let transactions = &mut run.history.to_mut().transactions;
+        transactions.push(Transaction { sends: Vec::new(), ..transactions[1].clone() });
+        for (turn, transaction) in (0..).zip(transactions) {
+            transaction.producer = (7, 0);
+            transaction.has_own_epoch = has_own_epoch;
+            transaction.began_ns = 10 * turn;
+            transaction.inputs = if turn < 2 { vec![input(turn)] } else { Vec::new() };
+        }
+        for at_ns in late_at_ns {
+            run.log_facts.to_mut().upsets.push(Upset::new((7, 0), *at_ns, UpsetBy::LateRequest));
+        }
+        (fixture.violated_rule("C-EOS").is_some(), fixture.violated_rule("C-TXN-V1").is_some())
+    };
+    assert_eq!(judge(&[0, 20], false), (false, true));
+    assert_eq!(judge(&[0, 20], true), (true, false), "version 2 refuses the request");
+    assert_eq!(judge(&[0], false), (true, false), "it has joined no later transaction");
+    assert_eq!(judge(&[20], false), (true, false), "no earlier transaction had a delayed request");
+}
