@@ -181,11 +181,11 @@ impl Collector<'_> {
 
     /// One line for the files of a directory that one kind of fault has changed, at the time of the first change.
     fn add_corrupted_files(&mut self) {
-        let mut directories: SortedMap<(&str, &str, &str), Vec<(&Stamped, &str)>> = SortedMap::new();
+        let mut directories: SortedMap<_, Vec<(&Stamped, &str)>> = SortedMap::new();
         for &event in self.run.events.iter().take_while(|event| event.at_ns <= self.times.until) {
             if let Observation::DiskFault { fault, path, error: false } = &event.what {
                 let directory = path.rsplit_once('/').map_or("", |(directory, _)| directory);
-                directories.entry((&event.host, fault, directory)).or_default().push((event, path));
+                directories.entry((&*event.host, &**fault, directory)).or_default().push((event, path));
             }
         }
 
