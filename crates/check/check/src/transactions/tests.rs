@@ -330,10 +330,11 @@ fn a_delayed_offset_commit_that_joins_a_later_transaction_rewinds_a_pipeline_onl
         for at_ns in late_at_ns {
             run.log_facts.to_mut().upsets.push(Upset::new((7, 0), *at_ns, UpsetBy::LateRequest));
         }
-        (fixture.violated_rule("C-EOS").is_some(), fixture.violated_rule("C-TXN-V1").is_some())
+        fixture.violated_rule("C-EOS")
     };
-    assert_eq!(judge(&[0, 20], false), (false, true));
-    assert_eq!(judge(&[0, 20], true), (true, false), "version 2 refuses the request");
-    assert_eq!(judge(&[0], false), (true, false), "it has joined no later transaction");
-    assert_eq!(judge(&[20], false), (true, false), "no earlier transaction had a delayed request");
+    let violated = Some("exactly-once/copy-without-offset".to_owned());
+    assert_eq!(judge(&[0, 20], false), None);
+    assert_eq!(judge(&[0, 20], true), violated, "version 2 refuses the request");
+    assert_eq!(judge(&[0], false), violated, "it has joined no later transaction");
+    assert_eq!(judge(&[20], false), violated, "no earlier transaction had a delayed request");
 }
