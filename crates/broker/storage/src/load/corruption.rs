@@ -26,7 +26,13 @@ impl Loader<'_> {
         let earliest = self.stored_epochs.as_ref().and_then(|epochs| epochs.earliest());
         let (Some(earliest), Some(first)) = (earliest, files.first()) else { return Ok(()) };
         let stated = self.how.log_start.max(first.base);
-        if !self.how.clean || self.corruption.redundancy != Redundancy::OtherReplicas || earliest.start >= stated {
+        let can_restore = match self.corruption.redundancy {
+            Redundancy::Unmanaged => false,
+            // Nobody can supply lost segments, but those on this disk must not be deleted.
+            Redundancy::OnlyReplica => earliest.start >= first.base,
+            Redundancy::OtherReplicas => true,
+        };
+        if !self.how.clean || !can_restore || earliest.start >= stated {
             return Ok(());
         }
         // The log start checkpoint and the first segment agree, so the leader epoch checkpoint is the wrong one.

@@ -372,6 +372,25 @@ fn a_raised_log_start_checkpoint_deletes_nothing() {
 }
 
 #[test]
+fn a_raised_log_start_checkpoint_deletes_nothing_on_the_only_replica() {
+    let source = Source::plain();
+    for raised_to in [10, END + 20] {
+        let mut replica = Replica::copy_of(&source, source.bytes_below(END).len());
+        replica.driver.log.raise_log_start(Offset(2));
+        replica.close();
+
+        let how =
+            OpenHow { clean: true, recovery_point: Offset(END), log_start: Offset(raised_to), ..OpenHow::UNKNOWN };
+        let mut opening = Opening::new(how, Vec::new());
+        opening.redundancy = Redundancy::OnlyReplica;
+        let disk = replica.driver.disk.clone();
+        let driver = Driver::open_partition(&disk, &mut replica.random, &replica.config, &opening).expect("it opens");
+
+        assert_eq!((driver.log.log_start_offset(), driver.log.log_end_offset()), (Offset(2), Offset(END)));
+    }
+}
+
+#[test]
 fn a_repair_restores_the_aborted_transactions_of_missing_batches() {
     let source = Source::transactional();
     for kept_bytes in [None, Some(source.bytes_below(1).len())] {
