@@ -144,13 +144,13 @@ impl Test<'_> {
         let files = RunFiles::new(working.as_deref(), self.key())?;
         let mut drivers = HttpDrivers::new(&files.id);
         let mut gateway = self.gateway(unfinished.as_deref(), &files, &mut drivers, port, link, terminal)?;
-        if let Some(fixed) = fixed {
-            gateway.use_ports(fixed);
-        }
         if is_simulated {
             let mut clock = SimulatedClock::new(self.key(), shares_state(&self.scenario))?;
             clock.must_skip_time = self.arguments.commands.clock == ClockOption::Auto;
             gateway.simulated = Some(clock);
+        }
+        if let Some(fixed) = fixed {
+            gateway.use_ports(fixed);
         }
 
         let mut errors = Vec::new();

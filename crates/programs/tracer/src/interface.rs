@@ -1,7 +1,10 @@
 //! The types that the tracer shares with its caller on every platform.
 
 use std::fmt;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
 use std::process::ExitStatus;
+use std::time::Duration;
 
 /// A spawned command with all its descendants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -25,6 +28,52 @@ pub enum Signal {
     /// Its threads get no more turns.
     Pause,
     Resume,
+}
+
+/// The simulated computer of a job. All TCP sockets of such a job are simulated, and it sees neither the statistics of
+/// the real computer nor anything else about its files that differs between runs.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Machine {
+    /// Its host name.
+    pub name: String,
+    pub address: Ipv4Addr,
+    /// The first one that matches a path applies.
+    pub mounts: Vec<Mount>,
+    /// How long `fsync` takes. The real disk is never synchronized.
+    pub sync_time: Duration,
+}
+
+impl Machine {
+    pub const fn new(name: String, address: Ipv4Addr) -> Self {
+        Self { name, address, mounts: Vec::new(), sync_time: Duration::ZERO }
+    }
+}
+
+/// Shows a real file or folder under a path that is the same in every run. Programs hash their paths, so another path
+/// gives another run.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Mount {
+    pub shown: PathBuf,
+    pub real: PathBuf,
+}
+
+impl Mount {
+    pub fn new(shown: impl Into<PathBuf>, real: impl Into<PathBuf>) -> Self {
+        Self { shown: shown.into(), real: real.into() }
+    }
+}
+
+/// How the clocks of a job differ from the tracer's.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct ClockError {
+    /// How far the date is ahead now.
+    pub date_ahead_ns: i64,
+    /// How much faster both clocks run, in parts per million.
+    pub drift_ppm: i64,
+    pub is_date_frozen: bool,
 }
 
 /// An influence that the seed does not control. A run with a leak may not be repeatable.

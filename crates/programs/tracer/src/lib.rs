@@ -8,6 +8,9 @@
 //! the descriptor, and lets the call continue once it cannot block. Programs read the clock from a shared page, through
 //! a replacement of the vDSO. Whatever the tracer cannot control is counted as a [`Leak`].
 //!
+//! The caller can carry a program's TCP connections through a simulated network; see [`SocketRequest`]. A job on a
+//! [`Machine`] has no other network.
+//!
 //! This needs Linux on x86-64, but no privileges. Elsewhere [`Tracer::new`] returns an error. Start reading at
 //! `linux/tracer.rs`, and then at the table of system calls in `linux/calls/mod.rs`.
 //!
@@ -19,11 +22,13 @@
 mod interface;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
+mod socket;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 mod unsupported;
 
-pub use interface::{Job, JobExit, Leak, Signal};
+pub use interface::{ClockError, Job, JobExit, Leak, Machine, Mount, Signal};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub use linux::Tracer;
+pub use socket::{ConnectionAttempt, Endpoint, Listener, SocketRequest};
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 pub use unsupported::Tracer;

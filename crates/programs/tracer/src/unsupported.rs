@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use collections::SortedMap;
 
-use crate::interface::{Job, JobExit, Leak, Signal};
+use crate::interface::{ClockError, Job, JobExit, Leak, Machine, Signal};
+use crate::socket::SocketRequest;
 
 /// It has no values, so only its constructors can be called.
 pub enum Tracer {}
@@ -29,7 +30,19 @@ impl Tracer {
         match *self {}
     }
 
-    pub fn set_route(&mut self, _job: Job, _shown: SocketAddr, _real: SocketAddr) {
+    pub fn spawn_on(&mut self, _machine: Machine, _command: &mut Command) -> io::Result<(Job, Child)> {
+        match *self {}
+    }
+
+    pub fn simulate_address(&mut self, _job: Job, _address: SocketAddr) {
+        match *self {}
+    }
+
+    pub fn take_socket_requests(&mut self) -> Vec<SocketRequest> {
+        match *self {}
+    }
+
+    pub fn set_clock_error(&mut self, _job: Job, _error: ClockError) {
         match *self {}
     }
 

@@ -1,6 +1,6 @@
 //! The real end of a connection of a program, with back pressure in both directions.
 
-use std::io::{self, IoSlice, Read, Write};
+use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::rc::Rc;
 use std::time::Duration;
@@ -8,8 +8,10 @@ use std::time::Duration;
 use program_host::Input;
 use protocol::{Bytes, Chunks};
 use rustix::event::PollFlags;
+use rustix::io::Errno;
 use socket2::Socket;
 use tls::Session;
+use tracer::Endpoint;
 
 use crate::passwords::Filter;
 
@@ -19,8 +21,14 @@ const READ_MAX: usize = 64 << 10;
 /// The most pieces for one `writev`.
 const PIECES_MAX: usize = 256;
 
+/// Our end of a program's socket.
+pub enum Transport {
+    Tcp(Socket),
+    Simulated(Endpoint),
+}
+
 pub struct Connection {
-    socket: Socket,
+    socket: Transport,
     host: Rc<str>,
     unsent: Chunks,
     /// Bytes that were read, and that the relay has not taken.
@@ -32,7 +40,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    pub fn new(socket: Socket, host: &str) -> Self {
+    pub fn new(socket: Transport, host: &str) -> Self {
         Self {
             socket,
             host: host.into(),
@@ -74,9 +82,11 @@ impl Connection {
 
     /// Returns whether it can be dropped now.
     pub fn close(&mut self, reset: bool) -> bool {
-        if reset {
+        match &self.socket {
+            _ if !reset => {}
             // If this fails, the program gets FIN instead of RST.
-            drop(self.socket.set_linger(Some(Duration::ZERO)));
+            Transport::Tcp(socket) => drop(socket.set_linger(Some(Duration::ZERO))),
+            Transport::Simulated(endpoint) => endpoint.reset_on_close(),
         }
         self.is_closing = true;
         reset || self.unsent.is_empty()
@@ -89,7 +99,7 @@ impl Connection {
             return Ok(!self.is_closing || !self.unsent.is_empty());
         }
         let mut buffer = [0; READ_MAX];
-        match self.socket.read(&mut buffer) {
+        match rustix::io::read(&*self, &mut buffer) {
             Ok(length @ 1..) => {
                 let bytes = self.plain(&buffer[..length]).inspect_err(|_| inputs.push(Input::Closed { connection }))?;
                 self.untaken += bytes.len();
@@ -97,7 +107,7 @@ impl Connection {
                     inputs.push(Input::Bytes { connection, bytes });
                 }
             }
-            Err(error) if is_for_now(&error) => {}
+            Err(error) if is_for_now(error) => {}
             Ok(0) | Err(_) => {
                 inputs.push(Input::Closed { connection });
                 return Ok(false);
@@ -124,9 +134,9 @@ impl Connection {
     fn write(&mut self) {
         while !self.unsent.is_empty() {
             let pieces: Vec<_> = self.unsent.iter().take(PIECES_MAX).map(|piece| IoSlice::new(piece)).collect();
-            match self.socket.write_vectored(&pieces) {
+            match rustix::io::writev(&*self, &pieces) {
                 Ok(length) => self.unsent.advance(length),
-                Err(error) if is_for_now(&error) => return,
+                Err(error) if is_for_now(error) => return,
                 // The next read finds the end.
                 Err(_) => self.unsent = Chunks::new(),
             }
@@ -134,12 +144,15 @@ impl Connection {
     }
 }
 
-fn is_for_now(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted)
+fn is_for_now(error: Errno) -> bool {
+    matches!(error, Errno::AGAIN | Errno::INTR)
 }
 
 impl AsFd for Connection {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.socket.as_fd()
+        match &self.socket {
+            Transport::Tcp(socket) => socket.as_fd(),
+            Transport::Simulated(endpoint) => endpoint.stream().as_fd(),
+        }
     }
 }

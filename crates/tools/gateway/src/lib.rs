@@ -23,21 +23,24 @@ mod port;
 mod process;
 mod secure;
 mod simulated_clock;
+mod simulated_ports;
 pub mod supervisor;
 
 use std::collections::VecDeque;
 use std::io;
+use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant, SystemTime};
 
 use collections::SortedMap;
 use local_machine::interrupt;
-use program_host::{Exit, Input, Output, Outside, Signal, Time};
+use program_host::{Exit, Input, Output, Outside, PortState, Signal, Time};
 use runtime::Address;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use tracer::SocketRequest;
 
-use connection::Connection;
+use connection::{Connection, Transport};
 use control::link::Link;
 pub use fixed::{FixedPorts, ListenError};
 use limits::{CONNECTIONS_MAX, GatewayError, Limits};
@@ -47,6 +50,7 @@ pub use process::Launch;
 use process::{Mode, Process};
 pub use secure::Secure;
 pub use simulated_clock::SimulatedClock;
+use simulated_ports::Accepted;
 
 /// The user is told if no program has connected this long after its start.
 const SILENCE: Duration = Duration::from_secs(5);
@@ -78,7 +82,7 @@ struct Interest<'a> {
 pub struct Gateway {
     /// By host. An instance without one only has ports.
     launches: SortedMap<String, Launch>,
-    /// By the hosts of the instance and of the broker.
+    /// By the hosts of the instance and of the broker. In simulated time, only fixed ports are real.
     ports: SortedMap<(String, String), Port>,
     connections: SortedMap<u64, Connection>,
     last_connection: u64,
@@ -142,6 +146,9 @@ impl Gateway {
     /// Gives an instance these ports instead of free ones.
     pub fn use_ports(&mut self, fixed: FixedPorts) {
         for (server, port) in fixed.ports {
+            if let Some(clock) = &mut self.simulated {
+                clock.ports.add(&fixed.host, &server, port.address());
+            }
             self.ports.insert((fixed.host.clone(), server), port);
         }
     }
@@ -174,8 +181,11 @@ impl Gateway {
 
     /// The addresses of the brokers for an instance, as `bootstrap.servers` takes them.
     pub fn bootstrap(&self, host: &str) -> String {
-        let own = self.ports.iter().filter(|((of, _), _)| of == host);
-        own.map(|(_, port)| port.address().to_string()).collect::<Vec<_>>().join(",")
+        let addresses = match &self.simulated {
+            Some(clock) => Vec::from_iter(clock.ports.addresses_of(host)),
+            None => self.ports.iter().filter(|((of, _), _)| of == host).map(|(_, port)| port.address()).collect(),
+        };
+        Vec::from_iter(addresses.iter().map(SocketAddr::to_string)).join(",")
     }
 
     /// The programs' clock, as a time of the world.
@@ -207,29 +217,36 @@ impl Gateway {
     fn port(&mut self, host: &str, server: &str) -> io::Result<&mut Port> {
         let key = (host.to_owned(), server.to_owned());
         if !self.ports.contains_key(&key) {
-            let mut port = Port::open()?;
-            if self.simulated.is_some() {
-                port.shown = SimulatedClock::shown_address(self.ports.keys().filter(|(of, _)| of == host).count());
-            }
-            self.ports.insert(key.clone(), port);
-            self.update_routes(host);
+            self.ports.insert(key.clone(), Port::open()?);
         }
         Ok(self.ports.get_mut(&key).expect("an open port"))
     }
 
-    /// In simulated time, tells the tracer where the addresses of an instance lead.
-    fn update_routes(&mut self, host: &str) {
+    /// In simulated time, tells the tracer which addresses an instance has.
+    fn simulate_addresses(&mut self, host: &str) {
         let Some(clock) = &mut self.simulated else { return };
         for job in self.processes.iter().filter(|process| process.host() == host).filter_map(Process::job) {
-            for (_, port) in self.ports.iter().filter(|((of, _), _)| of == host) {
-                clock.route(job, port);
+            for address in clock.ports.addresses_of(host) {
+                clock.tracer.simulate_address(job, address);
             }
         }
     }
 
+    fn set_port(&mut self, host: &str, server: &str, state: PortState) -> io::Result<()> {
+        let Some(clock) = &mut self.simulated else { return self.port(host, server)?.set(state) };
+        clock.ports.set(host, server, state);
+        self.simulate_addresses(host);
+        self.ports.get_mut(&(host.to_owned(), server.to_owned())).map_or(Ok(()), |fixed| fixed.set(state))
+    }
+
     fn address(&mut self, host: &str, server: &str) -> Option<Address> {
-        match self.port(host, server) {
-            Ok(port) => Some(port.address()),
+        let address = match &mut self.simulated {
+            Some(clock) => Ok(clock.ports.address(host, server)),
+            None => self.port(host, server).map(|port| port.address()),
+        };
+        self.simulate_addresses(host);
+        match address {
+            Ok(address) => Some(Address::new(address.ip().to_string(), address.port())),
             Err(error) => {
                 self.give_up(&GatewayError::OpenPort(error));
                 None
@@ -286,17 +303,43 @@ impl Gateway {
         let ((host, server), port) = self.ports.iter().nth(index).expect("a port that was polled");
         let accepted = port.accept().map_err(|error| GatewayError::Accept { host: host.clone(), error })?;
         let Some(socket) = accepted else { return Ok(None) };
+        self.add_connection(host.clone(), server.clone(), Transport::Tcp(socket)).map(Some)
+    }
+
+    /// In simulated time, answers the programs' attempts to connect.
+    fn accept_simulated(&mut self, inputs: &mut Vec<Input>) {
+        let Some(clock) = &mut self.simulated else { return };
+        let now = clock.tracer.now();
+        for request in clock.tracer.take_socket_requests() {
+            if let SocketRequest::Connect(attempt) = request
+                && let Some(process) = self.processes.iter().find(|process| process.job() == Some(attempt.job))
+                && !self.has_given_up
+            {
+                clock.ports.add_attempt(process.host(), attempt, now);
+            }
+        }
+
+        clock.tracer.note_input();
+        for Accepted { host, server, endpoint } in clock.ports.answer(now) {
+            match self.add_connection(host, server, Transport::Simulated(endpoint)) {
+                Ok(input) => inputs.push(input),
+                Err(error) => self.give_up(&error),
+            }
+        }
+    }
+
+    fn add_connection(&mut self, host: String, server: String, socket: Transport) -> Result<Input, GatewayError> {
         if self.connections.len() >= CONNECTIONS_MAX {
-            return Err(GatewayError::TooManyConnections { host: host.clone() });
+            return Err(GatewayError::TooManyConnections { host });
         }
         self.last_connection += 1;
         let connection = self.last_connection;
-        let mut new = Connection::new(socket, host);
+        let mut new = Connection::new(socket, &host);
         if let Some(secure) = &self.secure {
-            new.secure(secure.accept(server).map_err(GatewayError::Tls)?);
+            new.secure(secure.accept(&server).map_err(GatewayError::Tls)?);
         }
         self.connections.insert(connection, new);
-        Ok(Some(Input::Connected { connection, host: host.clone(), server: server.clone() }))
+        Ok(Input::Connected { connection, host, server })
     }
 
     fn serve(&mut self, id: u64, inputs: &mut Vec<Input>) {
@@ -313,6 +356,7 @@ impl Gateway {
     /// Waits for at most `timeout`, and queues what has come. Returns whether any descriptor was ready.
     fn look(&mut self, timeout: Duration) -> io::Result<bool> {
         let mut inputs = Vec::new();
+        self.accept_simulated(&mut inputs);
         let sources = self.ready(timeout)?;
         let was_ready = !sources.is_empty();
         for source in sources {
@@ -379,7 +423,7 @@ impl Gateway {
         match Process::start(launch, &host, start, &bootstrap, mode) {
             Ok(process) => {
                 self.processes.push(process);
-                self.update_routes(&host);
+                self.simulate_addresses(&host);
             }
             Err(error) => {
                 let exit = Exit::NotStarted(error.to_string());
@@ -419,10 +463,9 @@ impl Outside for Gateway {
         }
         match output {
             Output::Port { host, server, state } => {
-                if let Err(error) = self.port(&host, &server).and_then(|port| port.set(state)) {
-                    return self.give_up(&GatewayError::SetPort { host, server, error });
+                if let Err(error) = self.set_port(&host, &server, state) {
+                    self.give_up(&GatewayError::SetPort { host, server, error });
                 }
-                self.update_routes(&host);
             }
             Output::Start { host, start } => self.start(host, start),
             Output::Signal { host, start, signal } if self.launches.contains_key(&host) => {
@@ -451,7 +494,9 @@ impl Outside for Gateway {
             }
             Output::Close { connection, reset } => self.close(connection, reset),
             Output::Reply { id, text, .. } => {
-                let bootstraps = self.ports.keys().map(|(host, _)| (host.clone(), self.bootstrap(host))).collect();
+                let simulated = self.simulated.iter().flat_map(|clock| clock.ports.hosts());
+                let hosts = self.ports.keys().map(|(host, _)| host).chain(simulated);
+                let bootstraps = hosts.map(|host| (host.clone(), self.bootstrap(host))).collect();
                 if let Some(link) = &mut self.control {
                     link.reply(id, text, bootstraps);
                 }

@@ -4,11 +4,10 @@
 //! resets or holds the connection.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::fd::{AsFd, BorrowedFd};
 
 use program_host::PortState;
-use runtime::Address;
 use socket2::{Domain, Socket, Type};
 
 const BACKLOG: i32 = 128;
@@ -16,8 +15,6 @@ const BACKLOG: i32 = 128;
 pub struct Port {
     socket: Socket,
     address: SocketAddr,
-    /// The address that programs are told. It differs only in simulated time.
-    pub shown: SocketAddr,
     state: PortState,
     /// Whether it drops SYNs while it is silent.
     #[cfg(target_os = "linux")]
@@ -52,23 +49,14 @@ impl Port {
         Ok(Self {
             socket,
             address,
-            shown: address,
             state: PortState::Open,
             #[cfg(target_os = "linux")]
             has_filter: false,
         })
     }
 
-    pub fn address(&self) -> Address {
-        Address::new(self.shown.ip().to_string(), self.shown.port())
-    }
-
-    pub const fn real_address(&self) -> SocketAddr {
+    pub const fn address(&self) -> SocketAddr {
         self.address
-    }
-
-    pub fn is_silent(&self) -> bool {
-        self.state == PortState::Silent
     }
 
     pub fn is_listening(&self) -> bool {
@@ -122,24 +110,6 @@ impl Port {
     }
 }
 
-/// An address at which no connection is ever answered. It needs no privilege: a listener with a full queue drops SYNs.
-pub struct BlackHole {
-    pub address: SocketAddr,
-    _listener: Socket,
-    _queued: TcpStream,
-}
-
-impl BlackHole {
-    pub fn open() -> io::Result<Self> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let address = listener.local_addr()?;
-        let queued = TcpStream::connect(address)?;
-        let listener = Socket::from(listener);
-        listener.listen(0)?;
-        Ok(Self { address, _listener: listener, _queued: queued })
-    }
-}
-
 /// Without `SO_REUSEADDR` the connections that it has accepted earlier would keep a socket from listening again.
 fn listen(socket: &Socket) -> io::Result<()> {
     socket.set_reuse_address(true)?;
@@ -171,18 +141,10 @@ impl AsFd for Port {
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
+    use std::net::TcpStream;
     use std::time::Duration;
 
     use super::*;
-
-    #[test]
-    fn a_black_hole_answers_no_connection() {
-        let hole = BlackHole::open().expect("a port");
-        for _ in 0..3 {
-            let attempt = TcpStream::connect_timeout(&hole.address, Duration::from_millis(50));
-            assert_eq!(attempt.err().map(|error| error.kind()), Some(io::ErrorKind::TimedOut));
-        }
-    }
 
     #[test]
     fn a_port_refuses_or_is_silent_and_keeps_its_number() {

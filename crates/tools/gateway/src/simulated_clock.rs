@@ -1,7 +1,6 @@
 //! The programs of a run in simulated time, under the tracer.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::ExitStatusExt;
 use std::time::{Duration, SystemTime};
 
@@ -9,10 +8,8 @@ use collections::{SortedMap, SortedSet};
 use program_host::{Exit, Input, Signal, Time};
 use tracer::{Job, JobExit, Tracer};
 
-use crate::port::{BlackHole, Port};
+use crate::simulated_ports::SimulatedPorts;
 
-/// Every instance sees its brokers at this port and the following ones. They are never opened.
-const FIRST_SHOWN_PORT: u16 = 21_092;
 /// The date at the start is 2026-01-01, plus a time of day that depends on the seed.
 const FIRST_DATE: Duration = Duration::from_secs(1_767_225_600);
 const DAY: Duration = Duration::from_secs(86_400);
@@ -31,8 +28,7 @@ pub struct SimulatedClock {
     /// The world's time at the tracer's start.
     pub(crate) origin: Option<Time>,
     next_look: Duration,
-    /// Connections to a silent port go here instead, so that the tracer decides when they succeed.
-    black_hole: BlackHole,
+    pub(crate) ports: SimulatedPorts,
     /// Those that the tracer does not see.
     leaks: SortedSet<&'static str>,
     /// How many inputs have contained each process id.
@@ -56,14 +52,13 @@ impl SimulatedClock {
             leaks.insert("runs share their state, so each needs a date and record ids of its own");
         }
 
-        let black_hole = BlackHole::open()?;
         let tracer = Tracer::new(seed, date)?;
         Ok(Self {
             tracer,
             date,
             origin: None,
             next_look: Duration::ZERO,
-            black_hole,
+            ports: SimulatedPorts::default(),
             leaks,
             process_id_mentions: SortedMap::new(),
             must_skip_time: false,
@@ -119,16 +114,6 @@ impl SimulatedClock {
         self.origin.map_or(Time::ZERO, |origin| origin + self.tracer.now())
     }
 
-    /// The address that an instance sees for its port with this index.
-    pub(crate) fn shown_address(index: usize) -> SocketAddr {
-        SocketAddr::from((Ipv4Addr::LOCALHOST, FIRST_SHOWN_PORT + index as u16))
-    }
-
-    pub(crate) fn route(&mut self, job: Job, port: &Port) {
-        let target = if port.is_silent() { self.black_hole.address } else { port.real_address() };
-        self.tracer.set_route(job, port.shown, target);
-    }
-
     pub(crate) fn signal(&mut self, job: Job, signal: Signal) -> io::Result<()> {
         let signal = match signal {
             Signal::Terminate => tracer::Signal::Terminate,
@@ -152,7 +137,8 @@ impl SimulatedClock {
     /// Runs the programs, at most until `limit`. Returns whether the gateway should read its sockets now.
     pub(crate) fn run_until(&mut self, limit: Time) -> io::Result<bool> {
         let limit = limit - self.origin.unwrap_or_default();
-        let should_look = self.tracer.run_until(limit.min(self.next_look))? || self.tracer.now() >= self.next_look;
+        let next_look = self.next_look.min(self.ports.next_due());
+        let should_look = self.tracer.run_until(limit.min(next_look))? || self.tracer.now() >= next_look;
         if should_look {
             self.next_look = self.tracer.now() + LOOK_INTERVAL;
         }

@@ -1,9 +1,8 @@
 //! The tracer's copies of a process's sockets and pipes. Polling a copy tells whether the process's call would block.
 
-use std::cell::Cell;
+use std::cell::OnceCell;
 use std::io::{self, IoSliceMut};
 use std::mem::MaybeUninit;
-use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::rc::Rc;
@@ -20,6 +19,7 @@ use rustix::net::{
 use crate::linux::sys::page::SCRATCH_ADDRESS;
 use crate::linux::sys::reports::Reports;
 use crate::linux::sys::tracee::{Tracee, checked};
+use crate::socket::SharedSocket;
 
 #[derive(Clone)]
 pub enum Descriptor {
@@ -39,18 +39,12 @@ pub enum StreamKind {
     Other,
 }
 
-/// The addresses that a process sees for a connection that the tracer has redirected.
-#[derive(Clone, Copy)]
-pub struct ShownAddresses {
-    pub local: SocketAddr,
-    pub peer: SocketAddr,
-}
-
 /// A descriptor that can block.
 pub struct Stream {
     pub copy: OwnedFd,
     pub kind: StreamKind,
-    pub shown: Cell<Option<ShownAddresses>>,
+    /// Set for a Unix socket that stands in for a TCP socket.
+    pub simulated: OnceCell<SharedSocket>,
 }
 
 impl Stream {
@@ -61,7 +55,7 @@ impl Stream {
             (Ok(AddressFamily::UNIX), Ok(SocketType::STREAM | SocketType::SEQPACKET)) => StreamKind::UnixStream,
             _ => StreamKind::Other,
         };
-        let stream = Self { copy, kind, shown: Cell::new(None) };
+        let stream = Self { copy, kind, simulated: OnceCell::new() };
         stream.avoid_tcp_timers();
         stream
     }
@@ -72,6 +66,10 @@ impl Stream {
             _ = sockopt::set_tcp_nodelay(&self.copy, true);
             _ = sockopt::set_tcp_congestion(&self.copy, "reno");
         }
+    }
+
+    pub fn inode(&self) -> io::Result<u64> {
+        Ok(rustix::fs::fstat(&self.copy)?.st_ino)
     }
 
     pub fn is_blocking(&self) -> io::Result<bool> {
@@ -141,8 +139,13 @@ impl Mailbox {
             return Ok(Some(Descriptor::File));
         }
 
+        Ok(Some(Descriptor::Stream(Rc::new(Stream::new(self.copy(tracee, pid, reports, fd)?)))))
+    }
+
+    /// Copies a descriptor of the process `pid`.
+    pub fn copy(&self, tracee: &Tracee, pid: Pid, reports: &mut Reports, fd: i32) -> io::Result<OwnedFd> {
         self.make_process_send(tracee, reports, fd)?;
-        Ok(Some(Descriptor::Stream(Rc::new(Stream::new(self.receive_from(pid)?)))))
+        self.receive_from(pid)
     }
 
     fn make_process_send(&self, tracee: &Tracee, reports: &mut Reports, fd: i32) -> io::Result<()> {

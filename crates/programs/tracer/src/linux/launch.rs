@@ -9,25 +9,27 @@ use nix::unistd::Pid;
 use rand::RngExt;
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, TargetArch};
 
-use crate::interface::{Job, Leak};
+use crate::interface::{Job, Leak, Machine};
 use crate::linux::calls::traced_calls;
 use crate::linux::scheduler::ProcessId;
 use crate::linux::sys::page::{PAGE_SIZE, VDSO_ADDRESS};
 use crate::linux::sys::raw::trace_from_start;
 use crate::linux::sys::tracee::{Tracee, checked};
 use crate::linux::system::System;
+use crate::linux::view::View;
 
 /// Arguments for the first injected calls go this far below the stack pointer.
 const STACK_SCRATCH: u64 = 4 * PAGE_SIZE;
 
-pub fn spawn(system: &mut System, command: &mut Command) -> io::Result<(Job, Child)> {
+pub fn spawn(system: &mut System, machine: Option<Machine>, command: &mut Command) -> io::Result<(Job, Child)> {
+    let has_machine = machine.is_some();
     trace_from_start(command);
     let child = command.process_group(0).spawn()?;
     let pid = Pid::from_raw(child.id() as i32);
-    let job = system.add_job(pid);
+    let job = system.add_job(pid, machine.map(|machine| View::new(machine, system.began)));
     let process = system.add_process(job, pid);
 
-    if let Err(error) = attach(system, process, pid) {
+    if let Err(error) = attach(system, process, pid, has_machine) {
         system.kill(process)?;
         system.exits.retain(|exit| exit.job != job);
         return Err(error);
@@ -35,7 +37,7 @@ pub fn spawn(system: &mut System, command: &mut Command) -> io::Result<(Job, Chi
     Ok((job, child))
 }
 
-fn attach(system: &mut System, process: ProcessId, pid: Pid) -> io::Result<()> {
+fn attach(system: &mut System, process: ProcessId, pid: Pid, has_machine: bool) -> io::Result<()> {
     system.reports.wait_for_start(pid)?;
     let descendants = Options::PTRACE_O_TRACECLONE | Options::PTRACE_O_TRACEFORK | Options::PTRACE_O_TRACEVFORK;
     let stops = Options::PTRACE_O_TRACESECCOMP | Options::PTRACE_O_TRACEEXEC;
@@ -48,13 +50,13 @@ fn attach(system: &mut System, process: ProcessId, pid: Pid) -> io::Result<()> {
 
     // The process gets its filter only now, because it could not have reported a failed `exec` under the filter.
     let tracee = Tracee::of(pid)?;
-    let filter = write_filter(&tracee)?;
+    let filter = write_filter(&tracee, has_machine)?;
     prepare_program(system, process, &tracee, Some(filter))
 }
 
 /// Returns the address of the filter's `sock_fprog`.
-fn write_filter(tracee: &Tracee) -> io::Result<u64> {
-    let rules = traced_calls().map(|number| (number, Vec::new())).collect();
+fn write_filter(tracee: &Tracee, has_machine: bool) -> io::Result<u64> {
+    let rules = traced_calls(has_machine).map(|number| (number, Vec::new())).collect();
     let filter = SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TargetArch::x86_64);
     let program = filter.and_then(BpfProgram::try_from).map_err(io::Error::other)?;
 

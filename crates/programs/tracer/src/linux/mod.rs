@@ -4,16 +4,19 @@
 
 mod affinity;
 mod calls;
+mod clock;
 mod descriptor;
 mod launch;
 mod network;
 mod proc;
+mod readiness;
 mod scheduler;
 mod sys;
 mod system;
 mod timers;
 mod tracer;
 mod turn;
+mod view;
 mod watchdog;
 
 pub use tracer::Tracer;

@@ -1,29 +1,20 @@
-//! Redirects connections, and knows which of them leave the simulation.
-//!
-//! Real port numbers differ between runs, and so would everything that a program derives from them. A program therefore
-//! sees constant addresses, and the tracer connects its sockets to the real ones.
+//! Knows which sockets are simulated, and which real ones have a peer outside the simulation.
 
-use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::rc::{Rc, Weak};
-use std::time::Duration;
+use std::sync::{self, Arc, Mutex};
 
-use collections::SortedMap;
-use rustix::event::PollFlags;
-use rustix::net::{Shutdown, connect, connect_unspec, shutdown};
+use collections::{SortedMap, SortedSet};
 
 use crate::interface::Job;
-use crate::linux::descriptor::{ShownAddresses, Stream};
-use crate::linux::scheduler::NEVER;
+use crate::linux::descriptor::Stream;
+use crate::socket::{SharedSocket, Socket, SocketRequest};
 
-/// Linux repeats a SYN after this time, and doubles the time after each attempt.
-const FIRST_SYN_TIMEOUT: Duration = Duration::from_secs(1);
-const LAST_SYN_TIMEOUT: Duration = Duration::from_secs(64);
 /// The local ports that programs see are taken in turn from this range.
 const FIRST_LOCAL_PORT: u16 = 40_000;
 const LOCAL_PORTS: u16 = 20_000;
 
-/// Where a socket listens.
+/// Where a real socket listens.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Endpoint {
     Port(u16),
@@ -31,18 +22,14 @@ pub enum Endpoint {
     Path(Vec<u8>),
 }
 
-/// A redirected connection that has got no answer. The kernel would repeat its SYN by the real clock.
-struct Attempt {
-    stream: Weak<Stream>,
-    job: Job,
-    due: Duration,
-    timeout: Duration,
-}
-
 #[derive(Default)]
 pub struct Network {
-    routes: SortedMap<(Job, SocketAddr), SocketAddr>,
-    attempts: Vec<Attempt>,
+    simulated_addresses: SortedSet<(Job, SocketAddr)>,
+    /// By the inode of the program's end, which also identifies it after `dup` and `fork`.
+    simulated: SortedMap<u64, sync::Weak<Mutex<Socket>>>,
+    /// The size of `simulated` at which its closed sockets are removed.
+    next_cleanup: usize,
+    pub requests: Vec<SocketRequest>,
     last_local_port: u16,
     /// Where traced processes have listened, with the number of their own connections that were not accepted yet.
     pub listeners: SortedMap<Endpoint, u32>,
@@ -51,59 +38,33 @@ pub struct Network {
 }
 
 impl Network {
-    pub fn set_route(&mut self, job: Job, shown: SocketAddr, real: SocketAddr) {
-        self.routes.insert((job, shown), real);
+    pub fn simulate_address(&mut self, job: Job, address: SocketAddr) {
+        self.simulated_addresses.insert((job, address));
     }
 
-    pub fn remove_routes(&mut self, job: Job) {
-        self.routes.retain(|(of, _), _| *of != job);
+    pub fn is_simulated(&self, job: Job, address: SocketAddr) -> bool {
+        self.simulated_addresses.contains(&(job, address))
     }
 
-    /// The real address, in the family of the shown one. Java reaches IPv4 addresses through IPv6 sockets.
-    pub fn route(&self, job: Job, shown: SocketAddr) -> Option<SocketAddr> {
-        let real = *self.routes.get(&(job, SocketAddr::new(shown.ip().to_canonical(), shown.port())))?;
-        match real.ip() {
-            IpAddr::V4(ip) if shown.is_ipv6() => Some(SocketAddr::new(ip.to_ipv6_mapped().into(), real.port())),
-            _ => Some(real),
+    pub fn forget_job(&mut self, job: Job) {
+        self.simulated_addresses.retain(|(of, _)| *of != job);
+    }
+
+    pub fn add_simulated(&mut self, inode: u64, socket: &SharedSocket) {
+        if self.simulated.len() >= self.next_cleanup {
+            self.simulated.retain(|_, socket| socket.strong_count() > 0);
+            self.next_cleanup = 2 * self.simulated.len();
         }
+        self.simulated.insert(inode, Arc::downgrade(&socket.0));
     }
 
-    /// Notes that a socket has begun to connect by a route.
-    pub fn add_redirected(&mut self, stream: &Rc<Stream>, job: Job, peer: SocketAddr, now: Duration) -> io::Result<()> {
+    pub fn find_simulated(&self, inode: u64) -> Option<SharedSocket> {
+        self.simulated.get(&inode)?.upgrade().map(SharedSocket)
+    }
+
+    pub const fn take_local_port(&mut self) -> u16 {
         self.last_local_port = (self.last_local_port + 1) % LOCAL_PORTS;
-        let local = SocketAddr::new(peer.ip(), FIRST_LOCAL_PORT + self.last_local_port);
-        stream.shown.set(Some(ShownAddresses { local, peer }));
-
-        if stream.events(PollFlags::OUT)?.is_empty() {
-            let timeout = FIRST_SYN_TIMEOUT;
-            self.attempts.push(Attempt { stream: Rc::downgrade(stream), job, due: now + timeout, timeout });
-        }
-        Ok(())
-    }
-
-    pub fn next_retry(&self) -> Duration {
-        self.attempts.iter().map(|attempt| attempt.due).min().unwrap_or(NEVER)
-    }
-
-    /// Connects the sockets whose SYN is due again, by their present routes.
-    pub fn retry(&mut self, now: Duration) -> io::Result<()> {
-        for attempt in Vec::from_iter(self.attempts.extract_if(.., |attempt| attempt.due <= now)) {
-            let Some(stream) = attempt.stream.upgrade() else { continue };
-            let Some(real) = stream.shown.get().and_then(|shown| self.route(attempt.job, shown.peer)) else { continue };
-            if attempt.timeout == LAST_SYN_TIMEOUT {
-                _ = shutdown(&stream.copy, Shutdown::Both);
-                continue;
-            }
-
-            connect_unspec(&stream.copy)?;
-            // The program finds the result in the socket.
-            _ = stream.without_blocking(|| connect(&stream.copy, &real))?;
-            if stream.events(PollFlags::OUT)?.is_empty() {
-                let timeout = 2 * attempt.timeout;
-                self.attempts.push(Attempt { due: now + timeout, timeout, ..attempt });
-            }
-        }
-        Ok(())
+        FIRST_LOCAL_PORT + self.last_local_port
     }
 
     /// Returns whether the socket is new.

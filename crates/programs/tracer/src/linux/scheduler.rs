@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use collections::{SortedMap, StableSort};
+use collections::{SortedMap, SortedSet};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -17,7 +17,7 @@ pub struct ThreadId(pub u32);
 pub struct ProcessId(pub u32);
 
 /// What a thread waits for, besides its deadline.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Blocker {
     Time,
     PrivateFutex {
@@ -42,86 +42,149 @@ pub enum Wake {
     Signal,
 }
 
+#[derive(Clone, Copy)]
+enum State {
+    Ready(Wake),
+    Blocked {
+        blocker: Blocker,
+        deadline: Duration,
+        /// Orders the threads by the start of their waits.
+        ticket: u64,
+    },
+}
+
+#[derive(Clone, Copy)]
 struct Slot {
-    /// `None` if the thread is ready.
-    blocker: Option<Blocker>,
-    deadline: Duration,
-    /// Orders the threads by the start of their waits.
-    ticket: u64,
+    state: State,
     is_paused: bool,
 }
 
-impl Slot {
-    fn is_ready(&self, now: Duration) -> bool {
-        !self.is_paused && (self.blocker.is_none() || self.deadline <= now)
-    }
-}
-
+/// A cluster has hundreds of threads, so the frequent operations use indexes instead of looking at each one.
 pub struct Scheduler {
     slots: SortedMap<ThreadId, Slot>,
+    /// Without the paused threads. The set is sorted, so the order of wake-ups does not affect the next choice.
+    ready: SortedSet<ThreadId>,
+    /// Without the paused threads.
+    deadlines: SortedSet<(Duration, ThreadId)>,
+    /// By blocker and ticket.
+    blocked: SortedMap<(Blocker, u64), ThreadId>,
     tickets: u64,
     rng: ChaCha8Rng,
 }
 
 impl Scheduler {
     pub fn new(seed: u64) -> Self {
-        Self { slots: SortedMap::new(), tickets: 0, rng: ChaCha8Rng::seed_from_u64(seed) }
+        Self {
+            slots: SortedMap::new(),
+            ready: SortedSet::new(),
+            deadlines: SortedSet::new(),
+            blocked: SortedMap::new(),
+            tickets: 0,
+            rng: ChaCha8Rng::seed_from_u64(seed),
+        }
     }
 
     pub fn add(&mut self, thread: ThreadId) {
-        self.slots.insert(thread, Slot { blocker: None, deadline: NEVER, ticket: 0, is_paused: false });
+        self.slots.insert(thread, Slot { state: State::Ready(Wake::Event), is_paused: false });
+        self.ready.insert(thread);
     }
 
     pub fn remove(&mut self, thread: ThreadId) {
-        self.slots.remove(&thread);
+        if let Some(slot) = self.slots.remove(&thread) {
+            self.remove_from_indexes(thread, slot);
+        }
+    }
+
+    fn remove_from_indexes(&mut self, thread: ThreadId, slot: Slot) {
+        match slot.state {
+            State::Ready(_) => _ = self.ready.remove(&thread),
+            State::Blocked { blocker, deadline, ticket } => {
+                self.blocked.remove(&(blocker, ticket));
+                self.deadlines.remove(&(deadline, thread));
+            }
+        }
+    }
+
+    fn update(&mut self, thread: ThreadId, change: impl FnOnce(&mut Slot)) {
+        let Some(slot) = self.slots.get_mut(&thread) else { return };
+        let before = *slot;
+        change(slot);
+        let Slot { state, is_paused } = *slot;
+
+        self.remove_from_indexes(thread, before);
+        match state {
+            State::Ready(_) if is_paused => {}
+            State::Ready(_) => _ = self.ready.insert(thread),
+            State::Blocked { blocker, deadline, ticket } => {
+                self.blocked.insert((blocker, ticket), thread);
+                if !is_paused && deadline != NEVER {
+                    self.deadlines.insert((deadline, thread));
+                }
+            }
+        }
     }
 
     pub fn set_paused(&mut self, thread: ThreadId, is_paused: bool) {
-        self.slots.entry(thread).and_modify(|slot| slot.is_paused = is_paused);
+        self.update(thread, |slot| slot.is_paused = is_paused);
     }
 
     pub fn block(&mut self, thread: ThreadId, blocker: Blocker, deadline: Duration) {
         self.tickets += 1;
-        if let Some(slot) = self.slots.get_mut(&thread) {
-            *slot = Slot { blocker: Some(blocker), deadline, ticket: self.tickets, ..*slot };
-        }
+        let state = State::Blocked { blocker, deadline, ticket: self.tickets };
+        self.update(thread, |slot| slot.state = state);
     }
 
     /// Whether the thread is blocked, and could run otherwise.
     pub fn is_waiting(&self, thread: ThreadId) -> bool {
-        self.slots.get(&thread).is_some_and(|slot| slot.blocker.is_some() && !slot.is_paused)
+        self.slots.get(&thread).is_some_and(|slot| matches!(slot.state, State::Blocked { .. }) && !slot.is_paused)
     }
 
     pub fn wake(&mut self, thread: ThreadId) {
-        self.slots.entry(thread).and_modify(|slot| slot.blocker = None);
+        self.update(thread, |slot| slot.state = State::Ready(Wake::Event));
     }
 
-    /// Wakes at most `limit` threads with a matching blocker, those that have waited longest. Returns their number.
-    pub fn wake_where(&mut self, limit: usize, matches: impl Fn(Blocker) -> bool) -> usize {
-        let mut waiting = Vec::from_iter(self.slots.values_mut().filter(|slot| slot.blocker.is_some_and(&matches)));
-        waiting.stable_sort_by_key(|slot| slot.ticket);
-        waiting.truncate(limit);
-        for slot in &mut waiting {
-            slot.blocker = None;
+    /// Wakes at most `limit` threads with this blocker, those that have waited longest. Returns their number.
+    pub fn wake_blocked_by(&mut self, limit: usize, blocker: Blocker) -> usize {
+        for woken in 0..limit {
+            let Some((_, &thread)) = self.blocked.range((blocker, 0)..=(blocker, u64::MAX)).next() else {
+                return woken;
+            };
+            self.wake(thread);
         }
-        waiting.len()
+        limit
+    }
+
+    /// Wakes all threads with a matching blocker.
+    pub fn wake_where(&mut self, matches: impl Fn(Blocker) -> bool) {
+        let waiting = self.blocked.iter().filter(|((blocker, _), _)| matches(*blocker));
+        for thread in Vec::from_iter(waiting.map(|(_, thread)| *thread)) {
+            self.wake(thread);
+        }
     }
 
     pub fn has_ready(&self, now: Duration) -> bool {
-        self.slots.values().any(|slot| slot.is_ready(now))
+        !self.ready.is_empty() || self.next_deadline() <= now
     }
 
-    /// Chooses one of the ready threads by the seed, and ends its wait.
+    /// Chooses one of the ready threads by the seed.
     pub fn pick(&mut self, now: Duration) -> Option<(ThreadId, Wake)> {
-        let count = self.slots.values().filter(|slot| slot.is_ready(now)).count();
+        while let Some(&(deadline, thread)) = self.deadlines.first()
+            && deadline <= now
+        {
+            self.update(thread, |slot| slot.state = State::Ready(Wake::Timeout));
+        }
+
+        let count = self.ready.len();
         let index = if count > 1 { self.rng.random_range(0..count) } else { 0 };
-        let (thread, slot) = self.slots.iter_mut().filter(|(_, slot)| slot.is_ready(now)).nth(index)?;
-        Some((*thread, if slot.blocker.take().is_some() { Wake::Timeout } else { Wake::Event }))
+        let thread = *self.ready.iter().nth(index)?;
+        match self.slots[&thread].state {
+            State::Ready(wake) => Some((thread, wake)),
+            State::Blocked { .. } => unreachable!("a blocked thread is not ready"),
+        }
     }
 
     pub fn next_deadline(&self) -> Duration {
-        let waiting = self.slots.values().filter(|slot| slot.blocker.is_some() && !slot.is_paused);
-        waiting.map(|slot| slot.deadline).min().unwrap_or(NEVER)
+        self.deadlines.first().map_or(NEVER, |(deadline, _)| *deadline)
     }
 }
 
@@ -156,8 +219,8 @@ mod tests {
         for thread in [2, 0, 1] {
             scheduler.block(ThreadId(thread), Blocker::ChildExit, NEVER);
         }
-        assert_eq!(scheduler.wake_where(1, |blocker| blocker == Blocker::Time), 0);
-        assert_eq!(scheduler.wake_where(1, |blocker| blocker == Blocker::ChildExit), 1);
+        assert_eq!(scheduler.wake_blocked_by(1, Blocker::Time), 0);
+        assert_eq!(scheduler.wake_blocked_by(1, Blocker::ChildExit), 1);
         assert_eq!(scheduler.pick(START), Some((ThreadId(2), Wake::Event)));
     }
 

@@ -13,14 +13,17 @@ use rand_chacha::ChaCha8Rng;
 use rustix::event::PollFlags;
 
 use crate::interface::{Job, JobExit, Leak};
+use crate::linux::clock::JobClock;
 use crate::linux::descriptor::{Descriptor, Mailbox, Stream};
 use crate::linux::network::Network;
 use crate::linux::proc::Signals;
+use crate::linux::readiness::Readiness;
 use crate::linux::scheduler::{Blocker, ProcessId, Scheduler, ThreadId};
 use crate::linux::sys::page::Page;
 use crate::linux::sys::reports::Reports;
 use crate::linux::sys::tracee::Tracee;
 use crate::linux::timers::{TimerId, Timers};
+use crate::linux::view::{View, real_date};
 
 /// Further kinds of leak are not listed, so that a program with countless peers cannot fill the memory.
 const MAX_LEAKS: usize = 16;
@@ -82,6 +85,8 @@ pub struct Process {
     pub rng: ChaCha8Rng,
     /// Those that it has used in a traced call.
     pub descriptors: SortedMap<i32, Descriptor>,
+    /// The numbers that its epoll instances have had.
+    pub epolls: SortedSet<i32>,
 }
 
 pub struct JobState {
@@ -90,6 +95,9 @@ pub struct JobState {
     /// `None` while the first process runs.
     pub status: Option<ExitStatus>,
     pub is_terminating: bool,
+    pub clock: JobClock,
+    /// `None` if it sees the real computer.
+    pub view: Option<View>,
 }
 
 pub struct System {
@@ -97,6 +105,7 @@ pub struct System {
     pub reports: Reports,
     pub mailbox: Mailbox,
     pub scheduler: Scheduler,
+    pub readiness: Readiness,
     pub timers: Timers,
     pub network: Network,
     pub jobs: SortedMap<Job, JobState>,
@@ -110,6 +119,8 @@ pub struct System {
     pub needs_poll: bool,
     pub exits: Vec<JobExit>,
     pub leaks: SortedMap<Leak, u64>,
+    /// The real date at which the tracer was made.
+    pub began: Duration,
     entropy: ChaCha8Rng,
     last_id: u32,
 }
@@ -122,6 +133,7 @@ impl System {
             reports: Reports::default(),
             mailbox: Mailbox::new()?,
             scheduler: Scheduler::new(entropy.next_u64()),
+            readiness: Readiness::new()?,
             timers: Timers::default(),
             network: Network::default(),
             jobs: SortedMap::new(),
@@ -132,6 +144,7 @@ impl System {
             needs_poll: false,
             exits: Vec::new(),
             leaks: SortedMap::new(),
+            began: real_date(),
             entropy,
             last_id: 0,
         })
@@ -159,10 +172,11 @@ impl System {
         self.processes.iter().filter(|(_, process)| matches(process)).map(|(id, _)| *id).collect()
     }
 
-    pub fn add_job(&mut self, leader: Pid) -> Job {
+    pub fn add_job(&mut self, leader: Pid, view: Option<View>) -> Job {
         self.last_id += 1;
         let job = Job(self.last_id);
-        self.jobs.insert(job, JobState { leader, status: None, is_terminating: false });
+        self.jobs
+            .insert(job, JobState { leader, status: None, is_terminating: false, clock: JobClock::default(), view });
         job
     }
 
@@ -171,7 +185,8 @@ impl System {
         self.last_id += 1;
         let process = ProcessId(self.last_id);
         let rng = ChaCha8Rng::from_rng(&mut self.entropy);
-        self.processes.insert(process, Process { pid, job, rng, descriptors: SortedMap::new() });
+        self.processes
+            .insert(process, Process { pid, job, rng, descriptors: SortedMap::new(), epolls: SortedSet::new() });
         self.add_thread(process, pid);
         process
     }
@@ -197,7 +212,17 @@ impl System {
         self.signalled.extend(self.threads_of(process));
     }
 
+    /// Ends the wait of a thread, if it has one.
+    pub fn take_wait(&mut self, id: ThreadId) -> Option<Wait> {
+        let wait = self.threads.get_mut(&id)?.wait.take()?;
+        for interest in &wait.interests {
+            self.readiness.remove_waiter(&interest.stream, id);
+        }
+        Some(wait)
+    }
+
     pub fn remove_thread(&mut self, id: ThreadId) {
+        self.take_wait(id);
         if let Some(thread) = self.threads.remove(&id)
             && self.processes.get(&thread.process).is_none_or(|process| process.pid != thread.tid)
         {
@@ -206,7 +231,7 @@ impl System {
         self.scheduler.remove(id);
         self.signalled.remove(&id);
         // The kernel has cleared the futex on which `pthread_join` waits, but its wake-up misses emulated waits.
-        self.scheduler.wake_where(usize::MAX, |blocker| matches!(blocker, Blocker::SharedFutex { .. }));
+        self.scheduler.wake_where(|blocker| matches!(blocker, Blocker::SharedFutex { .. }));
     }
 
     /// Forgets what a process loses when it executes a new program in this thread.
@@ -221,7 +246,7 @@ impl System {
 
         self.process(process).descriptors.clear();
         self.timers.0.retain(|(of, timer), _| *of != process || *timer == TimerId::Alarm);
-        self.scheduler.wake_where(1, |blocker| blocker == Blocker::Vfork(process));
+        self.scheduler.wake_blocked_by(1, Blocker::Vfork(process));
         self.has_output = true;
     }
 
@@ -245,7 +270,7 @@ impl System {
         self.has_output = true;
 
         // Its parent gets SIGCHLD.
-        self.scheduler.wake_where(usize::MAX, |blocker| blocker == Blocker::ChildExit || blocker == Blocker::Vfork(id));
+        self.scheduler.wake_where(|blocker| blocker == Blocker::ChildExit || blocker == Blocker::Vfork(id));
         for process in self.processes_where(|process| process.job == job) {
             self.note_signal(process);
         }
@@ -261,7 +286,7 @@ impl System {
     /// A job ends with its first process. After SIGTERM it waits for the whole group, because the children of a shell
     /// may need longer than the shell.
     fn end_job_if_done(&mut self, job: Job) -> io::Result<()> {
-        let Some(&JobState { leader, status: Some(status), is_terminating }) = self.jobs.get(&job) else {
+        let Some(&JobState { leader, status: Some(status), is_terminating, .. }) = self.jobs.get(&job) else {
             return Ok(());
         };
         if is_terminating && self.processes.values().any(|process| getpgid(Some(process.pid)) == Ok(leader)) {
@@ -272,7 +297,7 @@ impl System {
         for process in self.processes_where(|process| process.job == job) {
             self.kill(process)?;
         }
-        self.network.remove_routes(job);
+        self.network.forget_job(job);
         self.exits.push(JobExit { job, status });
         Ok(())
     }

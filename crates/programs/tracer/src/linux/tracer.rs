@@ -7,16 +7,15 @@ use std::time::{Duration, Instant};
 
 use collections::SortedMap;
 use nix::sys::signal::{Signal as Posix, killpg};
-use rustix::event::PollFd;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::interface::{Job, JobExit, Leak, Signal};
+use crate::interface::{ClockError, Job, JobExit, Leak, Machine, Signal};
 use crate::linux::affinity::Affinity;
-use crate::linux::descriptor::poll_for;
 use crate::linux::scheduler::{ThreadId, Wake};
 use crate::linux::system::System;
 use crate::linux::watchdog::Watchdog;
 use crate::linux::{launch, turn};
+use crate::socket::SocketRequest;
 
 /// Descriptors are polled after I/O, once all threads are blocked. They are also polled at this simulated interval,
 /// because some thread may always be ready, and calls such as `epoll_ctl` are not traced.
@@ -81,13 +80,28 @@ impl Tracer {
 
     /// Starts a command in its own process group. Use the child only for its pipes, and do not wait for it.
     pub fn spawn(&mut self, command: &mut Command) -> io::Result<(Job, Child)> {
-        launch::spawn(&mut self.system, command)
+        launch::spawn(&mut self.system, None, command)
     }
 
-    /// When the job connects to `shown` from now on, it reaches `real`. If `real` does not answer, the connection is
-    /// tried again when the kernel would repeat its SYN. So a route can delay connections, but a port cannot.
-    pub fn set_route(&mut self, job: Job, shown: SocketAddr, real: SocketAddr) {
-        self.system.network.set_route(job, shown, real);
+    /// The same on a simulated machine.
+    pub fn spawn_on(&mut self, machine: Machine, command: &mut Command) -> io::Result<(Job, Child)> {
+        launch::spawn(&mut self.system, Some(machine), command)
+    }
+
+    /// From now on, the job's connections to this address are simulated.
+    pub fn simulate_address(&mut self, job: Job, address: SocketAddr) {
+        self.system.network.simulate_address(job, address);
+    }
+
+    /// What programs have asked of the simulated network since the last call.
+    pub fn take_socket_requests(&mut self) -> Vec<SocketRequest> {
+        std::mem::take(&mut self.system.network.requests)
+    }
+
+    /// Waits that have begun keep their deadlines.
+    pub fn set_clock_error(&mut self, job: Job, error: ClockError) {
+        let now = self.now();
+        self.system.jobs.entry(job).and_modify(|state| state.clock.set(now, error));
     }
 
     /// Does nothing if the job has ended.
@@ -139,7 +153,7 @@ impl Tracer {
             let now = self.now();
             let is_overdue = self.has_run && now >= self.last_poll + POLL_INTERVAL;
             if is_overdue || self.system.needs_poll && !self.system.scheduler.has_ready(now) {
-                self.poll(Duration::ZERO)?;
+                self.poll()?;
             }
 
             if let Some((thread, wake)) = self.take_signalled().or_else(|| self.system.scheduler.pick(now)) {
@@ -152,8 +166,8 @@ impl Tracer {
             } else if self.system.has_output {
                 break;
             } else {
-                let System { scheduler, timers, network, .. } = &self.system;
-                let target = limit.min(scheduler.next_deadline()).min(timers.next_due()).min(network.next_retry());
+                let System { scheduler, timers, .. } = &self.system;
+                let target = limit.min(scheduler.next_deadline()).min(timers.next_due());
                 self.advance(if self.has_run { target.min(self.last_poll + POLL_INTERVAL) } else { target })?;
             }
         }
@@ -200,11 +214,6 @@ impl Tracer {
             self.system.note_signal(process);
             self.system.needs_poll = true;
         }
-        if self.system.network.next_retry() <= now {
-            self.system.network.retry(now)?;
-            self.system.has_output = true;
-            self.system.needs_poll = true;
-        }
         Ok(())
     }
 
@@ -225,33 +234,18 @@ impl Tracer {
     }
 
     /// Wakes the threads whose descriptors have events, and returns whether there are any.
-    fn poll(&mut self, timeout: Duration) -> io::Result<bool> {
+    fn poll(&mut self) -> io::Result<bool> {
         self.system.needs_poll = false;
         self.has_run = false;
         self.last_poll = self.now();
-        let System { scheduler, threads, .. } = &mut self.system;
 
-        let mut owners = Vec::new();
-        let mut descriptors = Vec::new();
-        for (id, thread) in threads.iter() {
-            if let Some(wait) = &thread.wait
-                && !wait.interests.is_empty()
-                && scheduler.is_waiting(*id)
-            {
-                owners.extend(wait.interests.iter().map(|_| *id));
-                descriptors.extend(wait.interests.iter().map(|it| PollFd::new(&it.stream.copy, it.events)));
-            }
-        }
-        if descriptors.is_empty() && timeout.is_zero() || !poll_for(&mut descriptors, timeout)? {
-            return Ok(false);
-        }
-
-        for (owner, descriptor) in owners.into_iter().zip(descriptors) {
-            if !descriptor.revents().is_empty() {
-                scheduler.wake(owner);
-            }
-        }
-        Ok(true)
+        let System { scheduler, readiness, .. } = &mut self.system;
+        let mut has_woken = false;
+        readiness.collect(|thread| {
+            scheduler.wake(thread);
+            has_woken = true;
+        })?;
+        Ok(has_woken)
     }
 
     /// Moves the clock while all threads are blocked. A peer outside the simulation answers in real time, so the clock
@@ -261,10 +255,14 @@ impl Tracer {
             && self.system.network.has_outside_peer()
         {
             let before = self.now();
-            let remaining = (target - time).saturating_sub(instant.elapsed());
-            if self.poll(remaining)? {
-                target = target.min(time + instant.elapsed());
+            loop {
+                let remaining = (target - time).saturating_sub(instant.elapsed());
+                self.system.readiness.sleep(remaining)?;
+                if self.poll()? || remaining.is_zero() {
+                    break;
+                }
             }
+            target = target.min(time + instant.elapsed());
             self.time_at_real_pace += target.saturating_sub(before);
         }
         self.system.page.advance_to(target);

@@ -44,9 +44,15 @@ struct Turn<'a> {
 
 pub fn run(system: &mut System, watchdog: &mut Watchdog, thread: ThreadId, wake: Wake) -> io::Result<()> {
     let process = system.thread(thread).process;
-    system.page.start_turn(CALLS_PER_TURN);
+    let job = system.process(process).job;
+    let offsets = system.jobs[&job].clock.offsets(system.page.now());
+    system.page.start_turn(CALLS_PER_TURN, offsets.monotonic_ns, offsets.date_ns);
 
-    match (Turn { system, watchdog, thread, process, is_exiting: false, stops: 0 }).run(wake) {
+    let result = Turn { system, watchdog, thread, process, is_exiting: false, stops: 0 }.run(wake);
+    if let Some(state) = system.jobs.get_mut(&job) {
+        state.clock.end_turn(system.page.now(), offsets);
+    }
+    match result {
         Err(error) if error.raw_os_error() == Some(libc::ESRCH) => {
             system.count_leak(Leak::KilledFromOutside);
             system.kill(process)
@@ -57,8 +63,8 @@ pub fn run(system: &mut System, watchdog: &mut Watchdog, thread: ThreadId, wake:
 
 impl Turn<'_> {
     fn run(&mut self, wake: Wake) -> io::Result<()> {
+        let resumption = self.system.take_wait(self.thread).map(|wait| Resumption { wake, deadline: wait.deadline });
         let thread = self.system.thread(self.thread);
-        let resumption = thread.wait.take().map(|wait| Resumption { wake, deadline: wait.deadline });
         if wake != Wake::Timeout {
             thread.short_timeouts = 0;
         }
@@ -129,6 +135,9 @@ impl Turn<'_> {
                 }
 
                 self.system.scheduler.block(self.thread, wait.blocker, wait.deadline);
+                for interest in &wait.interests {
+                    self.system.readiness.add_waiter(&interest.stream, self.thread, interest.events)?;
+                }
                 if !matches!(wait.interruption, Interruption::Unblocked) {
                     // A signal that was blocked until now may already be pending.
                     self.system.signalled.insert(self.thread);
@@ -158,6 +167,7 @@ impl Turn<'_> {
         self.system.reports.wait_for_start(child)?;
         if is_thread_of(self.system.process(self.process).pid, child) {
             self.system.add_thread(self.process, child);
+            self.system.reports.set_independent(child, true);
             return Ok(Continue(0));
         }
 

@@ -4,6 +4,7 @@
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "the tests are the world outside")]
 
 mod leaks;
+mod machines;
 mod network;
 mod processes;
 mod support;

@@ -1,48 +1,89 @@
-//! Routes, and connections within a job.
+//! Simulated sockets, and real connections within a job.
 
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::time::Duration;
+use std::io::{Read, Write};
+
+use tracer::{ConnectionAttempt, SocketRequest};
 
 use crate::support::Lab;
 
-fn shown() -> SocketAddr {
-    "127.0.0.1:9".parse().unwrap()
+/// A script whose connections to port 9 are simulated.
+fn client(script: &str) -> Lab {
+    let mut lab = Lab::python(script);
+    lab.tracer.simulate_address(lab.job, "127.0.0.1:9".parse().unwrap());
+    lab
+}
+
+fn attempt_at(lab: &mut Lab, second: u64) -> ConnectionAttempt {
+    lab.run_until(second);
+    lab.tracer.note_input();
+    match lab.tracer.take_socket_requests().pop() {
+        Some(SocketRequest::Connect(attempt)) => attempt,
+        _ => panic!("no connection: {}", lab.output),
+    }
 }
 
 #[test]
-fn a_program_sees_the_shown_address_of_a_route() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let mut lab = Lab::python(
+fn a_simulated_connection_waits_for_the_caller_and_looks_like_tcp() {
+    let mut lab = client(
         r#"
     connection = socket.create_connection(("127.0.0.1", 9))
-    log(connection.getsockname(), connection.getpeername())
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 5)
+    log(connection.getsockname(), connection.dup().getpeername(), connection.recv(9))
+    connection.send(b"ping")
+    try: connection.recv(9)
+    except OSError as error: log(error.strerror, connection.recv(9))
 "#,
     );
-    lab.tracer.set_route(lab.job, shown(), listener.local_addr().unwrap());
-    assert_eq!(lab.finish_cleanly(), "0 ('127.0.0.1', 40001) ('127.0.0.1', 9)\n");
-    listener.accept().unwrap();
+    let endpoint = attempt_at(&mut lab, 3).accept();
+    endpoint.stream().write_all(b"hello").unwrap();
+    lab.run_until(5);
+    let mut received = [0; 9];
+    assert_eq!(endpoint.stream().read(&mut received).unwrap(), 4);
+
+    endpoint.reset_on_close();
+    drop(endpoint);
+    lab.tracer.note_input();
+    let expected = "2 ('127.0.0.1', 40001) ('127.0.0.1', 9) b'hello'\n4 Connection reset by peer b''\n";
+    assert_eq!(lab.finish_cleanly(), expected, "the script's clock starts a little late");
 }
 
 #[test]
-fn an_unanswered_syn_is_repeated_in_simulated_time() {
-    // A listener with a full backlog drops SYNs.
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    rustix::net::listen(&silent, 0).unwrap();
-    let _filler = TcpStream::connect_timeout(&silent.local_addr().unwrap(), Duration::from_secs(60)).unwrap();
-    let open = TcpListener::bind("127.0.0.1:0").unwrap();
-
-    let mut lab = Lab::python(
+fn a_socket_that_was_registered_before_it_connected_gets_its_refusal() {
+    let mut lab = client(
         r#"
-    for timeout in 2, None:
-        try: socket.create_connection(("127.0.0.1", 9), timeout); log("connected")
-        except OSError as error: log(error)
+    connection, events = socket.socket(), select.epoll()
+    connection.setblocking(False)
+    events.register(connection, select.EPOLLOUT)
+    print(connection.connect_ex(("127.0.0.1", 9)), events.poll(1))
+    print(len(events.poll()), connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
 "#,
     );
-    lab.tracer.set_route(lab.job, shown(), silent.local_addr().unwrap());
-    lab.run_until(7);
-    lab.tracer.set_route(lab.job, shown(), open.local_addr().unwrap());
-    // The second connection sends its SYN after 0, 1, 3 and 7 seconds.
-    assert_eq!(lab.finish_cleanly(), "2 timed out\n9 connected\n");
+    drop(attempt_at(&mut lab, 3));
+    assert_eq!(lab.finish_cleanly(), "115 []\n1 111\n");
+}
+
+#[test]
+fn a_machine_listens_without_a_real_port() {
+    let mut lab = Lab::python_on_machine(
+        &[],
+        r#"
+    server = socket.create_server(("10.0.0.1", 80))
+    connection, peer = server.accept()
+    if os.fork() == 0:
+        print(peer, connection.getsockname(), connection.recv(9))
+        os._exit(0)
+    os.wait()
+"#,
+    );
+    lab.run_until(1);
+    let Some(SocketRequest::Listen(listener)) = lab.tracer.take_socket_requests().pop() else { panic!("no listener") };
+    let endpoint = listener.connect("10.0.0.2:7".parse().unwrap()).unwrap();
+    endpoint.stream().write_all(b"hello").unwrap();
+    lab.tracer.note_input();
+
+    assert!(listener.port == 80 && !listener.is_closed());
+    assert_eq!(lab.finish_cleanly(), "('10.0.0.2', 7) ('10.0.0.1', 80) b'hello'\n");
+    assert!(listener.is_closed());
 }
 
 #[test]

@@ -4,10 +4,17 @@ use std::io::Read;
 use std::process::{ChildStdout, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use tracer::{Job, Leak, Tracer};
+use tracer::{Job, Leak, Machine, Mount, Tracer};
 
 /// 2026-01-01.
 pub const DATE: Duration = Duration::from_secs(1_767_225_600);
+
+fn with_prelude(script: &str) -> String {
+    let prelude = "import os, select, signal, socket, sys, threading, time
+START = time.monotonic()
+def log(*words): print(int(time.monotonic() - START), *words)";
+    format!("{prelude}\nif True:{script}")
+}
 
 pub struct Lab {
     pub tracer: Tracer,
@@ -19,10 +26,17 @@ pub struct Lab {
 
 impl Lab {
     pub fn start(seed: u64, words: &[&str]) -> Self {
+        Self::start_on(None, seed, words)
+    }
+
+    fn start_on(machine: Option<Machine>, seed: u64, words: &[&str]) -> Self {
         let mut tracer = Tracer::new(seed, DATE).unwrap();
         let mut command = Command::new(words[0]);
         command.args(&words[1..]).env("PYTHONUNBUFFERED", "1").stdin(Stdio::null()).stdout(Stdio::piped());
-        let (job, child) = tracer.spawn(&mut command).unwrap();
+        let (job, child) = match machine {
+            Some(machine) => tracer.spawn_on(machine, &mut command).unwrap(),
+            None => tracer.spawn(&mut command).unwrap(),
+        };
         let stdout = child.stdout.unwrap();
         rustix::io::ioctl_fionbio(&stdout, true).unwrap();
         Self { tracer, job, output: String::new(), status: None, stdout }
@@ -38,10 +52,15 @@ impl Lab {
     }
 
     pub fn seeded_python(seed: u64, script: &str) -> Self {
-        let prelude = "import os, select, signal, socket, sys, threading, time
-START = time.monotonic()
-def log(*words): print(int(time.monotonic() - START), *words)";
-        Self::start(seed, &["python3", "-c", &format!("{prelude}\nif True:{script}")])
+        Self::start(seed, &["python3", "-c", &with_prelude(script)])
+    }
+
+    /// The machine is `b1`, at 10.0.0.1, and needs two seconds for an `fsync`.
+    pub fn python_on_machine(mounts: &[Mount], script: &str) -> Self {
+        let mut machine = Machine::new("b1".to_owned(), [10, 0, 0, 1].into());
+        machine.mounts = mounts.to_vec();
+        machine.sync_time = Duration::from_secs(2);
+        Self::start_on(Some(machine), 1, &["python3", "-c", &with_prelude(script)])
     }
 
     /// Runs until this simulated second, or until the job has ended.

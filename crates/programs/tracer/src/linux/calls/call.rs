@@ -4,16 +4,18 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use crate::interface::Leak;
-use crate::linux::descriptor::{Descriptor, Stream};
+use crate::interface::{Job, Leak};
+use crate::linux::descriptor::{Descriptor, Stream, StreamKind};
 use crate::linux::scheduler::{Blocker, NEVER, ProcessId, ThreadId, Wake};
 use crate::linux::sys::tracee::Tracee;
 use crate::linux::system::{Interest, Interruption, Process, System, Wait};
+use crate::linux::view::View;
 
 /// Computing takes no simulated time, so these costs keep a loop of calls from running at infinite speed. Calls on
 /// files are free: the number of files in `/proc` or in a cache differs between runs, and would shift all later times.
-pub const CALL_COST: Duration = Duration::from_micros(2);
-pub const IO_COST: Duration = Duration::from_micros(10);
+/// The costs are lower than real ones, because all threads share one clock and would otherwise wait for each other.
+pub const CALL_COST: Duration = Duration::from_nanos(500);
+pub const IO_COST: Duration = Duration::from_micros(2);
 pub const CONNECT_COST: Duration = Duration::from_micros(500);
 
 /// Linux ends a timed wait this much later by default.
@@ -57,6 +59,7 @@ pub struct Call<'a> {
     pub tracee: &'a Tracee,
     pub thread: ThreadId,
     pub process: ProcessId,
+    pub job: Job,
     pub number: i64,
     pub arguments: [u64; 6],
     resumption: Option<Resumption>,
@@ -66,6 +69,7 @@ impl<'a> Call<'a> {
     pub fn new(system: &'a mut System, thread: ThreadId, tracee: &'a Tracee, resumption: Option<Resumption>) -> Self {
         let process = system.thread(thread).process;
         Self {
+            job: system.process(process).job,
             system,
             tracee,
             thread,
@@ -83,6 +87,11 @@ impl<'a> Call<'a> {
 
     pub fn own_process(&mut self) -> &mut Process {
         self.system.process(self.process)
+    }
+
+    /// `None` unless the job runs on a simulated machine.
+    pub fn view(&mut self) -> Option<&mut View> {
+        self.system.jobs.get_mut(&self.job)?.view.as_mut()
     }
 
     pub fn now(&self) -> Duration {
@@ -116,7 +125,10 @@ impl<'a> Call<'a> {
     pub fn deadline_after(&self, timeout: Option<Duration>) -> Duration {
         match (self.resumption, timeout) {
             (Some(resumption), _) => resumption.deadline,
-            (None, Some(timeout)) => self.now().saturating_add(timeout).saturating_add(TIMER_SLACK),
+            (None, Some(timeout)) => {
+                let timeout = self.system.jobs[&self.job].clock.true_length(timeout);
+                self.now().saturating_add(timeout).saturating_add(TIMER_SLACK)
+            }
             (None, None) => NEVER,
         }
     }
@@ -164,6 +176,12 @@ impl<'a> Call<'a> {
         let Some(found) = self.system.mailbox.inspect(self.tracee, pid, &mut self.system.reports, fd)? else {
             return Ok(Descriptor::File);
         };
+        if let Descriptor::Stream(stream) = &found
+            && stream.kind == StreamKind::UnixStream
+            && let Some(socket) = self.system.network.find_simulated(stream.inode()?)
+        {
+            _ = stream.simulated.set(socket);
+        }
         self.own_process().descriptors.insert(fd, found.clone());
         Ok(found)
     }

@@ -25,7 +25,7 @@ pub fn futex(call: &mut Call<'_>) -> io::Result<Action> {
         libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET | libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => usize::MAX,
         _ => return Ok(call.leak(Leak::Unsupported("a futex operation such as priority inheritance"))),
     };
-    let woken = call.system.scheduler.wake_where(limit, |waiting| waiting == blocker);
+    let woken = call.system.scheduler.wake_blocked_by(limit, blocker);
     Ok(Action::Return(woken.min(count) as i64))
 }
 

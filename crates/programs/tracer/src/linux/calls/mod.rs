@@ -2,11 +2,15 @@
 //!
 //! A handler that blocks its thread is called again when the wait ends.
 
+mod address;
 pub mod call;
 mod clocks;
+mod files;
 mod futexes;
+mod machine;
 mod polling;
 mod processes;
+mod simulated_sockets;
 mod sockets;
 mod streams;
 mod timers;
@@ -55,9 +59,12 @@ const HANDLERS: &[(i64, Handler)] = &[
     (libc::SYS_listen, sockets::listen),
     (libc::SYS_accept, sockets::accept),
     (libc::SYS_accept4, sockets::accept),
-    (libc::SYS_getpeername, sockets::get_address),
-    (libc::SYS_getsockname, sockets::get_address),
+    (libc::SYS_getpeername, simulated_sockets::get_address),
+    (libc::SYS_getsockname, simulated_sockets::get_address),
     (libc::SYS_setsockopt, sockets::setsockopt),
+    (libc::SYS_getsockopt, simulated_sockets::getsockopt),
+    (libc::SYS_epoll_create, simulated_sockets::create_epoll),
+    (libc::SYS_epoll_create1, simulated_sockets::create_epoll),
     (libc::SYS_alarm, timers::alarm),
     (libc::SYS_getitimer, timers::itimer),
     (libc::SYS_setitimer, timers::itimer),
@@ -69,6 +76,8 @@ const HANDLERS: &[(i64, Handler)] = &[
     (libc::SYS_timerfd_create, timers::timerfd_create),
     (libc::SYS_timerfd_gettime, timers::get_time),
     (libc::SYS_timerfd_settime, timers::set_time),
+    (libc::SYS_execve, processes::execute),
+    (libc::SYS_execveat, processes::execute),
     (libc::SYS_exit, processes::exit),
     (libc::SYS_wait4, processes::wait),
     (libc::SYS_waitid, processes::wait),
@@ -94,16 +103,57 @@ const HANDLERS: &[(i64, Handler)] = &[
     (libc::SYS_ptrace, |call| Ok(call.leak(Leak::Unsupported("ptrace")))),
 ];
 
-pub fn traced_calls() -> impl Iterator<Item = i64> {
-    HANDLERS.iter().map(|(number, _)| *number)
+/// Jobs on a simulated machine also stop at these calls, and at [`files::PATH_CALLS`].
+const MACHINE_HANDLERS: &[(i64, Handler)] = &[
+    (libc::SYS_newfstatat, files::stat),
+    (libc::SYS_fstat, files::stat),
+    (libc::SYS_stat, files::stat),
+    (libc::SYS_lstat, files::stat),
+    // Programs fall back to `newfstatat`.
+    (libc::SYS_statx, refuse),
+    (libc::SYS_fsync, files::sync),
+    (libc::SYS_fdatasync, files::sync),
+    (libc::SYS_msync, files::sync),
+    (libc::SYS_statfs, files::statfs),
+    (libc::SYS_fstatfs, files::statfs),
+    (libc::SYS_getdents64, files::list_directory),
+    (libc::SYS_getcwd, files::getcwd),
+    (libc::SYS_bind, simulated_sockets::bind),
+    (libc::SYS_sysinfo, machine::sysinfo),
+    (libc::SYS_uname, machine::uname),
+];
+
+pub fn traced_calls(has_machine: bool) -> impl Iterator<Item = i64> {
+    let mut numbers = Vec::from_iter(HANDLERS.iter().map(|(number, _)| *number));
+    if has_machine {
+        numbers.extend(MACHINE_HANDLERS.iter().map(|(number, _)| *number));
+        numbers.extend(files::PATH_CALLS.iter().map(|(number, _)| *number));
+    }
+    numbers.into_iter()
+}
+
+fn find<T: Copy>(table: &[(i64, T)], number: i64) -> Option<T> {
+    table.iter().find(|(listed, _)| *listed == number).map(|(_, value)| *value)
+}
+
+fn dispatch(call: &mut Call<'_>) -> io::Result<Action> {
+    if let Some(handler) = find(HANDLERS, call.number) {
+        return handler(call);
+    }
+    if call.view().is_some() {
+        if let Some(handler) = find(MACHINE_HANDLERS, call.number) {
+            return handler(call);
+        }
+        if let Some(paths) = find(files::PATH_CALLS, call.number) {
+            return files::translate(call, paths);
+        }
+    }
+    // The program may have a seccomp filter of its own.
+    Ok(Action::Pass)
 }
 
 pub fn handle(call: &mut Call<'_>) -> io::Result<Action> {
-    // The program may have a seccomp filter of its own.
-    let Some((_, handler)) = HANDLERS.iter().find(|(number, _)| *number == call.number) else {
-        return Ok(Action::Pass);
-    };
-    match handler(call) {
+    match dispatch(call) {
         // The kernel rejects a bad argument too, and knows the right error.
         Err(error) if matches!(error.raw_os_error(), Some(libc::EFAULT | libc::EINVAL)) => Ok(Action::Pass),
         result => result,

@@ -27,6 +27,12 @@ pub fn exit(call: &mut Call<'_>) -> io::Result<Action> {
     Ok(Action::Pass)
 }
 
+/// The other threads end before the kernel reports the new program.
+pub fn execute(call: &mut Call<'_>) -> io::Result<Action> {
+    call.system.reports.set_independent(call.tracee.tid, false);
+    Ok(Action::Pass)
+}
+
 /// `wait4` and `waitid`.
 pub fn wait(call: &mut Call<'_>) -> io::Result<Action> {
     call.charge(CALL_COST);

@@ -1,25 +1,37 @@
-//! Opening connections, and the addresses that programs see.
+//! Opening connections. The calls on simulated sockets go on in [`simulated_sockets`].
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::rc::Rc;
 
 use rustix::event::PollFlags;
 use rustix::io::Errno;
-use rustix::net::{SocketAddrUnix, getpeername, getsockname, sockopt};
+use rustix::net::{SocketAddrUnix, getsockname, sockopt};
 
 use crate::interface::Leak;
+use crate::linux::calls::address::{decode_address, read_address};
 use crate::linux::calls::call::{Action, CONNECT_COST, Call, IO_COST};
+use crate::linux::calls::simulated_sockets;
 use crate::linux::calls::streams::wait_until_ready;
-use crate::linux::descriptor::{Descriptor, Stream, StreamKind};
+use crate::linux::descriptor::{Stream, StreamKind};
 use crate::linux::network::Endpoint;
 
 pub fn connect(call: &mut Call<'_>) -> io::Result<Action> {
     let Some(stream) = call.stream(call.int(0))? else { return Ok(Action::Pass) };
-    call.charge(CONNECT_COST);
-    let mut address = vec![0; (call.int(2) as usize).min(size_of::<libc::sockaddr_storage>())];
-    call.tracee.read(call.arguments[1], &mut address)?;
+    let address = read_address(call)?;
+    let has_machine = call.view().is_some();
+    // The network of a machine takes its own time.
+    call.charge(if has_machine { IO_COST } else { CONNECT_COST });
 
+    if let Some(to) = decode_address(&address) {
+        let is_simulated = has_machine || call.system.network.is_simulated(call.job, simulated_sockets::canonical(to));
+        if stream.simulated.get().is_some() || is_simulated && stream.kind == StreamKind::Tcp {
+            return simulated_sockets::connect(call, stream, to);
+        }
+        if has_machine {
+            return Ok(Action::error(libc::ENETUNREACH));
+        }
+    }
     match (stream.kind, decode_address(&address)) {
         (StreamKind::Tcp, Some(address)) => connect_tcp(call, stream, address),
         (StreamKind::UnixStream, _) => connect_unix(call, &stream, address.get(2..).unwrap_or_default()),
@@ -30,17 +42,13 @@ pub fn connect(call: &mut Call<'_>) -> io::Result<Action> {
 /// The tracer connects its own copy of the socket.
 fn connect_tcp(call: &mut Call<'_>, stream: Rc<Stream>, address: SocketAddr) -> io::Result<Action> {
     if call.wake().is_none() {
-        let job = call.own_process().job;
-        let real = call.system.network.route(job, address);
-        let result = stream.without_blocking(|| rustix::net::connect(&stream.copy, &real.unwrap_or(address)))?;
+        let result = stream.without_blocking(|| rustix::net::connect(&stream.copy, &address))?;
         if result != Err(Errno::INPROGRESS) {
             return Ok(action_of(result));
         }
 
         call.system.has_output = true;
-        if real.is_some() {
-            call.system.network.add_redirected(&stream, job, address, call.now())?;
-        } else if !stream.events(PollFlags::OUT)?.contains(PollFlags::ERR) {
+        if !stream.events(PollFlags::OUT)?.contains(PollFlags::ERR) {
             let is_local = getsockname(&stream.copy).and_then(SocketAddr::try_from)?.ip() == address.ip();
             let is_local = is_local || address.ip().to_canonical().is_loopback() || address.ip().is_unspecified();
             note_peer(call, &stream, is_local.then_some(Endpoint::Port(address.port())), &address.to_string());
@@ -87,6 +95,13 @@ fn note_peer(call: &mut Call<'_>, stream: &Rc<Stream>, endpoint: Option<Endpoint
 
 pub fn listen(call: &mut Call<'_>) -> io::Result<Action> {
     let Some(stream) = call.stream(call.int(0))? else { return Ok(Action::Pass) };
+    if let Some(socket) = stream.simulated.get() {
+        return Ok(simulated_sockets::listen(call, socket));
+    }
+    if stream.kind == StreamKind::Tcp && call.view().is_some() {
+        return Ok(Action::error(libc::EDESTADDRREQ));
+    }
+
     // An unbound socket has a port only afterwards.
     let arguments = call.arguments;
     let result = call.inject(libc::SYS_listen, &arguments)?;
@@ -106,6 +121,9 @@ pub fn accept(call: &mut Call<'_>) -> io::Result<Action> {
     {
         return Ok(action);
     }
+    if let Some(socket) = listener.simulated.get() {
+        return simulated_sockets::accept(call, socket);
+    }
 
     let arguments = call.arguments;
     let result = call.inject(call.number, &arguments)?;
@@ -123,34 +141,15 @@ pub fn accept(call: &mut Call<'_>) -> io::Result<Action> {
     Ok(Action::Return(result))
 }
 
-/// `getpeername` and `getsockname`.
-pub fn get_address(call: &mut Call<'_>) -> io::Result<Action> {
-    let fd = call.int(0);
-    let Some(Descriptor::Stream(stream)) = call.own_process().descriptors.get(&fd) else { return Ok(Action::Pass) };
-    let Some(shown) = stream.shown.get() else { return Ok(Action::Pass) };
-    let is_connected = getpeername(&stream.copy).is_ok();
-    let address = match call.number {
-        libc::SYS_getsockname => encode_address(shown.local),
-        _ if is_connected => encode_address(shown.peer),
-        _ => return Ok(Action::Pass),
-    };
-
-    let [_, buffer, length, ..] = call.arguments;
-    let room = call.tracee.read_int(length)? as usize;
-    call.tracee.write(buffer, &address[..room.min(address.len())])?;
-    call.tracee.write(length, &(address.len() as u32).to_ne_bytes())?;
-    Ok(Action::Return(0))
-}
-
-/// A program must not turn Nagle's algorithm back on.
+/// A program must neither turn Nagle's algorithm back on, nor change the buffers of a simulated socket.
 pub fn setsockopt(call: &mut Call<'_>) -> io::Result<Action> {
-    if call.int(1) == libc::IPPROTO_TCP
-        && matches!(call.int(2), libc::TCP_NODELAY | libc::TCP_CORK)
-        && call.stream(call.int(0))?.is_some_and(|stream| stream.kind == StreamKind::Tcp)
-    {
-        return Ok(Action::Return(0));
-    }
-    Ok(Action::Pass)
+    let Some(stream) = call.stream(call.int(0))? else { return Ok(Action::Pass) };
+    let is_ignored = match (call.int(1), call.int(2)) {
+        (libc::SOL_SOCKET, libc::SO_RCVTIMEO | libc::SO_SNDTIMEO) => false,
+        (libc::IPPROTO_TCP, libc::TCP_NODELAY | libc::TCP_CORK) if stream.kind == StreamKind::Tcp => true,
+        _ => stream.simulated.get().is_some(),
+    };
+    Ok(if is_ignored { Action::Return(0) } else { Action::Pass })
 }
 
 fn action_of(result: Result<(), Errno>) -> Action {
@@ -166,25 +165,5 @@ fn endpoint_of(listener: &Stream) -> Option<Endpoint> {
     match address.abstract_name() {
         Some(name) => Some(Endpoint::Path([&[0], name].concat())),
         None => Some(Endpoint::Path(address.path_bytes()?.to_vec())),
-    }
-}
-
-/// Reads a `sockaddr_in` or a `sockaddr_in6`.
-fn decode_address(bytes: &[u8]) -> Option<SocketAddr> {
-    let (family, rest) = bytes.split_first_chunk()?;
-    let (port, rest) = rest.split_first_chunk()?;
-    let ip = match i32::from(u16::from_ne_bytes(*family)) {
-        libc::AF_INET => IpAddr::from(*rest.first_chunk::<4>()?),
-        libc::AF_INET6 => IpAddr::from(*rest.get(4..)?.first_chunk::<16>()?),
-        _ => return None,
-    };
-    Some(SocketAddr::new(ip, u16::from_be_bytes(*port)))
-}
-
-fn encode_address(address: SocketAddr) -> Vec<u8> {
-    let port = address.port().to_be_bytes();
-    match address.ip() {
-        IpAddr::V4(ip) => [&(libc::AF_INET as u16).to_ne_bytes()[..], &port, &ip.octets(), &[0; 8]].concat(),
-        IpAddr::V6(ip) => [&(libc::AF_INET6 as u16).to_ne_bytes()[..], &port, &[0; 4], &ip.octets(), &[0; 4]].concat(),
     }
 }

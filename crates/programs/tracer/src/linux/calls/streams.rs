@@ -12,6 +12,7 @@ use crate::linux::calls::call::{Action, Call, IO_COST};
 use crate::linux::descriptor::{Descriptor, Stream, StreamKind};
 use crate::linux::system::{Interest, Interruption};
 use crate::linux::timers::TimerId;
+use crate::socket::Status;
 
 /// The kernel also returns fewer random bytes than were asked for, but only beyond 32 MiB.
 const MAX_RANDOM_BYTES: u64 = 32 << 20;
@@ -39,6 +40,14 @@ pub fn read(call: &mut Call<'_>) -> io::Result<Action> {
     call.charge(IO_COST);
     // A writer may be waiting for room.
     call.system.needs_poll = true;
+    if let Some(socket) = stream.simulated.get() {
+        // That writer may be the caller.
+        call.system.has_output = true;
+        let mut socket = socket.lock();
+        if matches!(socket.status, Status::Failed(_)) && rustix::io::ioctl_fionread(&stream.copy)? == 0 {
+            return Ok(Action::error(socket.take_error().unwrap_or(libc::ECONNRESET)));
+        }
+    }
 
     if !may_block(call, &stream)? {
         return Ok(Action::Pass);
@@ -50,6 +59,9 @@ pub fn write(call: &mut Call<'_>) -> io::Result<Action> {
     let Some(stream) = call.stream(call.int(0))? else { return Ok(Action::Pass) };
     call.charge(IO_COST);
     call.system.has_output = true;
+    if stream.kind == StreamKind::Udp && call.view().is_some() {
+        return Ok(Action::error(libc::ENETUNREACH));
+    }
     if stream.kind == StreamKind::Udp && call.system.network.add_outside(&stream) {
         call.system.count_leak(Leak::Peer("a UDP port".to_owned()));
     }

@@ -24,7 +24,7 @@ pub const SCRATCH_ADDRESS: u64 = VDSO_ADDRESS + PAGE_SIZE + 1024;
 pub const TRAMPOLINE_OFFSET: usize = 2048;
 
 /// A loop that waits by reading the clock must make progress.
-const READ_COST: Duration = Duration::from_micros(1);
+const READ_COST: Duration = Duration::from_nanos(100);
 /// What the monotonic clock shows at the start.
 const UPTIME: Duration = Duration::from_secs(1000);
 /// The ids of the clocks that show the date, as a bit set. All others show the monotonic time.
@@ -51,9 +51,11 @@ unsafe extern "C" {
 #[repr(C)]
 struct Variables {
     monotonic_ns: AtomicU64,
-    date_offset_ns: AtomicU64,
+    date_offset_ns: AtomicI64,
     /// How many more calls and readings of the clock the running thread may make before it must yield.
     turn: AtomicI64,
+    /// How far the monotonic clock of the running thread is ahead.
+    monotonic_offset_ns: AtomicI64,
 }
 
 pub struct Page {
@@ -74,7 +76,6 @@ impl Page {
         let address =
             unsafe { mmap(std::ptr::null_mut(), PAGE_SIZE as usize, rights, MapFlags::SHARED, &file, PAGE_SIZE)? };
         let page = Self { file, variables: NonNull::new(address.cast()).expect("a mapping is not null"), date };
-        page.variables().date_offset_ns.store(date.saturating_sub(UPTIME).as_nanos() as u64, Relaxed);
         page.advance_to(Duration::ZERO);
         Ok(page)
     }
@@ -101,18 +102,35 @@ impl Page {
     /// Does what the vDSO does, for a program that makes the system call instead.
     pub fn read_clock(&self, id: i32) -> Duration {
         self.charge(READ_COST);
-        let shows_date = (0..32).contains(&id) && DATE_CLOCKS & (1 << id) != 0;
-        self.now() + if shows_date { self.date } else { UPTIME }
+        self.reading((0..32).contains(&id) && DATE_CLOCKS & (1 << id) != 0)
+    }
+
+    /// The time since 1970 that the running thread sees.
+    pub fn date(&self) -> Duration {
+        self.reading(true)
+    }
+
+    fn reading(&self, shows_date: bool) -> Duration {
+        let true_ns = self.variables().monotonic_ns.load(Relaxed);
+        Duration::from_nanos(true_ns.saturating_add_signed(self.offset_ns(shows_date)))
+    }
+
+    fn offset_ns(&self, shows_date: bool) -> i64 {
+        let variables = self.variables();
+        if shows_date { &variables.date_offset_ns } else { &variables.monotonic_offset_ns }.load(Relaxed)
     }
 
     /// The simulated time at which a clock shows this value. The date is decades beyond any monotonic time, so the
     /// value tells which clock is meant.
     pub fn time_of(&self, reading: Duration) -> Duration {
-        reading.saturating_sub(if reading > self.date / 2 { self.date } else { UPTIME })
+        self.now().saturating_add(reading.saturating_sub(self.reading(reading > self.date / 2)))
     }
 
-    pub fn start_turn(&self, calls: i64) {
-        self.variables().turn.store(calls, Relaxed);
+    pub fn start_turn(&self, calls: i64, monotonic_ahead_ns: i64, date_ahead_ns: i64) {
+        let variables = self.variables();
+        variables.turn.store(calls, Relaxed);
+        variables.monotonic_offset_ns.store(monotonic_ahead_ns, Relaxed);
+        variables.date_offset_ns.store(self.date.saturating_sub(UPTIME).as_nanos() as i64 + date_ahead_ns, Relaxed);
     }
 
     pub fn is_turn_over(&self) -> bool {

@@ -1,7 +1,8 @@
 //! Collects the kernel's reports about traced threads.
 //!
-//! The tracer always waits for any thread. The kernel reports the end of a process's first thread only after all other
-//! threads have been collected, so waiting for one thread could wait forever.
+//! The kernel reports the end of a process's first thread only after all other threads have been collected, and `exec`
+//! waits for that too. In these cases the tracer waits for any thread. Otherwise it names the thread, which saves the
+//! kernel a walk over hundreds of them.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -10,7 +11,7 @@ use std::process::ExitStatus;
 use collections::{SortedMap, SortedSet};
 use nix::unistd::Pid;
 use rustix::io::Errno;
-use rustix::process::{WaitOptions, wait};
+use rustix::process::{WaitOptions, wait, waitpid};
 
 /// Why a thread has stopped.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,6 +34,8 @@ pub struct Reports {
     ended: SortedMap<Pid, ExitStatus>,
     /// New threads whose first stop came before their parent's report.
     early: SortedSet<Pid>,
+    /// The threads whose reports depend on no other thread.
+    independent: SortedSet<Pid>,
 }
 
 impl Reports {
@@ -42,7 +45,8 @@ impl Reports {
             if let Some(status) = self.ended.get(&tid) {
                 return Ok(Stop::Ended(*status));
             }
-            match self.collect(WaitOptions::empty())? {
+            let only = if self.independent.contains(&tid) { Some(tid) } else { None };
+            match self.collect(only, WaitOptions::empty())? {
                 Some((stopped, stop)) if stopped == tid || stop == Stop::Executed => return Ok(stop),
                 Some((_, Stop::Ended(_))) | None => {}
                 Some((stopped, _)) => _ = self.early.insert(stopped),
@@ -64,24 +68,38 @@ impl Reports {
             if let Some(status) = self.ended.remove(&tid) {
                 return Ok(status);
             }
-            self.collect(WaitOptions::empty())?;
+            self.collect(None, WaitOptions::empty())?;
         }
     }
 
     pub fn forget(&mut self, tid: Pid) {
         self.ended.remove(&tid);
+        self.independent.remove(&tid);
+    }
+
+    /// Says whether a thread is neither the first one of its process nor about to execute a program.
+    pub fn set_independent(&mut self, tid: Pid, is_independent: bool) {
+        if is_independent {
+            self.independent.insert(tid);
+        } else {
+            self.independent.remove(&tid);
+        }
     }
 
     /// Whether a thread has ended. This does not wait.
     pub fn has_ended(&mut self, tid: Pid) -> io::Result<bool> {
-        while self.collect(WaitOptions::NOHANG)?.is_some() {}
+        while self.collect(None, WaitOptions::NOHANG)?.is_some() {}
         Ok(self.ended.contains_key(&tid))
     }
 
-    fn collect(&mut self, options: WaitOptions) -> io::Result<Option<(Pid, Stop)>> {
+    fn collect(&mut self, only: Option<Pid>, options: WaitOptions) -> io::Result<Option<(Pid, Stop)>> {
         // The children of this process's other threads are not ours to collect.
         let ours = WaitOptions::from_bits_retain((libc::__WALL | libc::__WNOTHREAD) as u32);
-        let (tid, status) = match wait(options | ours) {
+        let report = match only {
+            Some(tid) => waitpid(rustix::process::Pid::from_raw(tid.as_raw()), options | ours),
+            None => wait(options | ours),
+        };
+        let (tid, status) = match report {
             Ok(Some((tid, status))) => (Pid::from_raw(tid.as_raw_pid()), status.as_raw()),
             Ok(None) | Err(Errno::INTR) => return Ok(None),
             Err(Errno::CHILD) if options.contains(WaitOptions::NOHANG) => return Ok(None),

@@ -10,6 +10,7 @@ wavetank_vdso:
 .set .Lnow, .Lvdso + 4096
 .set .Ldate_offset, .Lnow + 8
 .set .Lturn, .Lnow + 16
+.set .Lmonotonic_offset, .Lnow + 24
 
 # The ELF header of a 64-bit shared object with two program headers.
     .byte 0x7f, 0x45, 0x4c, 0x46, 2, 1, 1, 0
@@ -90,14 +91,15 @@ wavetank_vdso:
     mov eax, {sched_yield}
     syscall
 2:  add qword ptr [rip + .Lnow], {read_cost}
-    mov rax, [rip + .Lnow]
+    mov rax, [rip + .Lmonotonic_offset]
     cmp edi, 31
     ja 3f
     mov ecx, {date_clocks}
     bt ecx, edi
     jnc 3f
-    add rax, [rip + .Ldate_offset]
-3:  xor edx, edx
+    mov rax, [rip + .Ldate_offset]
+3:  add rax, [rip + .Lnow]
+    xor edx, edx
     mov ecx, 1000000000
     div rcx
     ret
