@@ -133,6 +133,24 @@ Taplo and Even Better TOML use it for a file that begins with: #:schema ./scenar
 impl Command {
     /// Turns `--config`, `--brokers`, `--profile` and `--driver` into `--set` options, placed before the user's own.
     pub fn expand_options(&mut self) {
+        // Real brokers get these two options as they are.
+        let real = match self {
+            Self::Run(RunArguments { cluster, real, .. }) => {
+                Some((cluster, &mut real.target, Some(&mut real.skip_faults)))
+            }
+            Self::Sweep(SweepArguments { cluster, on, skip_faults, .. }) => Some((cluster, on, Some(skip_faults))),
+            Self::Bench(BenchArguments { cluster, on, .. }) => Some((cluster, on, None)),
+            _ => None,
+        };
+        if let Some((cluster, target, skip_faults)) = real
+            && target.is_real()
+        {
+            target.broker = cluster.broker.take();
+            if let Some(skip_faults) = skip_faults {
+                *skip_faults = std::mem::take(&mut cluster.skip_faults);
+            }
+        }
+
         let (cluster, sets) = match self {
             Self::Run(RunArguments { cluster, sets, .. })
             | Self::Sweep(SweepArguments { cluster, sets, .. })

@@ -95,6 +95,12 @@ impl HostClock {
         self.wall_ns(self.mono(now)).saturating_sub_unsigned(now)
     }
 
+    /// How the clocks differ from true time now. The offset includes what drift and freezing have added.
+    pub fn error(&self, now: u64) -> ClockSetting {
+        let frozen = self.frozen.load(Relaxed) != NOT_FROZEN;
+        ClockSetting { offset: self.error_ns(now), drift_ppm: self.drift_ppm.load(Relaxed), frozen }
+    }
+
     /// Applies `setting` from `now` on. A wall clock that stands still remains so, moved by the change of the offset.
     pub fn set(&self, now: u64, setting: ClockSetting) {
         let mono = self.mono(now);

@@ -292,6 +292,16 @@ impl World {
         self.with(|inner| inner.host(host).paused > 0)
     }
 
+    /// For a [`Pace`]: how the clocks of `host` differ from true time now.
+    #[doc(hidden)]
+    pub fn clock_error(&self, host: HostId) -> ClockSetting {
+        self.with(|inner| inner.host(host).clock.error(inner.now))
+    }
+
+    /// The date at the start of a world, unless [`World::set_date`] changes it, as the time since 1970.
+    #[doc(hidden)]
+    pub const START_DATE: Duration = Duration::from_millis(EPOCH_MS as u64);
+
     /// What a connection from one host to a port of another would meet now.
     pub fn port_state(&self, from: HostId, to: HostId, port: u16) -> PortState {
         self.with(|inner| inner.port_state(from, to, port))

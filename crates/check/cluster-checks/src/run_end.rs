@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use collections::SortedSet;
-use history::{CoreEnd, GroupEnd, History, Loss, ReadBack, Recovery, Run, Setup, Stuck};
+use history::{CoreEnd, GroupEnd, History, Loss, LossyElection, ReadBack, Recovery, Run, Setup, Stuck};
 use protocol::{NodeId, TopicPartition};
 
 use crate::crashes::Crashes;
@@ -53,6 +53,11 @@ impl RunEnd {
     /// all log facts.
     pub fn set_overloaded(&mut self, partitions: SortedSet<TopicPartition>) {
         self.crashes.log_facts.overloaded = partitions;
+    }
+
+    /// Records the elections that may have lost committed records, if no auditor has seen them.
+    pub fn set_lossy_elections(&mut self, partition: &TopicPartition, elections: Vec<LossyElection>) {
+        self.crashes.log_facts.of_mut(partition).elections = elections;
     }
 
     /// The input of the black-box checks, without the facts about groups.

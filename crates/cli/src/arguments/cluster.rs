@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenario::quoted;
+use sim::APACHE_KAFKA;
 use user_files::paths::typed;
 
 #[derive(Args, Clone, Debug, Default)]
@@ -21,6 +22,12 @@ pub struct ClusterOptions {
     /// The Kafka driver file for an OpenMessaging workload
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub driver: Option<PathBuf>,
+    /// Run another broker on the nodes: apache-kafka, or a broker file
+    #[arg(long, value_name = "FILE", value_parser = typed())]
+    pub broker: Option<PathBuf>,
+    /// Skip the faults that the broker or the target does not support
+    #[arg(long)]
+    pub skip_faults: bool,
 }
 
 impl ClusterOptions {
@@ -37,7 +44,12 @@ impl ClusterOptions {
             format!("hardware.profile={}", quoted(&value))
         });
         let driver = self.driver.as_deref().map(|path| format!("driver={}", absolute(path)));
-        [config, brokers, profile, driver].into_iter().flatten().collect()
+        let broker = self.broker.as_deref().map(|path| {
+            let value = if path == Path::new(APACHE_KAFKA) { APACHE_KAFKA.to_owned() } else { absolute(path) };
+            format!("cluster.broker={}", quoted(&value))
+        });
+        let skip_faults = self.skip_faults.then(|| "cluster.skip_faults=true".to_owned());
+        [config, brokers, profile, driver, broker, skip_faults].into_iter().flatten().collect()
     }
 }
 

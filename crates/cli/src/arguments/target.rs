@@ -64,8 +64,8 @@ pub struct TargetArguments {
     /// Commands that inject and heal faults for `--on kafka:`
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub hooks: Option<PathBuf>,
-    /// Commands that start a different broker for `--on local`
-    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
+    /// From `--broker`, which other commands have too.
+    #[arg(skip)]
     pub broker: Option<PathBuf>,
     /// A client.properties with TLS and SASL for `--on kafka:`
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
@@ -114,8 +114,8 @@ pub enum Generator {
 pub struct RealArguments {
     #[command(flatten)]
     pub target: TargetArguments,
-    /// Skip the faults that the target does not support
-    #[arg(long, requires = "on", help_heading = HEADING)]
+    /// From `--skip-faults`, which other commands have too.
+    #[arg(skip)]
     pub skip_faults: bool,
     /// Print what the run would create, write and do; change nothing
     #[arg(long, requires = "on", help_heading = HEADING)]

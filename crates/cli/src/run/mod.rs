@@ -190,13 +190,13 @@ fn simulate(
     options: Options,
     shows_progress: bool,
     terminal: &mut Terminal,
-) -> io::Result<(RecordedRun, Cost)> {
+) -> Result<(RecordedRun, Cost), CommandError> {
     let seed = options.seed;
     if shows_progress {
         announce_cost(scenario, terminal);
     }
     let total = if shows_progress { max_simulated_time(&scenario.derive(seed)).as_secs_f64() } else { 0.0 };
-    let meter = Meter::start();
+    let meter = Meter::start_with_children();
     let mut last_second = 0;
     let mut window = 0;
     let watch = Uptime::start();
@@ -229,7 +229,7 @@ fn simulate(
     let played = RecordedRun::run(scenario, options, extras, &mut progress);
     terminal.clear();
     let cost = meter.cost();
-    Ok((played.map_err(io::Error::other)?, cost))
+    Ok((played?, cost))
 }
 
 /// Says what a long run is expected to cost.

@@ -4,10 +4,12 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
+use explain::played::PlayError;
 use local_machine::exit::{self, UNFIT, USAGE};
 use real_cluster::measure::MeasureError;
 use real_cluster::order::OrderError;
 use scenario::Rejection;
+use sim::{RunError, TracedError};
 
 use crate::shared::terminal::Terminal;
 
@@ -27,6 +29,18 @@ pub enum CommandError {
         exit_code: u8,
     },
     Failed(io::Error),
+}
+
+impl From<PlayError> for CommandError {
+    fn from(error: PlayError) -> Self {
+        match error {
+            PlayError::Broker(why) => match *why {
+                RunError::NeedsOwnBroker(_) | RunError::Traced(TracedError::BrokerFile(_)) => Self::usage(why),
+                _ => Self::Unfit(why.to_string()),
+            },
+            _ => Self::Failed(io::Error::other(error)),
+        }
+    }
 }
 
 impl CommandError {

@@ -141,6 +141,7 @@ pub fn contents(played: &RecordedRun, diagnosis: Option<&Diagnosis>, cost: &Cost
         ("token.txt", token + "\n"),
     ];
 
+    texts.extend(played.node_log.clone().map(|log| ("nodes.log", log)));
     texts.extend(diagnosis.map(|diagnosis| ("failure.json", format!("{:#}\n", serde_json::json!(diagnosis)))));
     texts.extend(["plots/ramp-throughput.svg", "plots/ramp-latency.svg"].into_iter().zip(plot::of_last_ramp(result)));
     let is_repeatable = result.identity.real.is_none() && !result.findings.was_interrupted;

@@ -101,8 +101,8 @@ pub struct SweepArguments {
     pub quiet: bool,
     #[command(flatten)]
     pub on: TargetArguments,
-    /// Skip the faults that the target does not support
-    #[arg(long, requires = "on", help_heading = HEADING)]
+    /// From `--skip-faults`, which other commands have too.
+    #[arg(skip)]
     pub skip_faults: bool,
     /// Track counts, not each record: auto (high rates), on or off
     #[arg(long, value_name = "WORD", requires = "on", hide_possible_values = true, help_heading = HEADING)]

@@ -32,6 +32,15 @@ pub enum SocketRequest {
     Listen(Listener),
 }
 
+impl SocketRequest {
+    pub const fn job(&self) -> Job {
+        match self {
+            Self::Connect(attempt) => attempt.job,
+            Self::Listen(listener) => listener.job,
+        }
+    }
+}
+
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), allow(dead_code, reason = "the tracer sets these"))]
 pub(crate) enum Status {
     /// With the end that the caller gets later.

@@ -219,11 +219,11 @@ impl Caller {
             self.with(|state| state.has_violation = true);
             Arc::new(self.with(|state| state.exchanges.unexpected_response(violation, self.subject.clone())))
         });
+        // Only the checks of our own simulated broker read facts.
+        let recorder = &self.client.recorder;
         match self.cluster().env() {
-            Env::Os(_) => {
-                self.client.recorder.note_response(self.client.id.load, &self.cluster().config().client_id, unexpected);
-            }
-            env => env.report(Fact::ResponseJudged(unexpected)),
+            env @ Env::Sim(_) if recorder.has_own_limits() => env.report(Fact::ResponseJudged(unexpected)),
+            _ => recorder.note_response(self.client.id.load, &self.cluster().config().client_id, unexpected),
         }
         if self.has_violation() { None } else { Some(()) }
     }

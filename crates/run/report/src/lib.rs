@@ -68,7 +68,7 @@ pub use result::rows::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, CrashKind, EventCount, LossRow, ProcessCrash, ReachRow,
     SkippedRow, SloRow, SloVerdict, StoryRow, StuckRow, ViolationRow,
 };
-pub use result::simulation_mode::SimulationMode;
+pub use result::simulation_mode::{SimulationMode, TracedBroker};
 pub use result::step_rank::StepRank;
 pub use stored::measured::{StoredMeasured, StoredRamp, StoredStep};
 pub use stored::read::{ReadError, read_result};

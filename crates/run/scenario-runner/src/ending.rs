@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use client::Admin;
 use collections::SortedMap;
 use history::{GroupEnd, ReadBack};
+use load::read_back::ends;
 use load::record::Recorder;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -16,6 +18,9 @@ pub const RECOVERY_MAX: Duration = Duration::from_secs(3_600);
 /// Replicas that still catch up when the recovery is due get so much more time, again and again while they advance. It
 /// is longer than the 11 windows of one second over which Kafka measures a replication throttle.
 pub const CATCH_UP_STEP: Duration = Duration::from_secs(30);
+
+/// How long brokers may take to report the ends or the sizes of their logs.
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the members of groups need to notice that they are to stop.
 const NOTICE_TIME: Duration = Duration::from_millis(500);
@@ -77,6 +82,17 @@ pub struct Reading {
     pub read_back: ReadBack,
     /// Whether all responses were about the same logs.
     pub is_consistent: bool,
+}
+
+impl Reading {
+    /// Asks for the ends of the logs again. A request whose sender has given up may still arrive, and so may the marker
+    /// of a transaction. The responses about times are then about another log than the one that was read.
+    pub async fn of_black_box(read_back: ReadBack, admin: &Admin, partitions: &[TopicPartition]) -> Self {
+        let ends = ends(admin, partitions, admin.cluster().env().mono() + QUERY_TIMEOUT).await;
+        let is_unchanged = |partition, end| read_back.partitions.get(partition).is_none_or(|read| read.end == end);
+        let is_consistent = ends.iter().all(|(partition, (_, end))| is_unchanged(partition, *end));
+        Self { read_back, is_consistent }
+    }
 }
 
 /// What the checks need to know of the end.

@@ -12,6 +12,7 @@
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
+pub mod black_box;
 pub mod budget;
 pub mod ending;
 pub mod faults;

@@ -36,7 +36,7 @@ pub use derived::omissions::Omission;
 pub use derived::requirements::Requirement;
 pub use derived::scope::Scope;
 pub use derived::threads::{sets_thread_pools, thread_pools};
-pub use derived::{buffers, codecs, cost, hardware, node, offered, queues, setup, timers};
+pub use derived::{buffers, codecs, cost, hardware, node, offered, queues, setup, timers, traced};
 pub use fault::catalog::reference::fault_reference;
 pub use fault::catalog::spec::FaultSpec;
 pub use fault::origin::FaultOrigin;

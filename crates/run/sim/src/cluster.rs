@@ -18,10 +18,12 @@ use scenario::hardware::{client_threads, disk_of, link, link_between_racks, mach
 use scenario::node::layout;
 use scenario::{Scenario, buffers, client_host};
 use tokio::sync::Notify;
+use traced_nodes::Nodes;
 use world::{HostId, LinkProfile, SocketBuffers, World};
 
 use crate::disks::NodeDisks;
 use crate::secure::Secure;
+use crate::traced::TracedCluster;
 
 pub use load::start::ClientProgram;
 pub use scenario::hardware::world_config;
@@ -49,6 +51,8 @@ pub struct SimulatedCluster {
     pub(crate) keeps_packed: bool,
     pub(crate) secure: Option<Secure>,
     pub(crate) node_disks: NodeDisks,
+    /// `None` unless the nodes are traced programs.
+    pub(crate) traced: Option<TracedCluster>,
 }
 
 impl Drop for SimulatedCluster {
@@ -137,6 +141,7 @@ impl SimulatedCluster {
             before_start: Box::new(|_| {}),
             keeps_packed: false,
             node_disks,
+            traced: None,
             secure: Secure::of(scenario),
         };
         cluster.hardware(scenario);
@@ -400,6 +405,32 @@ impl SimulatedCluster {
         let files = self.node_disks.files(&self.world, id, read);
         let damage = self.node_disks.damage(&self.world, id);
         HostDisk { host: host.into(), node: node_id(host), files, damage }
+    }
+}
+
+impl Program for Nodes {
+    fn start(&mut self, host: &str, env: Env) {
+        Self::start(self, host, &env);
+    }
+
+    fn stop(&mut self, host: &str) {
+        Self::stop(self, host);
+    }
+
+    fn has_stopped(&self, host: &str) -> bool {
+        self.has_ended(host)
+    }
+
+    fn has_failed(&self, host: &str) -> bool {
+        Self::has_failed(self, host)
+    }
+
+    fn failures(&self) -> Arc<Notify> {
+        Self::failures(self)
+    }
+
+    fn responses(&self) -> u64 {
+        Self::responses(self)
     }
 }
 

@@ -44,6 +44,7 @@ mod standstill;
 mod start;
 mod stuck;
 mod timeline;
+mod traced;
 mod triggers;
 mod watch;
 
@@ -54,16 +55,20 @@ use report::Verdict;
 use report::reduced::RecordSamples;
 use scenario::{Scenario, hardware};
 pub use scenario_runner::budget;
+use traced_nodes::{Broker, Runner};
 use transcript::Recorder;
 use world::{Pace, World};
 
 use control::queue::CommandQueue;
+use traced::TracedCluster;
 
 pub use cluster_checks::situations::all as all_situations;
 pub use evidence::{Detail, Evidence, WaitEvidence};
 pub use outcome::{Finished, Options, Recorded, RunError, Trace};
 pub use scenario::node::{CONTROLLER_PORT, PORT, node_properties};
 pub use start::{UnknownHost, check_trace};
+pub use traced_nodes::TracedError;
+pub use traced_nodes::broker_file::APACHE_KAFKA;
 pub use watch::TraceOf;
 pub use world::{CHECKPOINT_EVERY, SentFrame};
 
@@ -100,13 +105,17 @@ pub fn run(
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
+    if let Some(name) = scenario.traced_broker() {
+        return run_traced(scenario, &name, options, extras, progress);
+    }
+
     let Extras { detail, causes, keeps_history, transcript, is_interrupted, .. } = extras;
     let is_closed_world = extras.outside.is_none() && extras.function.is_none();
     let allows_windows = is_closed_world && !extras.skips_windows;
     let is_reduced = |plan: &Scenario| plan.needs_cluster() && report::Scale::of(plan).is_reduced();
     let untraced = Options { trace: None, record: None, ..options.clone() };
     let run_window = |window: &Scenario, progress: &mut dyn FnMut(u64)| {
-        run_world(window, &untraced, Extras { is_interrupted, ..Extras::default() }, &|_| true, progress)
+        run_world(window, &untraced, Extras { is_interrupted, ..Extras::default() }, None, &|_| true, progress)
     };
 
     // The window becomes the run, so that its evidence explains the violation.
@@ -115,7 +124,7 @@ pub fn run(
             transcript.clear();
         }
         let extras = Extras { detail, causes, keeps_history, transcript, is_interrupted, ..Extras::default() };
-        let failed = run_world(window, options, extras, &|_| false, &mut |_| {})?;
+        let failed = run_world(window, options, extras, None, &|_| false, &mut |_| {})?;
         let result = failed.result.revised(|mut parts| {
             parts.measurements.reduction.failed_window = Some(state);
             parts
@@ -135,7 +144,7 @@ pub fn run(
     }
 
     let needs_windows = |plan: &Scenario| allows_windows && is_reduced(plan);
-    let timeline = run_world(&scenario, options, extras, &needs_windows, progress)?;
+    let timeline = run_world(&scenario, options, extras, None, &needs_windows, progress)?;
     if !needs_windows(&timeline.plan)
         || timeline.result.findings.was_interrupted
         || timeline.result.verdict() >= Verdict::Safety
@@ -157,11 +166,41 @@ pub fn run(
     }
 }
 
+/// Runs a scenario whose nodes are the program of a broker file.
+fn run_traced(
+    scenario: &Scenario,
+    name: &str,
+    options: &Options,
+    extras: Extras<'_>,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Finished, RunError> {
+    if injected_bugs::chosen().is_some() {
+        return Err(RunError::NeedsOwnBroker("an injected bug"));
+    }
+    if extras.outside.is_some() {
+        return Err(RunError::NeedsOwnBroker("a test of a program"));
+    }
+    if !scenario.scale.is_full() {
+        return Err(RunError::NeedsOwnBroker("a reduced run"));
+    }
+
+    let mut broker = Broker::find(name)?;
+    let _temporary_cache = broker.prepare(|warm_up| {
+        let options = Options { seed: 1, trace: None, record: None, ..options.clone() };
+        let reading = scenario::read("warm-up", warm_up.scenario.as_bytes(), &[]).expect("a valid scenario");
+        run_world(&reading.scenario, &options, Extras::default(), Some(warm_up.broker), &|_| false, &mut |_| {})
+            .map(drop)
+    })?;
+    // The causes of events end at the nodes' sockets, so they explain nothing.
+    run_world(scenario, options, Extras { causes: 0, ..extras }, Some(&broker), &|_| false, progress)
+}
+
 /// Runs a scenario in one world. `keeps_samples` tells from its plan whether the latency of each record is needed.
 fn run_world(
     scenario: &Scenario,
     options: &Options,
     extras: Extras<'_>,
+    broker: Option<&Broker>,
     keeps_samples: &dyn Fn(&Scenario) -> bool,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
@@ -176,15 +215,24 @@ fn run_world(
     }
     let small = plan.scenario.scaled_down();
     let unscaled = std::mem::replace(&mut plan.scenario, small);
+    let mut described = broker.map(|broker| traced::fit_plan(&mut plan.scenario, broker));
     let scenario = &plan.scenario;
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
     let date_ms = outside.as_mut().map(|outside| outside.date_ms());
     let bridge = outside.is_some().then(|| Bridge::new(PORT));
     let commands = (bridge.is_some() || function.is_some()).then(|| CommandQueue::new(bridge.clone(), scenario));
-    let mut pace = outside
-        .zip(bridge.clone())
-        .map(|(outside, bridge)| move |world: &World, next| bridge.exchange(outside, world, next));
+
+    let new_runner = |broker| Runner::new(broker, scenario, start::client_hosts(scenario), options.seed);
+    let mut runner = broker.map(new_runner).transpose()?;
+    let traced = runner.as_ref().map(|runner| TracedCluster::new(runner.nodes(), scenario));
+    let is_paced = runner.is_some() || outside.is_some();
+    let pacing_bridge = bridge.clone();
+    let mut pace = is_paced.then_some(|world: &World, next| match (&mut runner, &mut outside, &pacing_bridge) {
+        (Some(runner), ..) => runner.pace(world, next),
+        (None, Some(outside), Some(bridge)) => bridge.exchange(*outside, world, next),
+        (None, ..) => false,
+    });
     let in_world = delayed_plants::during(|| {
         World::run_paced(options.seed, config, pace.as_mut().map(|pace| pace as Pace<'_>), |world| {
             // The cluster forms in no time. It begins so much earlier, that its clocks never have to go back.
@@ -193,11 +241,21 @@ fn run_world(
             }
             let retain =
                 stages::Retain { detail, causes, history: keeps_history, situations: records_situations, transcript };
-            let participants = stages::Participants { bridge, commands, function, checks_loads, is_interrupted };
+            let participants =
+                stages::Participants { bridge, traced, commands, function, checks_loads, is_interrupted };
             stages::carry_out(world, scenario, options, retain, participants, progress)
         })
     });
+    let outcome = runner.map(Runner::finish).transpose()?;
     let unmeasured = in_world.map_err(RunError::Stalled)??;
+    if let (Some(outcome), Some(described)) = (&outcome, &mut described) {
+        if let Some(why) = unmeasured.formation_failure() {
+            return Err(TracedError::NotFormed { why, last_lines: outcome.last_lines.clone() }.into());
+        }
+        described.leaks.clone_from(&outcome.leaks);
+    }
+
     let keeps_samples = keeps_samples(&unscaled);
-    Ok(unmeasured.conclude(&plan, unscaled, options, keeps_samples))
+    let finished = unmeasured.conclude(&plan, unscaled, options, described, keeps_samples);
+    Ok(Finished { node_log: outcome.map(|outcome| outcome.log), ..finished })
 }

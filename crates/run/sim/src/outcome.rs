@@ -10,6 +10,7 @@ use report::{Build, RunResult};
 use scenario::Scenario;
 use scenario::node::BadConfiguration;
 use serde::{Deserialize, Serialize};
+use traced_nodes::TracedError;
 use world::{TraceHash, World};
 
 use crate::evidence::{Evidence, WaitEvidence};
@@ -40,6 +41,10 @@ pub enum RunError {
     Configuration(#[from] BadConfiguration),
     #[error("the scenario has a program, so run it with `simctl test FILE -- COMMAND`")]
     NoPrograms,
+    #[error(transparent)]
+    Traced(#[from] TracedError),
+    #[error("{0} works only with Wavetank's own broker")]
+    NeedsOwnBroker(&'static str),
     /// Nothing more could happen in the world before the run was over.
     #[error("{0}")]
     Stalled(world::Stalled),
@@ -60,6 +65,8 @@ pub struct Finished {
     /// What the black-box checks have read, if it was asked for.
     pub history: Option<history::Run<'static>>,
     pub faults: Vec<PlayedFault>,
+    /// What traced nodes have printed.
+    pub node_log: Option<String>,
     /// Empty unless the run is a scaled timeline or one of its full-size windows.
     pub(crate) samples: RecordSamples,
     pub(crate) volumes: Volumes,

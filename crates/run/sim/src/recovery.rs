@@ -74,6 +74,13 @@ pub(super) fn is_whole(watch: &Watch) -> bool {
     watch.cluster.partitions.values().all(PartitionState::is_whole) && watch.budget.do_all_serve()
 }
 
+/// Waits until `due` at most, until the present process of every broker serves.
+pub(super) async fn await_serving(world: &World, watch: &Mutex<Watch>, driver: &mut timeline::Driver<'_>, due: Time) {
+    while world.now() < due && !lock(watch).budget.do_all_serve() {
+        driver.wait_until(due.min(world.now() + RECOVERY_POLL_INTERVAL).0).await;
+    }
+}
+
 /// Waits until `due`, or until the cluster is whole. Returns whether it is.
 pub(super) async fn await_whole(
     world: &World,

@@ -48,6 +48,8 @@ fn first_names(names: &[String]) -> String {
 pub(super) enum NotFormed {
     #[error("no cluster within 60s: {serving} of {brokers} brokers serve")]
     Brokers { serving: usize, brokers: usize },
+    #[error("the process of {host} has ended")]
+    Exited { host: String },
     #[error("[security] cannot be set up: {0}")]
     Security(client::AdminError),
     #[error(transparent)]
@@ -85,8 +87,12 @@ pub(super) async fn form(
     let watched = || lock(watch);
     let brokers = scenario.initial_brokers().len();
     let serving = || watched().cluster.unfenced.values().filter(|unfenced| **unfenced).count();
+    let is_traced = driver.cluster().traced.is_some();
     let mut standstill = Standstill::new(world.now(), FORM_MAX);
     while serving() < brokers {
+        if is_traced && let Some(crash) = watched().processes.crashes.first() {
+            return Err(NotFormed::Exited { host: crash.host.clone() });
+        }
         if standstill.detect(world.now(), (brokers - serving()) as u64) {
             return Err(NotFormed::Brokers { serving: serving(), brokers });
         }
@@ -111,7 +117,7 @@ pub(super) async fn form(
         create_topics(scenario, &env, brokers::bootstrap(scenario)).await?;
     }
     // Creating many logs takes seconds, which would count as an outage of the first phase.
-    let awaits_logs = timers::replicas(scenario) >= timers::MANY_REPLICAS;
+    let awaits_logs = timers::replicas(scenario) >= timers::MANY_REPLICAS && !is_traced;
     let unopened = |watch: &Watch| watch.ends.unopened(&watch.cluster);
     let mut standstill = Standstill::new(world.now(), FORM_MAX);
     while awaits_logs && unopened(&watched()) > 0 && !standstill.detect(world.now(), unopened(&watched())) {
@@ -126,7 +132,7 @@ pub(super) async fn form(
         world.sleep(Duration::from_millis(10)).await;
         driver.report_progress();
     }
-    if scenario.scale.applied().is_some() {
+    if scenario.scale.applied().is_some() || is_traced {
         // A follower that asked before its leader was ready backs off, which would look like an outage.
         // Whole heartbeat intervals let a fault strike as long after a heartbeat as it does at full size.
         let millis = |name: &str| timers::number(scenario, name).unsigned_abs();

@@ -13,7 +13,7 @@ use protocol::run_time::MILLISECOND;
 use report::played::PlayedFault;
 use report::{RunIdentity, RunResult};
 use scenario::Scenario;
-use sim::{Detail, Evidence, Extras, Options, Trace, WaitEvidence};
+use sim::{Detail, Evidence, Extras, Options, RunError, Trace, WaitEvidence};
 use transcript::{Recorder, Transcript};
 
 use crate::journal::{Journal, UnusableJournal};
@@ -53,7 +53,10 @@ pub fn for_report(plan: &Scenario) -> RecordingOptions {
 #[non_exhaustive]
 pub enum PlayError {
     #[error("the run of {scenario} with seed {seed} did not end: {why}")]
-    DidNotEnd { scenario: String, seed: u64, why: Box<sim::RunError> },
+    DidNotEnd { scenario: String, seed: u64, why: Box<RunError> },
+    /// The nodes of another broker cannot run.
+    #[error(transparent)]
+    Broker(Box<RunError>),
     #[error(transparent)]
     Journal(#[from] UnusableJournal),
 }
@@ -69,6 +72,8 @@ pub struct RecordedRun {
     pub(crate) faults: Vec<PlayedFault>,
     /// The clients' history as the black-box checks read it, if the caller asked to keep it.
     pub history: Option<history::Run<'static>>,
+    /// What traced nodes have printed.
+    pub node_log: Option<String>,
     /// The decoded messages, records and log lines of the run. It is empty until [`Self::transcribe`] fills it.
     pub transcript: Transcript,
     /// The recorded input of the user's programs, which replaces those programs when the run is repeated.
@@ -89,11 +94,10 @@ impl RecordedRun {
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, PlayError> {
         let Extras { detail, is_interrupted, .. } = extras;
-        let sim::Finished { plan, result, trace, evidence, waits, faults, history, .. } =
-            sim::run(scenario, &options, extras, progress).map_err(|why| PlayError::DidNotEnd {
-                scenario: scenario.name.clone(),
-                seed: options.seed,
-                why: Box::new(why),
+        let sim::Finished { plan, result, trace, evidence, waits, faults, history, node_log, .. } =
+            sim::run(scenario, &options, extras, progress).map_err(|why| match why {
+                RunError::Traced(_) | RunError::NeedsOwnBroker(_) => PlayError::Broker(Box::new(why)),
+                _ => PlayError::DidNotEnd { scenario: scenario.name.clone(), seed: options.seed, why: Box::new(why) },
             })?;
         Ok(Self {
             plan,
@@ -103,6 +107,7 @@ impl RecordedRun {
             waits,
             faults,
             history,
+            node_log,
             transcript: Transcript::default(),
             journal: None,
             is_interrupted,
@@ -123,6 +128,7 @@ impl RecordedRun {
             waits: WaitEvidence::default(),
             faults: Vec::new(),
             history: None,
+            node_log: None,
             transcript: Transcript::default(),
             journal: None,
             is_interrupted: None,

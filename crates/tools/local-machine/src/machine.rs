@@ -18,6 +18,12 @@ impl Meter {
         Self { watch: Stopwatch::start(), cpu: own_cpu, cpu_before: own_cpu() }
     }
 
+    /// The same with the child processes that end meanwhile, such as traced nodes.
+    pub fn start_with_children() -> Self {
+        let cpu = || own_cpu() + children_cpu();
+        Self { watch: Stopwatch::start(), cpu, cpu_before: cpu() }
+    }
+
     /// The same for a process with several threads, to 10 ms.
     pub fn start_for_threads() -> Self {
         let cpu = || cpu_of(std::process::id()).unwrap_or_default();

@@ -12,12 +12,12 @@ use runtime::{Address, Env};
 use server::ClientFileError;
 use wording::counted;
 
-use crate::command_file::CommandFileError;
 use crate::foreign::{CallError, Foreign};
 use crate::hooks::Hooks;
 use crate::local::SCRATCH;
 use crate::login::log_in;
 use crate::manifest::{Entries, Manifest, ManifestError};
+use traced_nodes::command_file::CommandFileError;
 
 /// How long brokers may take to forget what they have deleted, and the time between two looks at that.
 const FORGETTING: Duration = Duration::from_secs(20);

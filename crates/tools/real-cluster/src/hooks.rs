@@ -16,8 +16,8 @@ use scenario::{FaultKind, Problems, Source, Support, closest, code};
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::command_file::{self, CommandFileError, TIMEOUT};
 use crate::manifest::Call;
+use traced_nodes::command_file::{self, CommandFileError, TIMEOUT};
 
 /// Whether a hooks file may have a table with this fault name.
 fn takes_hook(word: &str) -> bool {

@@ -1,5 +1,5 @@
 //! Runs scenarios on real brokers. The brokers are either local `processes`, of this program or of the one that a
-//! `broker_file` describes, or an externally managed cluster (`foreign`).
+//! broker file describes, or an externally managed cluster (`foreign`).
 //!
 //! 1. `probe` asks the cluster what it allows, and `order` decides what the run will do. An impossible run is rejected
 //!    here, before anything starts.
@@ -12,10 +12,8 @@
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
 mod adapt;
-mod broker_file;
 mod chaos;
 pub mod clean;
-mod command_file;
 pub mod describe;
 mod foreign;
 mod hooks;

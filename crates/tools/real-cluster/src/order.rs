@@ -12,20 +12,20 @@ use report::{bytes, count};
 use runtime::Env;
 use scenario::offered::{Course, offered};
 use scenario::units::{show_duration, show_size};
-use scenario::{Action, At, Heal, Implementation, PhaseRate, Scenario, Target, Timers, When};
+use scenario::{Action, At, Heal, Implementation, PhaseRate, Scenario, Target, When};
 use server::ClientFileError;
 use wording::counted;
 
 use crate::adapt::{AdaptError, adapt};
-use crate::broker_file::BrokerFile;
 use crate::chaos;
 use crate::clean::visible_groups;
-use crate::command_file::CommandFileError;
 use crate::hooks::Hooks;
 use crate::login::log_in;
 use crate::options::{Generator, Options};
 use crate::probe::{self, ProbeError, ProbeResult, TopicDefaults};
 use crate::{local, processes};
+use traced_nodes::broker_file::BrokerFile;
+use traced_nodes::command_file::CommandFileError;
 
 /// The most that a run writes to a cluster of others unless `--max-bytes` allows more.
 const MAX_BYTES: u64 = 1 << 30;
@@ -179,7 +179,8 @@ impl Notes {
 impl Order {
     pub async fn new(env: &Env, options: &Options, scenario: &Scenario) -> Result<Self, OrderError> {
         let (mut abilities, hooks) = abilities(options)?;
-        let broker = options.target.broker.as_deref().map(BrokerFile::read).transpose()?;
+        let broker = options.target.broker.clone().or_else(|| scenario.traced_broker().map(Into::into));
+        let broker = broker.as_deref().map(BrokerFile::read).transpose()?;
         run::check_plan(scenario, &abilities)?;
         let (name, names) = names_of(options)?;
         let command_config = options.target.command_config.as_ref().and_then(|file| std::path::absolute(file).ok());
@@ -376,15 +377,8 @@ fn fit_local(plan: &mut Scenario, broker: Option<&BrokerFile>, notes: &mut Notes
         Some(_) => format!("this build, to be replaced by {name}"),
     };
     notes.add("cluster", format!("{nodes} of {brokers}, on one machine with the clients"));
-    let cluster = &mut plan.cluster;
-    let has_properties =
-        cluster.timers == Timers::Fast || !cluster.config.is_empty() || !cluster.host_config.is_empty();
-    if has_properties && !broker.passes_properties() {
-        cluster.timers = Timers::Kafka;
-        cluster.config.clear();
-        cluster.host_config.clear();
-        let why = "the properties in [cluster] are not passed to these brokers, so time bounds assume Kafka's defaults";
-        notes.add("differs", why.to_owned());
+    if let Some(note) = broker.remove_unused_properties(plan) {
+        notes.add("differs", note.to_owned());
     }
 }
 

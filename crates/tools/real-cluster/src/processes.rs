@@ -1,6 +1,5 @@
 //! The cluster of a scenario as real processes on this machine's loopback interface.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
@@ -12,12 +11,12 @@ use history::hosts::{DEVICE, is_broker, node_id};
 use local_machine::machine::{self, Stopwatch};
 use runtime::Address;
 use rustix::process::Signal;
-use scenario::node::{CONTROLLER_PORT, PORT, node_properties, properties};
+use scenario::node::{CONTROLLER_PORT, PORT};
 use scenario::{Implementation, Scenario};
 
-use crate::broker_file::{BrokerFile, Variables};
 use crate::process::Process;
 use crate::warm::WarmMemory;
+use traced_nodes::broker_file::{self, BrokerFile, Endpoint, FORMATTED, PROPERTIES_FILE, Variables};
 
 const LOOPBACK: &str = "127.0.0.1";
 
@@ -26,9 +25,6 @@ pub const WORDS: [&str; 4] = ["kill", "stop", "pause", "wipe"];
 
 /// The phases end when the disk has less room than this.
 const FREE_BYTES_MIN: u64 = 1 << 30;
-
-/// The file in a node's folder that shows that `format` has succeeded.
-const FORMATTED: &str = "formatted";
 
 /// So many of the last lines of a node's log are shown if it ends by itself.
 const LINES_SHOWN: usize = 40;
@@ -53,14 +49,6 @@ enum State {
     Stopping,
     /// It was asked to stop, and is started again once it has.
     Restarting,
-}
-
-/// A listener of a node.
-struct Endpoint {
-    /// Where the node listens.
-    own: Address,
-    /// Where the others reach it.
-    public: Address,
 }
 
 struct RunningNode {
@@ -147,56 +135,6 @@ impl<'a> Processes<'a> {
         nodes
     }
 
-    /// Kafka's properties of a node: its place in the cluster, and what the scenario sets.
-    fn properties(&self, host: &str) -> BTreeMap<String, String> {
-        let own = node_properties(self.plan, host, &|host, port| self.endpoint(host, port).own.clone());
-        let mut properties = node_properties(self.plan, host, &|host, port| self.endpoint(host, port).public.clone());
-        if let Some(public) = properties.insert("listeners".to_owned(), own["listeners"].clone())
-            && public != own["listeners"]
-        {
-            properties.insert("advertised.listeners".to_owned(), public);
-        }
-        scenario::node::confine_directories(&mut properties, DEVICE);
-        properties
-    }
-
-    fn variables(&self, host: &str, home: &Path) -> Variables {
-        let mut all = self.properties(host);
-        let data = home.join(DEVICE).display().to_string();
-        scenario::node::confine_directories(&mut all, &data);
-        let of_scenario = properties(self.plan, host);
-        let mut scenario_lines = Vec::new();
-        let mut node_lines = Vec::new();
-        for (name, value) in &all {
-            let lines = if of_scenario.contains_key(name) && name != "log.dirs" {
-                &mut scenario_lines
-            } else {
-                &mut node_lines
-            };
-            lines.push(format!("{name}={}", value.replace('\\', "\\\\").replace('\n', "\\n")));
-        }
-        let brokers: Vec<String> =
-            self.nodes().iter().filter_map(|node| Some(node.address.as_ref()?.to_string())).collect();
-        let mut variables = Variables::default();
-        variables.set("NODE", host);
-        variables.set("NODE_ID", node_id(host));
-        variables.set("CLUSTER_ID", &all["cluster.id"]);
-        variables.set("ROLES", &all["process.roles"]);
-        variables.set("HOST", LOOPBACK);
-        variables.set("PORT", self.endpoint(host, PORT).own.port);
-        variables.set("ADVERTISED_PORT", self.endpoint(host, PORT).public.port);
-        variables.set("CONTROLLER_PORT", self.endpoint(host, CONTROLLER_PORT).own.port);
-        variables.set("ADVERTISED_CONTROLLER_PORT", self.endpoint(host, CONTROLLER_PORT).public.port);
-        variables.set("VOTERS", &all["controller.quorum.voters"]);
-        variables.set("BROKERS", brokers.join(","));
-        variables.set("DATA", &data);
-        variables.set("PROPERTIES_FILE", home.join("server.properties").display());
-        variables.set("NODE_PROPERTIES", node_lines.join("\n"));
-        variables.set("SCENARIO_PROPERTIES", scenario_lines.join("\n"));
-        variables.set("MIXED", if first_replacement(self.plan).is_some() { "true" } else { "" });
-        variables
-    }
-
     /// The broker that a host runs from its next start on; `None` for ours.
     fn broker_of(&self, host: &str) -> Option<&BrokerFile> {
         let is_ours = match self.replaced.get(host) {
@@ -210,38 +148,21 @@ impl<'a> Processes<'a> {
         let home = self.dir.join(host);
         std::fs::create_dir_all(&home)?;
         let log = std::fs::OpenOptions::new().create(true).append(true).open(home.join("log"))?;
-        let formatted = home.join(FORMATTED);
+        let endpoints = |host: &str, port| self.endpoint(host, port).clone();
         let Some(broker) = self.broker_of(host) else {
             // Our broker formats its folder itself, and a later `format` would remove the data.
-            local_machine::folder::save(&formatted, b"")?;
+            local_machine::folder::save(&home.join(FORMATTED), b"")?;
             let mut command = Command::new(std::env::current_exe()?);
             command.args(["serve", "--one-of-many", "--log", "error"]);
-            command.args(self.properties(host).iter().map(|(name, value)| format!("--set={name}={value}")));
+            let properties = broker_file::node_properties(self.plan, host, DEVICE, &endpoints);
+            command.args(properties.iter().map(|(name, value)| format!("--set={name}={value}")));
             return Process::start(command.current_dir(home).stdout(Stdio::null()).stderr(log));
         };
-        let variables = self.variables(host, &home);
-        local_machine::folder::save(&home.join("server.properties"), broker.properties(&variables).as_bytes())?;
+        let variables = Variables::of_node(self.plan, host, &home, &endpoints);
+        local_machine::folder::save(&home.join(PROPERTIES_FILE), broker.properties(&variables).as_bytes())?;
         let mut command = Command::new("sh");
-        let data = home.join(DEVICE);
-        match &broker.format {
-            Some(format) if !formatted.exists() => {
-                // A `format` that was killed may have left a part of its files.
-                remove_data(&data)?;
-                command.args(["-c", r#"sh -c "$1" && : > "$3" && exec sh -c "$2""#, "sh", format, &broker.start]);
-                command.arg(formatted);
-            }
-            _ => _ = command.args(["-c", &broker.start]),
-        }
-        std::fs::create_dir_all(data)?;
+        command.args(broker.shell_arguments(&home, broker.prepare_data(&home)?));
         Process::start_guarded(command.envs(&variables.0).stdout(log.try_clone()?).stderr(log))
-    }
-
-    fn wipe(&self, host: &str) -> io::Result<()> {
-        let formatted = self.dir.join(host).join(FORMATTED);
-        if formatted.exists() {
-            std::fs::remove_file(formatted)?;
-        }
-        remove_data(&self.dir.join(host).join(DEVICE))
     }
 
     fn kill(&mut self, host: &str) {
@@ -274,7 +195,7 @@ impl<'a> Processes<'a> {
             (_, false, _) => self.kill(&host),
         }
         if word == "wipe" && !is_end {
-            self.wipe(&host).map_err(|error| ProcessError::Wipe { host, error })?;
+            broker_file::wipe(&self.dir.join(&host)).map_err(|error| ProcessError::Wipe { host, error })?;
         }
         Ok(())
     }
@@ -283,10 +204,6 @@ impl<'a> Processes<'a> {
 /// The `to` of the first `roll` that has one. The cluster begins with the other of the two brokers.
 pub fn first_replacement(plan: &Scenario) -> Option<Implementation> {
     plan.faults.iter().find_map(|fault| fault.details.to)
-}
-
-fn remove_data(data: &Path) -> io::Result<()> {
-    if data.exists() { std::fs::remove_dir_all(data) } else { Ok(()) }
 }
 
 fn last_lines(log: &str) -> String {

@@ -330,7 +330,9 @@ pub fn apply(image: &Image, batch: &CommittedBatch) -> (Image, Delta) {
     image.apply(batch.base, batch.epoch, &records)
 }
 
-fn observation(changed: &Changed) -> Option<Observation> {
+/// The event that reports a committed change, if there is one.
+#[doc(hidden)]
+pub fn observation(changed: &Changed) -> Option<Observation> {
     match &changed.change {
         Change::Partition { id, topic, new, .. } => Some(Observation::PartitionCommitted {
             partition: TopicPartition::new(topic.clone(), id.partition),

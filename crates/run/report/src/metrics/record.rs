@@ -329,11 +329,13 @@ impl<'a> Tables<'a> {
         let acked = Totals::of(self.rows()).acked as f64;
         // Only a simulated run counts syncs, requests, bytes and events.
         if usage.real.is_none() {
-            metrics.record_ratio(Metric::Syncs, usage.syncs, acked);
             metrics.record_ratio(Metric::Requests, usage.requests, acked);
             metrics.record_ratio(Metric::NetworkBytes, usage.network_bytes, acked);
-            metrics.record_ratio(Metric::DiskBytes, usage.disk_bytes, acked);
             metrics.record_ratio(Metric::Events, usage.events, acked);
+        }
+        if usage.real.is_none() && usage.whose.as_ref().is_none_or(|mode| mode.traced.is_none()) {
+            metrics.record_ratio(Metric::Syncs, usage.syncs, acked);
+            metrics.record_ratio(Metric::DiskBytes, usage.disk_bytes, acked);
         }
         metrics.record_ratio(Metric::SyncTime, usage.sync_ns, usage.syncs as f64 * 1e3);
         for row in usage.resources.iter().filter(|row| self.phase.is_none_or(|phase| phase == row.phase)) {

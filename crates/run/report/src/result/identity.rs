@@ -6,7 +6,7 @@ use crate::measure::circumstances::Conditions;
 use crate::measure::scale::Scale;
 use crate::result::real_target::RealTarget;
 use crate::result::rows::Build;
-use crate::result::simulation_mode::SimulationMode;
+use crate::result::simulation_mode::{SimulationMode, TracedBroker};
 
 /// The version of the format of `result.json`. A new key does not change it.
 pub(crate) const SCHEMA_VERSION: u32 = 1;
@@ -78,6 +78,16 @@ impl RunIdentity {
     #[must_use]
     pub fn on_real_brokers(self, target: &str, real: RealTarget) -> Self {
         Self { target: target.to_owned(), hardware: "real".to_owned(), real: Some(real), ..self }
+    }
+
+    /// The broker program of a simulated run whose nodes were traced.
+    pub fn traced(&self) -> Option<&TracedBroker> {
+        self.whose.as_ref()?.traced.as_ref()
+    }
+
+    /// Whether nothing was seen of the inside of the brokers.
+    pub fn is_black_box(&self) -> bool {
+        self.real.is_some() || self.traced().is_some()
     }
 
     /// Whether this is one of several load generator processes (shards) of a run. A shard has only some of the clients,

@@ -15,6 +15,46 @@ pub struct SimulationMode {
     pub conduct: String,
     /// Describes the behaviour and the source of the CPU costs, for the report.
     pub sentence: String,
+    /// `None` if the nodes ran Wavetank's broker inside the world.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traced: Option<TracedBroker>,
+}
+
+/// The program that the nodes of a simulated cluster ran under the tracer.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TracedBroker {
+    /// With its version, if that is known.
+    pub name: String,
+    pub kafka_version: Option<String>,
+    pub java_version: Option<String>,
+    /// The influences that the seed did not control. With one, the run may not be repeatable.
+    pub leaks: Vec<String>,
+    /// The labels of the faults that `--skip-faults` has left out.
+    pub skipped_faults: Vec<String>,
+    /// What else the scenario asks for and the run has not done.
+    pub omissions: Vec<String>,
+}
+
+impl TracedBroker {
+    /// The program, and what the times of the run include.
+    pub fn describe(&self) -> String {
+        let java = self.java_version.as_ref().map_or(String::new(), |version| format!(" on Java {version}"));
+        format!(
+            "{}{java}, checked from outside. Latencies include the network, fsync and the protocol's waits, but no \
+             computing, so they show no capacity",
+            self.name
+        )
+    }
+
+    /// What limits the answer.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = self.omissions.clone();
+        if !self.leaks.is_empty() {
+            warnings.push(format!("the seed may not repeat this run: {}", self.leaks.join("; ")));
+        }
+        warnings
+    }
 }
 
 impl SimulationMode {
@@ -25,11 +65,19 @@ impl SimulationMode {
         }
     }
 
+    pub fn of_traced(scenario: &Scenario, traced: TracedBroker) -> Self {
+        Self {
+            conduct: scenario.cluster.conduct().word().to_owned(),
+            sentence: traced.describe(),
+            traced: Some(traced),
+        }
+    }
+
     /// `None` for a scenario without a cluster.
     pub fn of(scenario: &Scenario) -> Option<Self> {
         let compatibility_mode = scenario.cluster.conduct();
         let sentence = format!("{}; {}", describe_behaviour(scenario), describe_cpu_costs(scenario));
-        scenario.needs_cluster().then(|| Self { conduct: compatibility_mode.word().to_owned(), sentence })
+        scenario.needs_cluster().then(|| Self { conduct: compatibility_mode.word().to_owned(), sentence, traced: None })
     }
 }
 

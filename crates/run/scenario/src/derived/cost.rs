@@ -42,6 +42,10 @@ const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 /// A byte of a random value, which disks pack once a run has written much.
 const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
 const PACKED_FROM: f64 = 400e6;
+/// What Apache Kafka under the tracer adds: for the start of a node, for each of its seconds, and for a batch.
+const TRACED_NODE: Price = Price { bytes: 300e6, cpu_s: 2.5, extra_s: 2.5 };
+const TRACED_NODE_SECOND: Price = Price { bytes: 0.0, cpu_s: 0.02, extra_s: 0.02 };
+const TRACED_BATCH: Price = Price { bytes: 0.0, cpu_s: 2e-3, extra_s: 2e-3 };
 
 /// In a scaled timeline, the metadata that a node writes counts with the byte factor too. If a KiB occupies its disk
 /// for longer than this, elections and registrations begin to time out.
@@ -64,7 +68,7 @@ impl Scenario {
     /// Turns on `scale = "auto"` if the scenario chooses no scale, and exceeds a limit however its phases go.
     pub fn reduce_if_above(&mut self, limits: Limits) {
         let is_scalable = self.programs.is_empty() && self.needs_cluster() && self.fits_window();
-        let is_scalable = is_scalable && self.load_paced_by_senders().is_none();
+        let is_scalable = is_scalable && self.load_paced_by_senders().is_none() && self.traced_broker().is_none();
         if self.scale.choice == ScaleChoice::Unset && is_scalable && self.exceeds(limits) {
             self.scale.choice = ScaleChoice::Automatic;
         }
@@ -129,6 +133,8 @@ impl Scenario {
         let mut poisons = self.loads.iter().filter_map(|load| load.options.shape.handling.poison.as_ref());
         if !self.programs.is_empty() {
             Some("programs handle real records")
+        } else if self.traced_broker().is_some() {
+            Some("another broker handles real records")
         } else if !self.fits_window() {
             Some("a full-size window needs all partitions")
         } else if self.load_paced_by_senders().is_some() {
@@ -197,10 +203,10 @@ impl Estimate {
         let mut parts = Vec::new();
         let hosts = (plan.cluster.hosts().len() + plan.client_hosts().len()) as f64;
         if let Some(longest) = plan.phases.iter().max_by_key(|phase| phase.length) {
-            parts.push((
-                part("the phase", &longest.name),
-                Self::default().with(RUN, 1.0).with(HOST_SECOND, hosts * length_s),
-            ));
+            let traced = if plan.traced_broker().is_some() { plan.cluster.hosts().len() as f64 } else { 0.0 };
+            let cost = Self::default().with(RUN, 1.0).with(HOST_SECOND, hosts * length_s);
+            let cost = cost.with(TRACED_NODE, traced).with(TRACED_NODE_SECOND, traced * length_s);
+            parts.push((part("the phase", &longest.name), cost));
         }
         let index = Index::of(plan);
         for topic in &plan.topics {
@@ -285,6 +291,7 @@ fn of_load(plan: &Scenario, index: &Index<'_>, load: &Load, schedule: &Schedule<
     let is_sticky = shape.is_sticky.unwrap_or(plan.cluster.conduct().is_kafka());
     let has_keys = produce.is_some_and(|produce| produce.keys != Keys::None);
     let open_batches = if is_sticky && !has_keys { 1.0 } else { partitions };
+    let is_traced = plan.traced_broker().is_some();
     let mut unpacked = if is_packed { PACKED_FROM } else { f64::INFINITY };
     let cost = |period: Period| {
         let rate = period.records_per_s + of_bursts;
@@ -306,6 +313,7 @@ fn of_load(plan: &Scenario, index: &Index<'_>, load: &Load, schedule: &Schedule<
         if produce.is_none() {
             return of_records.with(ECHO, records);
         }
+        let of_records = of_records.with(TRACED_BATCH, if is_traced { batches } else { 0.0 });
         of_records.with(RECORD_READ, records * readers).with(BATCH, batches).with(BATCH_PARTITION, batches * partitions)
     };
     schedule.periods(load, pace).into_iter().map(cost).fold(Estimate::default(), Estimate::plus)

@@ -21,3 +21,4 @@ pub(crate) mod secure;
 pub mod setup;
 pub(crate) mod threads;
 pub mod timers;
+pub mod traced;

@@ -94,7 +94,7 @@ pub fn outcome_bound(scenario: &Scenario) -> u64 {
 
 /// How long after the end of its session a broker may be fenced, in ns: Kafka checks eight times in a session.
 pub fn fencing_delay(scenario: &Scenario) -> u64 {
-    if scenario.cluster.conduct().is_kafka() { ms(scenario, "broker.session.timeout.ms") / 8 } else { 0 }
+    if scenario.has_kafkas_timers() { ms(scenario, "broker.session.timeout.ms") / 8 } else { 0 }
 }
 
 /// The timeouts of a load's clients.
@@ -205,7 +205,7 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
         term("2 rounds of (2 election + fetch timeouts)", ROUNDS * (2 * election + fetch));
     }
     term("broker session", ms(scenario, "broker.session.timeout.ms"));
-    if scenario.cluster.conduct().is_kafka() {
+    if scenario.has_kafkas_timers() {
         term("check of sessions", fencing_delay(scenario));
         if controller_lost {
             term("split vote", 2 * election);

@@ -1,5 +1,6 @@
 //! Generates the plan of a seed: first the random values, then the faults.
 
+use crate::derived::traced;
 use crate::fault::{Action, At, Detail, FaultKind, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
 use crate::generate::chains::{self, Step};
 use crate::generate::dice::Dice;
@@ -71,10 +72,18 @@ impl Scenario {
             security.mechanism = security.sasl().unwrap_or(::security::sasl::Mechanism::Plain);
         }
         adapt(&mut scenario);
+        let is_traced = scenario.traced_broker().is_some();
+        if is_traced {
+            scenario.limit_choices_to_traced(self);
+        }
 
         let mut plan = Plan { scenario, drawn, taken: Vec::new(), left_out: Vec::new(), pace: UNSCALED };
         if let Some(chaos) = plan.scenario.chaos.take() {
             generate_faults(&mut plan, &chaos, seed);
+        }
+        if is_traced {
+            let is_stated = |line: &FaultLine| self.faults.iter().any(|stated| stated.label == line.label);
+            plan.scenario.faults.retain(|line| is_stated(line) || traced::check_fault(line).is_ok());
         }
         plan
     }

@@ -24,6 +24,7 @@ mod seeded;
 mod slo_plausibility;
 mod slo_references;
 mod topics;
+mod traced;
 
 use crate::derived::effective::Effective;
 use crate::derived::index::Index;
@@ -100,6 +101,7 @@ fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
         lint.check_slo_plausibility(slo);
     }
     lint.reach();
+    lint.check_traced();
 }
 
 impl Lint<'_> {

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use client::Admin;
 use collections::SortedMap;
 use history::{CoreEnd, GroupEnd, Stuck};
 use load::groups::{WRITTEN, describe};
@@ -117,6 +118,10 @@ impl Ending for Recovering<'_, '_> {
     async fn heal(&mut self) -> Result<Healed, Infallible> {
         let Stage { world, scenario, setup, driver, recorder, watch, .. } = &mut *self.stage;
         driver.heal_all().await;
+        if let Some(traced) = driver.cluster().traced.clone() {
+            // The bounds are those of the protocol. They do not include the time that a program takes to start.
+            recovery::await_serving(world, watch, driver, world.now() + traced.start_timeout()).await;
+        }
         let bound = timers::progress_bound(scenario, recorder.written(world.now().0));
         if let Some(host) = scenario.final_leader() {
             final_leader::take_over(world, scenario, watch, driver, setup, &bound, &host).await;
@@ -140,7 +145,8 @@ impl Ending for Recovering<'_, '_> {
 
         let is_large = scenario.needs_cluster() && timers::is_large(scenario, nanos(healed.bound));
         if scenario.needs_cluster() {
-            let ends_early = scenario.early_end || is_large || healed.bound > RECOVERY_MAX;
+            let ends_early =
+                scenario.early_end || driver.cluster().traced.is_some() || is_large || healed.bound > RECOVERY_MAX;
             if ends_early {
                 recovery::await_whole(world, watch, driver, healed.due()).await;
             } else {
@@ -172,6 +178,9 @@ impl Ending for Recovering<'_, '_> {
 
     fn hold_logs(&mut self, is_held: bool) {
         let Stage { world, scenario, driver, watch, .. } = &mut *self.stage;
+        if driver.cluster().traced.is_some() {
+            return;
+        }
         lock(watch).changes.is_following = true;
         lock(watch).surveyor.are_logs_held = is_held;
         for host in scenario.cluster.broker_hosts() {
@@ -210,6 +219,10 @@ impl Ending for Recovering<'_, '_> {
         if let Some(healed) = self.healed {
             let Stage { world, driver, watch, .. } = &mut *self.stage;
             recovery::await_deletions(world, watch, driver, healed.due()).await;
+        }
+        if self.stage.has_traced_nodes() {
+            let config = load::config::config(self.stage.scenario, "admin", brokers::bootstrap(self.stage.scenario));
+            return Reading::of_black_box(read_back, &Admin::new(&env, config), partitions).await;
         }
         Reading { read_back, is_consistent: self.outdated(partitions).is_empty() }
     }

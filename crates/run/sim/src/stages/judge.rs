@@ -4,13 +4,16 @@ use std::mem::take;
 
 use cluster_checks::RunEnd;
 use collections::SortedSet;
+use history::Run;
 use history::exchanges::Exchanges;
 use history_checks::{Finding, Judgement};
 use load::record::Recorder;
 use protocol::TopicPartition;
 use protocol::run_time::nanos;
 use report::conclusion::TargetMeasurements;
+use report::measure::Logs;
 use report::played::spans;
+use report::slo::ProgramRecovery;
 use report::users::UserRow;
 use report::{OverloadRow, ReachRow, RunFindings, Scale, StuckRow, check_rows};
 use runtime::lock;
@@ -23,8 +26,31 @@ use crate::stages::end::SimulatedEnd;
 use crate::stages::play::LoadsEnd;
 use crate::stages::stage::Stage;
 use crate::stages::verdict::{Observed, UnmeasuredRun};
+use crate::traced::{BlackBoxRun, TracedCluster};
 use crate::watch::Watch;
 use crate::{overload, programs, stuck};
+
+/// How a run has ended, and what is kept of it.
+struct EndedRun<'a> {
+    played: &'a Played,
+    /// Whether nothing was read back.
+    stopped: bool,
+    /// Whether programs could not finish their work.
+    is_cut_short: bool,
+    keeps_history: bool,
+}
+
+/// What the checks leave beside their findings.
+struct Checked {
+    logs: Logs,
+    history: Option<Run<'static>>,
+    situations: SortedSet<String>,
+    users: Vec<UserRow>,
+    /// Whether it is known that no check of the cluster is violated.
+    is_sound: bool,
+    recoveries: Vec<ProgramRecovery>,
+    was_machine_busy: bool,
+}
 
 /// Those of the loads and of the programs. A load that is evaluated as a program counts once.
 fn exchanges(recorder: &Recorder, programs: &programs::observed::Observed) -> Exchanges {
@@ -57,7 +83,6 @@ fn with_cluster_findings(mut found: RunFindings, watch: &Watch, end: &RunEnd) ->
 
 impl Stage<'_> {
     pub fn judge(mut self, loads_end: LoadsEnd, ended: SimulatedEnd, keeps_history: bool) -> UnmeasuredRun {
-        let scenario = self.scenario;
         let SimulatedEnd { stopped, is_cut_short, .. } = ended;
         let mut found = RunFindings::default();
         found.was_interrupted = stopped && self.fail_fast.is_interrupted();
@@ -66,57 +91,25 @@ impl Stage<'_> {
         let mut played = self.driver.finish();
         let (overload, overloaded) = self.find_overload(&loads_end, &mut end);
 
+        let traced = self.driver.cluster().traced.clone();
         let mut watch = lock(&self.watch);
         watch.topics().rename_end(&mut end);
-        found.kafka_risks = watch.guards.finish();
-        let mut auditor = watch.auditor.take().expect("a run ends once");
-        let users = auditor.gather_facts(&mut end);
-        if let Some(records) = watch.programs.records.take() {
-            records.add_to(&mut end);
-        }
-        end.set_overloaded(overloaded);
-        let mut findings = if self.setup.nodes.is_empty() {
-            // Without a cluster there is nothing to check.
-            Vec::new()
-        } else if stopped {
-            auditor.findings_so_far()
-        } else {
-            auditor.finish(&end)
-        };
-        findings.retain(|finding| self.is_reported(finding));
-        let mut of_programs = programs::judge::judge(scenario, &watch, &spans(&played.faults), &findings, is_cut_short);
-        if self.is_served {
-            of_programs.verdict.advise_for_served();
-        }
         found.obstacles = take(&mut played.inconclusive_reasons);
-        found.obstacles.extend(of_programs.verdict.obstacles);
-
-        let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
-        logs.work_stopped_ns = self.recorder.work_stopped_ns();
-        let history = keeps_history.then(|| auditor.history(&end).into_owned());
-        let situations = auditor.situations();
-        found.loss_events = Some(auditor.data_losses().iter().map(Into::into).collect());
+        found.skipped = take(&mut played.skipped);
+        let run = EndedRun { played: &played, stopped, is_cut_short, keeps_history };
+        let mut checked = match &traced {
+            Some(traced) => self.check_from_outside(traced, &run, &mut end, &mut watch, &mut found),
+            None => self.check_from_inside(overloaded, &run, &mut end, &mut watch, &mut found),
+        };
+        checked.logs.work_stopped_ns = self.recorder.work_stopped_ns();
         // The disks are checked, and the report needs their memory.
         end.disks.clear();
         end.history.name();
-
-        let is_sound = !findings.iter().any(|finding| matches!(finding.judgement, Judgement::Violated(_)));
-        let safety = &scenario.expect.safety;
-        let allowed = scenario.allowed();
-        found.checks = check_rows(findings, &watch.milestones, safety, &allowed);
-        // The checker of programs writes its own failure timelines.
-        found.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &allowed));
-        found.programs = of_programs.verdict.programs;
-        found.skipped = take(&mut played.skipped);
-        for cluster_checks::ExemptedItems { slug, items, reason, .. } in auditor.exempted() {
-            if report::is_wanted(safety, slug) {
-                found.set_aside(slug, items, reason);
-            }
-        }
+        let Checked { logs, history, situations, users, is_sound, recoveries, was_machine_busy } = checked;
         let findings = with_cluster_findings(found, &watch, &end);
         drop(watch);
 
-        let mut measured = self.measure(loads_end, &played, UserRow::all(users));
+        let mut measured = self.measure(loads_end, &played, users);
         measured.overload = overload;
         let volumes = take(&mut lock(&self.watch).sampler.volumes);
         UnmeasuredRun {
@@ -125,7 +118,7 @@ impl Stage<'_> {
             measured,
             trace_hash: self.world.trace_hash().to_string(),
             is_served: self.is_served,
-            was_machine_busy: of_programs.verdict.was_machine_busy,
+            was_machine_busy,
             observed: self.observed(),
             evidence: self.evidence(),
             waits: self.wait_evidence(),
@@ -133,12 +126,94 @@ impl Stage<'_> {
             polls: self.world.polls(),
             pending: self.recorder.pending(),
             aborted_on_purpose: self.recorder.aborted_on_purpose(),
-            recoveries: of_programs.recoveries,
+            recoveries,
             played,
             end,
             history,
             logs,
             is_sound,
+        }
+    }
+
+    /// Runs all checks, with the events of Wavetank's nodes and their disks.
+    fn check_from_inside(
+        &self,
+        overloaded: SortedSet<TopicPartition>,
+        &EndedRun { played, stopped, is_cut_short, keeps_history }: &EndedRun<'_>,
+        end: &mut RunEnd,
+        watch: &mut Watch,
+        found: &mut RunFindings,
+    ) -> Checked {
+        let scenario = self.scenario;
+        found.kafka_risks = watch.guards.finish();
+        let mut auditor = watch.auditor.take().expect("a run ends once");
+        let users = auditor.gather_facts(end);
+        if let Some(records) = watch.programs.records.take() {
+            records.add_to(end);
+        }
+        end.set_overloaded(overloaded);
+        let mut findings = if self.setup.nodes.is_empty() {
+            // Without a cluster there is nothing to check.
+            Vec::new()
+        } else if stopped {
+            auditor.findings_so_far()
+        } else {
+            auditor.finish(end)
+        };
+        findings.retain(|finding| self.is_reported(finding));
+        let mut of_programs = programs::judge::judge(scenario, watch, &spans(&played.faults), &findings, is_cut_short);
+        if self.is_served {
+            of_programs.verdict.advise_for_served();
+        }
+        found.obstacles.extend(of_programs.verdict.obstacles);
+
+        let logs = watch.removals.logs(end, &self.recorder.deleted_ns());
+        let history = keeps_history.then(|| auditor.history(end).into_owned());
+        let situations = auditor.situations();
+        found.loss_events = Some(auditor.data_losses().iter().map(Into::into).collect());
+
+        let is_sound = !findings.iter().any(|finding| matches!(finding.judgement, Judgement::Violated(_)));
+        let safety = &scenario.expect.safety;
+        let allowed = scenario.allowed();
+        found.checks = check_rows(findings, &watch.milestones, safety, &allowed);
+        // The checker of programs writes its own failure timelines.
+        found.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &allowed));
+        found.programs = of_programs.verdict.programs;
+        for cluster_checks::ExemptedItems { slug, items, reason, .. } in auditor.exempted() {
+            if report::is_wanted(safety, slug) {
+                found.set_aside(slug, items, reason);
+            }
+        }
+        let was_machine_busy = of_programs.verdict.was_machine_busy;
+        let users = UserRow::all(users);
+        Checked { logs, history, situations, users, is_sound, recoveries: of_programs.recoveries, was_machine_busy }
+    }
+
+    /// Runs the black-box checks.
+    fn check_from_outside(
+        &self,
+        traced: &TracedCluster,
+        run: &EndedRun<'_>,
+        end: &mut RunEnd,
+        watch: &mut Watch,
+        found: &mut RunFindings,
+    ) -> Checked {
+        let black_box = BlackBoxRun {
+            scenario: self.scenario,
+            played: run.played,
+            recorder: &self.recorder,
+            is_read: !run.stopped,
+        };
+        let logs = traced.judge(&black_box, end, watch, found);
+        Checked {
+            logs,
+            history: run.keeps_history.then(|| end.black_box().into_owned()),
+            situations: SortedSet::new(),
+            users: Vec::new(),
+            // Clients do not see every reason for which a consumer passes a record.
+            is_sound: false,
+            recoveries: Vec::new(),
+            was_machine_busy: false,
         }
     }
 
@@ -232,6 +307,9 @@ impl Stage<'_> {
             if let Some((load, _)) = watch.hosts.get(host).and_then(|(name, _)| self.scenario.client_on(name)) {
                 checked_responses[usize::from(load)] += responses;
             }
+        }
+        for (sum, responses) in checked_responses.iter_mut().zip(self.recorder.checked_responses().counts) {
+            *sum += responses;
         }
         let cluster = &mut watch.cluster;
         Observed {

@@ -20,6 +20,7 @@ use crate::control::queue::CommandQueue;
 use crate::evidence::{self, Detail};
 use crate::outcome::Options;
 use crate::programs;
+use crate::traced::TracedCluster;
 use stage::Stage;
 use verdict::UnmeasuredRun;
 
@@ -35,6 +36,7 @@ pub(super) struct Retain<'a> {
 /// Who takes part in a run beside its scenario.
 pub(super) struct Participants<'a> {
     pub bridge: Option<Bridge>,
+    pub traced: Option<TracedCluster>,
     pub commands: Option<CommandQueue>,
     pub function: Option<Function<'a>>,
     /// Whether the correct loads are evaluated as if they were programs.
@@ -51,9 +53,9 @@ pub(super) async fn carry_out(
     participants: Participants<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<UnmeasuredRun, BadConfiguration> {
-    let Participants { bridge, commands, function, checks_loads, is_interrupted } = participants;
+    let Participants { bridge, traced, commands, function, checks_loads, is_interrupted } = participants;
     let traffic = programs::judge::traffic(scenario, bridge.as_ref(), checks_loads);
-    let mut stage = Stage::build(&world, scenario, options, bridge, is_interrupted, progress)?;
+    let mut stage = Stage::build(&world, scenario, options, bridge, traced, is_interrupted, progress)?;
     if let Some(commands) = commands {
         stage.is_served = commands.verdict.is_some() && commands.bridge.is_some();
         stage.driver.take_commands(commands);
@@ -77,7 +79,8 @@ pub(super) async fn carry_out(
     let loads_end = stage.play(formed, function).await;
     lock(&stage.watch).guards.have_loads_ended = true;
     let fail_fast = stage.fail_fast.clone();
-    let ended = if loads_end.stopped { None } else { fail_fast.unless_failed(stage.end()).await };
+    let is_over = loads_end.stopped || loads_end.has_no_cluster && stage.has_traced_nodes();
+    let ended = if is_over { None } else { fail_fast.unless_failed(stage.end()).await };
     let ended = ended.unwrap_or_else(|| stage.stop());
     Ok(stage.judge(loads_end, ended, retain.history))
 }

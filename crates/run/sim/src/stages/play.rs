@@ -40,6 +40,7 @@ pub(super) struct LoadsEnd {
     pub struck: bool,
     /// Whether `fail_fast` has stopped the phases.
     pub stopped: bool,
+    pub has_no_cluster: bool,
     pub happened: Vec<EventCount>,
     pub without_coordinator: Vec<String>,
 }
@@ -88,6 +89,7 @@ impl Stage<'_> {
     pub async fn play(&mut self, formed: FormationOutcome, function: Option<Function<'_>>) -> LoadsEnd {
         let FormationOutcome { mut busy, origin, result } = formed;
         let mut stopped = false;
+        let has_no_cluster = result.is_err();
         match result {
             Ok(()) if self.programs.as_ref().is_some_and(|programs| programs.silent().is_some()) => {}
             Ok(()) => {
@@ -150,6 +152,7 @@ impl Stage<'_> {
             busy_before_faults,
             struck,
             stopped,
+            has_no_cluster,
             happened,
             without_coordinator: self.without_coordinator(),
         }

@@ -7,7 +7,7 @@ use history::Setup;
 use instrument::guards::Listening;
 use load::producer::RunningProducers;
 use load::record::Recorder;
-use load::start::{echo_partition, load_infos};
+use load::start::{READER, echo_partition, load_infos};
 use program_host::Bridge;
 use protocol::topics::METADATA_TOPIC;
 use runtime::{Observation, lock};
@@ -22,6 +22,7 @@ use crate::full_size::disturbances::disturbed_for;
 use crate::outcome::Options;
 use crate::programs::Programs;
 use crate::timeline::Driver;
+use crate::traced::TracedCluster;
 use crate::watch::{BrokerSampler, Guards, Surveyor, Watch};
 use crate::{secure, start};
 use scenario_runner::budget::{Budget, Config};
@@ -48,6 +49,7 @@ impl<'a> Stage<'a> {
         scenario: &'a Scenario,
         options: &Options,
         bridge: Option<Bridge>,
+        traced: Option<TracedCluster>,
         is_interrupted: Option<fn() -> bool>,
         progress: &'a mut dyn FnMut(u64),
     ) -> Result<Self, BadConfiguration> {
@@ -66,13 +68,16 @@ impl<'a> Stage<'a> {
         auditor.retain(|it| it.id != "C-API" || scenario.fuzzer().next().is_some() || is_named(it.slug));
         let mut budget = Budget::new(&Config::of(scenario, setup.clone()));
         budget.changing_voters = scenario.cluster.first_voters().map(|_| Default::default());
-        let watch =
-            Arc::new(Mutex::new(Watch::new(Some(auditor), budget, &scenario.expect.reach, options.trace.clone())));
+        let auditor = if traced.is_some() { None } else { Some(auditor) };
+        let watch = Arc::new(Mutex::new(Watch::new(auditor, budget, &scenario.expect.reach, options.trace.clone())));
         let watched = || lock(&watch);
         watched().processes.registrations.set_timeouts(scenario);
-        watched().surveyor = Surveyor::new(scenario);
-        watched().sampler = BrokerSampler::new(scenario);
-        watched().guards = Guards::new(scenario);
+        watched().cluster.places_groups_by_hash = traced.is_some();
+        if traced.is_none() {
+            watched().surveyor = Surveyor::new(scenario);
+            watched().sampler = BrokerSampler::new(scenario);
+            watched().guards = Guards::new(scenario);
+        }
         watched().processes.ends_when_full = scenario.cluster.conduct().is_kafka();
         if !scenario.programs.is_empty() {
             let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
@@ -86,12 +91,19 @@ impl<'a> Stage<'a> {
         };
         let recorder = Recorder::new(load_infos(scenario), partitions, Some(Box::new(watched().topics())));
         follow(world, &watch, &fail_fast, &recorder);
+        if let Some(traced) = &traced {
+            follow_traced(world, &watch, traced);
+            recorder.set_other_brokers();
+        }
         recorder.follow_loss_events({
             let watch = Arc::clone(&watch);
             move |id| lock(&watch).auditor.as_mut().is_some_and(|auditor| auditor.is_past_data_loss(id))
         });
-        let program: Box<dyn Program> =
-            if scenario.needs_cluster() { Box::new(Brokers::new(scenario)?) } else { Box::new(EchoServers) };
+        let program: Box<dyn Program> = match &traced {
+            Some(traced) => Box::new(traced.nodes.clone()),
+            None if scenario.needs_cluster() => Box::new(Brokers::new(scenario)?),
+            None => Box::new(EchoServers),
+        };
         let clients = start::client_hosts(scenario);
         let mut hosts = SimulatedCluster::add_hosts(world, scenario, program, &clients, |id, name, node| {
             watched().name_host(id.0, name, node);
@@ -113,6 +125,10 @@ impl<'a> Stage<'a> {
         for name in scenario.cluster.hosts().iter().chain(&clients).filter(|name| !late_brokers.contains(*name)) {
             hosts.start(name);
         }
+        if let (Some(traced), Some(env)) = (&traced, hosts.env(READER)) {
+            traced.start_reporting(world, env, scenario);
+        }
+        hosts.traced = traced;
         let programs = bridge.map(|bridge| Programs::new(world, scenario, bridge, &hosts));
         let driver = Driver::new(world, scenario, Arc::clone(&watch), recorder.clone(), hosts, progress);
         let producers = driver.producers.clone();
@@ -129,6 +145,10 @@ impl<'a> Stage<'a> {
             fail_fast,
             programs,
         })
+    }
+
+    pub fn has_traced_nodes(&mut self) -> bool {
+        self.driver.cluster().traced.is_some()
     }
 }
 
@@ -178,5 +198,28 @@ fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast, record
     world.on_fact(Box::new({
         let watch = Arc::clone(watch);
         move |fact| lock(&watch).observe_fact(fact)
+    }));
+}
+
+/// Also shows the events and facts to the cluster of traced nodes, and gives the watch what that has found.
+fn follow_traced(world: &World, watch: &Arc<Mutex<Watch>>, traced: &TracedCluster) {
+    world.on_event(Box::new({
+        let world = world.clone();
+        let traced = traced.clone();
+        move |event| {
+            if let Some(host) = event.host {
+                traced.observe_event(&world.name(host), event);
+            }
+        }
+    }));
+
+    let watch = Arc::clone(watch);
+    let traced = traced.clone();
+    world.on_fact(Box::new(move |fact| {
+        let mut watch = lock(&watch);
+        for progress in traced.observe_fact(&fact) {
+            watch.ends.set_end(progress.node, progress.partition, progress.end, fact.at);
+        }
+        watch.observe_fact(fact);
     }));
 }

@@ -8,7 +8,9 @@ use report::controllers::ActiveControllers;
 use report::measure::{Gauge, Logs};
 use report::reduced::RecordSamples;
 use report::slo::ProgramRecovery;
-use report::{Conditions, Contention, RunFindings, RunIdentity, Scale, SimulationMode, command_places};
+use report::{
+    Conditions, Contention, CrashKind, RunFindings, RunIdentity, Scale, SimulationMode, TracedBroker, command_places,
+};
 use scenario::{Plan, Scenario};
 use scenario_runner::Played;
 
@@ -59,8 +61,19 @@ pub(super) struct Observed {
 impl UnmeasuredRun {
     /// Measures the run, evaluates its SLOs and decides the verdict. `plan` is what ran, and `unscaled` is its scenario
     /// at the real size.
-    pub fn conclude(self, plan: &Plan, unscaled: Scenario, options: &Options, keeps_samples: bool) -> Finished {
-        let identity = self.identity(plan, &unscaled, options);
+    pub fn conclude(
+        self,
+        plan: &Plan,
+        unscaled: Scenario,
+        options: &Options,
+        traced: Option<TracedBroker>,
+        keeps_samples: bool,
+    ) -> Finished {
+        let mut identity = self.identity(plan, &unscaled, options);
+        if let Some(traced) = traced {
+            identity.conditions = Conditions::of(&plan.scenario);
+            identity.whose = Some(SimulationMode::of_traced(&plan.scenario, traced));
+        }
         let Self { mut findings, mut played, observed, end, evidence, .. } = self;
         for fault in &mut played.faults {
             fault.span.end_ns = fault.span.end_ns.min(end.healed_ns);
@@ -116,9 +129,16 @@ impl UnmeasuredRun {
             waits: self.waits,
             history: self.history,
             faults: played.faults,
+            node_log: None,
             samples,
             volumes: self.volumes,
         }
+    }
+
+    /// Why the cluster has not formed, if it has not.
+    pub fn formation_failure(&self) -> Option<String> {
+        let crash = self.findings.crashes.iter().find(|crash| crash.kind == CrashKind::NoCluster)?;
+        Some(crash.message.clone())
     }
 
     fn identity(&self, plan: &Plan, unscaled: &Scenario, options: &Options) -> RunIdentity {

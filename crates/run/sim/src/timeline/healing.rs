@@ -49,7 +49,14 @@ impl Driver<'_> {
             }
             self.await_stops(200).await;
         }
-        self.stopping.clear();
+        // No check sees into a traced node, so it is killed as its supervisor would do.
+        for (host, _) in std::mem::take(&mut self.stopping) {
+            if let Some(id) = self.cluster.id(&host)
+                && self.cluster.traced.is_some()
+            {
+                self.world.stop(id, world::Stop::Kill);
+            }
+        }
     }
 
     /// The timeline is over. Records which faults have waited in vain.

@@ -1,6 +1,7 @@
 //! The state of partitions, brokers, the quorum and groups, as the nodes have reported it.
 
 use cluster_checks::event::Stamped;
+use cluster_checks::placement::coordinator_partition;
 use collections::{SortedMap, SortedSet};
 use history::Setup;
 use protocol::messages::ShareGroupHeartbeatRequest;
@@ -22,6 +23,8 @@ pub struct ClusterState {
     pub groups: SortedMap<Str, TopicPartition>,
     /// The same in `__transaction_state` for each transactional id, in a run with programs.
     pub transactions: SortedMap<Str, TopicPartition>,
+    /// Whether `groups` stays empty, because the nodes are traced programs.
+    pub places_groups_by_hash: bool,
     /// The share groups that a member has asked for, until `groups` has them.
     new_share_groups: SortedSet<Str>,
     /// The quorum's leader with the highest epoch seen.
@@ -188,6 +191,10 @@ impl Roles for ClusterState {
     }
 
     fn coordinator(&self, group: &str) -> Option<NodeId> {
+        if self.places_groups_by_hash {
+            let count = self.partitions.keys().filter(|partition| partition.topic == OFFSETS_TOPIC).count();
+            return self.leader(&TopicPartition::new(OFFSETS_TOPIC, coordinator_partition(group, count as i32)?));
+        }
         self.leader(self.groups.get(group).or(self.transactions.get(group))?)
     }
 

@@ -75,6 +75,14 @@ impl LogEnds {
         }
     }
 
+    /// Takes a log end that a message of a traced node has shown.
+    pub fn set_end(&mut self, node: NodeId, partition: TopicPartition, end: Offset, now: Time) {
+        if !is_internal(&partition) {
+            self.advanced_at = now;
+        }
+        self.ends.insert((node, partition), end);
+    }
+
     /// Whether the in-sync replicas have all records of their leaders. With acks=1 they may be far behind.
     pub fn is_all_copied(&self, cluster: &ClusterState) -> bool {
         cluster.partitions.iter().filter(|(partition, _)| !is_internal(partition)).all(|(partition, state)| {

@@ -23,7 +23,7 @@ use cluster_checks::event::{Stamped, StampedFact, is_milestone, offline_note, pa
 use cluster_checks::topics::{PresentEvent, Topics};
 use cluster_checks::{Auditor, DiskChange, HostDisk, Inspection};
 use collections::SortedMap;
-use history::hosts::twin_of;
+use history::hosts::{node_id, twin_of};
 use protocol::run_time::Time;
 use protocol::{ApiKey, Chunks, NodeId, TopicPartition};
 use report::removals::Removals;
@@ -201,6 +201,11 @@ impl Watch {
         if let Some(log) = &mut self.log {
             log.begins(label);
         }
+    }
+
+    /// Adds something to the failure timelines that is no event of the world, and so no part of the trace hash.
+    pub(crate) fn add_milestone(&mut self, at: Time, host: &str, what: Observation) {
+        self.milestones.push(Stamped { id: 0, at_ns: at.0, host: host.into(), node: node_id(host), cause: 0, what });
     }
 
     /// Takes the lines of the trace out.

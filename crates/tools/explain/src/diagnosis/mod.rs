@@ -28,12 +28,14 @@ mod trouble;
 
 use std::time::Duration;
 
+use collections::StableSort;
 use protocol::run_time::Time;
 use report::screen::Failure;
 use report::{
     CheckOutcome, RunResult, StepRank, StoryRow, Style, ViolationRow, describe_client_impact, failure_text, shell_word,
     story_time,
 };
+use runtime::Observation;
 use serde::{Deserialize, Serialize};
 use sim::catalog::NamedRule;
 use transcript::Moment;
@@ -96,7 +98,7 @@ impl Diagnosis {
         let result = &recorded.result;
         let symptoms = symptoms(result);
         if let Some((check, violation)) = result.findings.violation()
-            && (result.blames_program() || result.identity.real.is_some())
+            && (result.blames_program() || result.identity.is_black_box())
         {
             // The checks of a user's program build their own timeline, and a run on real brokers cannot be repeated.
             let mut diagnosis = Self::new(check.slug.clone(), violation.clone(), String::new());
@@ -104,6 +106,7 @@ impl Diagnosis {
             if !result.blames_program() {
                 diagnosis.add_harm(recorded);
             }
+            diagnosis.add_node_warnings(recorded, violation.at_ns);
             return Some(diagnosis);
         }
 
@@ -137,7 +140,10 @@ impl Diagnosis {
         earliest.at_ns = first.at_ns.or(earliest.at_ns);
 
         let until = earliest.at_ns.map_or(Time::NEVER, Time) + TRANSCRIPT_AFTER_FAILURE;
-        recorded.transcribe(until.0);
+        if recorded.node_log.is_none() {
+            recorded.transcribe(until.0);
+        }
+        let failed_ns = earliest.at_ns;
         let command_places = recorded.result.identity.command_places.clone().unwrap_or_default();
         let mut diagnosis = Self::new(check, failure, command_places);
         diagnosis.build_timeline(&RunIndex::of(recorded), &first.check, earliest);
@@ -149,7 +155,41 @@ impl Diagnosis {
             diagnosis.add_violated_rule(first);
         }
         diagnosis.add_harm(recorded);
+        diagnosis.add_node_warnings(recorded, failed_ns);
         Some(diagnosis)
+    }
+
+    /// Adds the warnings and errors that traced nodes have printed around the failure.
+    fn add_node_warnings(&mut self, recorded: &RecordedRun, failed_ns: Option<u64>) {
+        const MAX_WARNINGS: usize = 6;
+        if recorded.node_log.is_none() {
+            return;
+        }
+
+        let mut rows = Vec::new();
+        for event in &recorded.evidence.milestones {
+            if let Observation::Note { what } = &event.what {
+                let host = event.host.to_string();
+                rows.push(StoryRow {
+                    at_ns: event.at_ns,
+                    host,
+                    text: what.clone(),
+                    first_wrong: false,
+                    id: 0,
+                    by_check: false,
+                });
+            }
+        }
+        let story = &mut self.failure.story;
+        let failed_ns = failed_ns.or(story.first().map(|row| row.at_ns)).unwrap_or(u64::MAX);
+        rows.stable_sort_by_key(|row| row.at_ns.abs_diff(failed_ns));
+        for row in rows.into_iter().take(MAX_WARNINGS) {
+            let index = story.partition_point(|step| step.at_ns <= row.at_ns);
+            if self.ranks.len() == story.len() {
+                self.ranks.insert(index, StepRank::Context(0));
+            }
+            story.insert(index, row);
+        }
     }
 
     fn new(check: String, failure: ViolationRow, command_places: String) -> Self {

@@ -42,12 +42,12 @@ pub(super) struct Run<'a> {
     backlogs: OnceCell<Backlogs>,
 }
 
-/// Builds a [`Run`] and passes it to `analyze`. Returns an empty result if the run had no simulated cluster, because
-/// the settings of real brokers are not in the scenario.
+/// Builds a [`Run`] and passes it to `analyze`. Returns an empty result unless the run simulated Wavetank's broker,
+/// because the settings and mechanisms of other brokers are not known.
 pub(super) fn with_run<T: Default>(recorded: &RecordedRun, analyze: impl FnOnce(&Run<'_>) -> T) -> T {
     let RecordedRun { plan, result, evidence, .. } = recorded;
     let Some(last_phase) = result.measurements.windows.last() else { return T::default() };
-    if result.identity.real.is_some() || !plan.needs_cluster() {
+    if result.identity.is_black_box() || !plan.needs_cluster() {
         return T::default();
     }
 

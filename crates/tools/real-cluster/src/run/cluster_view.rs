@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cluster_checks::event::Stamped;
 use collections::{SortedMap, SortedSet, StableSort};
 use history::hosts::{host_of, node_id};
-use history::{GroupAct, History, Setup};
+use history::{History, Setup};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition, Uuid};
 use report::ReachRow;
@@ -21,6 +21,7 @@ use scenario::{Reach, ReachKind, Scenario};
 use super::budget::RealBudget;
 use super::kills::StandingConnection;
 use super::partitions::SeenState;
+use scenario_runner::black_box::{Generation, SeenLogs, find_generations};
 use scenario_runner::{Placement, Roles};
 
 /// The goals of `reach` that a client can see.
@@ -41,10 +42,7 @@ pub(super) struct ClusterView {
     pub brokers: BTreeSet<NodeId>,
     pub controller: Option<(NodeId, LeaderEpoch)>,
     pub coordinators: SortedMap<String, NodeId>,
-    /// For each partition of the history: a time at which its log start had not risen yet, and the later start.
-    pub starts: SortedMap<TopicPartition, Vec<(u64, Offset)>>,
-    /// For each partition: when it got a leader in a new epoch.
-    pub new_epochs: SortedMap<TopicPartition, Vec<u64>>,
+    pub logs: SeenLogs,
     pub milestones: Vec<Stamped>,
     pub gauges: Gauges,
     pub usage: BrokerUsage,
@@ -68,13 +66,6 @@ struct Occurrence {
     kind: ReachKind,
     partition: Option<TopicPartition>,
     at: Time,
-}
-
-/// A generation of a group, as its members saw it.
-struct Generation {
-    began: Time,
-    settled: Time,
-    members: u32,
 }
 
 impl ClusterView {
@@ -105,7 +96,7 @@ impl ClusterView {
         }
         if let Some(before) = before {
             if before.leader_epoch < state.leader_epoch && !state.leader.is_none() {
-                self.new_epochs.entry(partition.clone()).or_default().push(at.0);
+                self.logs.new_epochs.entry(partition.clone()).or_default().push(at.0);
             }
             let changes = [
                 (ReachKind::LeaderChanged, before.leader != state.leader && !state.leader.is_none()),
@@ -170,34 +161,9 @@ impl ClusterView {
         self.brokers.len() >= brokers && self.partitions.values().all(PartitionState::is_whole)
     }
 
-    /// Adds the rebalances as the members saw them: a generation begins with the first step of a member after the last
-    /// one was settled, and is settled with its last assignment. A phase that pauses the member is no part of it.
+    /// Adds the rebalances as the members saw them.
     pub fn add_rebalances(&mut self, history: &History, plan: &Scenario, windows: &[Window]) {
-        let mut began: SortedMap<&str, Time> = SortedMap::new();
-        let mut generations: SortedMap<(&str, i32), Generation> = SortedMap::new();
-        for step in &history.groups {
-            let load = &history.loads[usize::from(step.load)];
-            let Some(group) = &load.group else { continue };
-            let at = Time(step.at_ns);
-            match &step.what {
-                GroupAct::Assigned { .. } => {
-                    let mut from = began.remove(&*group.name).unwrap_or(at);
-                    for window in windows {
-                        if Time(window.end_ns) <= at && plan.pauses(&load.name, &window.name) {
-                            from = from.max(Time(window.end_ns));
-                        }
-                    }
-                    let new = Generation { began: from, settled: at, members: 0 };
-                    let generation = generations.entry((&group.name, step.epoch)).or_insert(new);
-                    generation.settled = at;
-                    generation.members += 1;
-                }
-                GroupAct::Started | GroupAct::Revoked(_) | GroupAct::Lost(_) => {
-                    began.entry(&group.name).or_insert(at);
-                }
-                _ => {}
-            }
-        }
+        let generations = find_generations(history, plan, windows);
         for ((group, number), Generation { began, settled, members }) in generations {
             self.happened.push(Occurrence { kind: ReachKind::Rebalancing, partition: None, at: began });
             self.set_group(began, group, 0, false, number, members);

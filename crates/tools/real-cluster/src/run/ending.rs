@@ -7,7 +7,7 @@ use collections::SortedMap;
 use history::GroupEnd;
 use history_checks::premise::is_denied;
 use load::groups::{WRITTEN, describe};
-use load::read_back::{ProgramTimeouts, ends, read_back};
+use load::read_back::{ProgramTimeouts, read_back};
 use load::record::Recorder;
 use protocol::TopicPartition;
 use protocol::messages::DescribeLogDirsRequest;
@@ -20,11 +20,8 @@ use super::arrivals;
 use super::error::Halt;
 use super::target::{RealCluster, TIMEOUT};
 use scenario_runner::Target;
-use scenario_runner::ending::{CATCH_UP_STEP, Ending, Healed, Reading};
+use scenario_runner::ending::{CATCH_UP_STEP, Ending, Healed, QUERY_TIMEOUT, Reading};
 use scenario_runner::faults;
-
-/// How long brokers may take to report the ends or the sizes of their logs.
-const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Recovering<'r, 'a> {
     cluster: &'r mut RealCluster<'a>,
@@ -149,13 +146,8 @@ impl Ending for Recovering<'_, '_> {
         let RealCluster { env, real, site, recorder, .. } = &*self.cluster;
         let read_back =
             read_back(real, env, site.bootstrap(), recorder, partitions, TIMEOUT, &ProgramTimeouts::new()).await;
-        // A request whose sender has given up may still arrive, and so may the marker of a transaction. The responses
-        // about times are then about another log than the one that was read.
-        let ends = ends(self.admin, partitions, env.mono() + QUERY_TIMEOUT).await;
-        let is_consistent =
-            ends.iter().all(|(it, (_, end))| read_back.partitions.get(it).is_none_or(|read| read.end == *end));
         self.is_denied = read_back.all().any(|(_, read)| is_denied(read));
-        Reading { read_back, is_consistent }
+        Reading::of_black_box(read_back, self.admin, partitions).await
     }
 
     async fn await_groups(&mut self) -> Result<(), Halt> {

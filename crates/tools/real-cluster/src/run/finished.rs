@@ -3,28 +3,26 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use cluster_checks::ClusterChanges;
 use cluster_checks::event::Stamped;
 use collections::{SortedMap, StableSort};
 use history::counts::Counts;
 use history::exchanges::Exchanges;
 use history::topics::{is_first_of_its_name, named};
-use history::{History, Keep, PartitionRead, ReadBack, Run, SendOutcome};
-use history_checks::{CHECKS, Findings, Judgement};
+use history::{History, PartitionRead, ReadBack, Run, SendOutcome};
+use history_checks::Findings;
 use load::record::CheckedResponses;
 use protocol::run_time::{Time, nanos};
 use protocol::{Offset, TopicPartition};
 use report::conclusion::{self, RunTimeline, TargetMeasurements};
-use report::measure::Logs;
-use report::{CheckOutcome, CheckRow, EventCount, RunFindings, RunIdentity, RunResult, Scale, WorkRow, check_rows};
+use report::{EventCount, RunFindings, RunIdentity, RunResult, Scale, WorkRow};
 use runtime::lock;
-use scenario::{FuzzerKind, Scenario};
+use scenario::Scenario;
 
 use super::cluster_view::{ClusterView, VISIBLE_GOALS};
 use super::machines::CpuTime;
 use super::share::Share;
 use super::target::RealCluster;
-use scenario_runner::budget::Config;
+use scenario_runner::black_box::{add_checks, cluster_changes, logs};
 use scenario_runner::{Played, Target};
 
 /// The report says so if the nodes have waited for a core more than so many times as long as they ran.
@@ -175,13 +173,14 @@ impl Finished {
                 }
                 if plan.fuzzer().next().is_some() {
                     let CheckedResponses { counts, surprises, .. } = &self.responses;
-                    let changes = cluster_changes(plan, &self.played, &self.view);
+                    let changes = cluster_changes(plan, &self.played, &self.view.changes(origin));
                     evidence.surprises =
                         cluster_checks::check_from_outside(counts.iter().sum(), surprises, &changes, &mut findings);
                 }
-                add_checks(&mut found, &mut identity, plan, &findings, course.milestones);
+                add_checks(&mut found, plan, &findings, course.milestones);
+                note_unread(&mut identity, &findings);
 
-                let mut logs = logs(&run, &self.view, &self.deleted_ns);
+                let mut logs = logs(&run, &self.view.logs, &self.deleted_ns);
                 logs.work_stopped_ns = self.work_stopped_ns;
                 let mut history = Cow::Borrowed(&*run.history);
                 if history.partitions.iter().any(|it| !is_first_of_its_name(&it.topic)) {
@@ -209,7 +208,8 @@ impl Finished {
                 result
             }
             Records::Counted(counts, findings) => {
-                add_checks(&mut found, &mut identity, plan, &findings, course.milestones);
+                add_checks(&mut found, plan, &findings, course.milestones);
+                note_unread(&mut identity, &findings);
                 let result = conclusion::conclude_counted(&course, identity, measured, found, &counts);
                 evidence.share = Some(Share::of(&result, &course, *counts));
                 result
@@ -240,39 +240,6 @@ impl Finished {
         }
         measured
     }
-}
-
-/// What may have happened in the cluster without the fuzzer clients' knowledge.
-fn cluster_changes(plan: &Scenario, played: &Played, view: &ClusterView) -> ClusterChanges {
-    let origin = Time(played.windows[0].end_ns);
-    // Such an administrator moves replicas and elects leaders.
-    let moves_leaders = plan.cluster.brokers > 1 && plan.fuzzer().any(|kind| kind == FuzzerKind::Admin);
-    let settle_ns = Config::of(plan, scenario::setup::setup(plan)).settle_ns;
-    let is_short = |name: &String| name.ends_with("expiration.ms") || name == "offsets.retention.minutes";
-    let mut changes = ClusterChanges::default();
-    changes.has_short_lifetimes = plan.cluster.config.keys().any(is_short);
-    // A change is seen only after it is committed, and the other brokers hear of it later still.
-    for seen in view.changes(origin) {
-        changes.unsettled_ns.push(seen.0.saturating_sub(settle_ns)..=seen.0.saturating_add(settle_ns));
-    }
-    if moves_leaders {
-        changes.unsettled_ns.push(origin.0..=u64::MAX);
-    }
-    let may_elect_uncleanly = moves_leaders || !scenario::setup::unclean_topics(plan).is_empty();
-    for span in played.faults.iter().map(|fault| &fault.span) {
-        changes.unsettled_ns.push(span.start_ns..=span.end_ns.saturating_add(settle_ns));
-        if may_elect_uncleanly || plan.expect.keep == Keep::Nothing || !keeps_data(&span.kind) {
-            changes.lossy_from_ns.get_or_insert(span.start_ns);
-        }
-    }
-    changes
-}
-
-/// Whether a broker still has all that it has written after the fault with this name.
-fn keeps_data(word: &str) -> bool {
-    use scenario::FaultKind::{self, Cut, Flap, Isolate, Kill, Loss, Pause, ResetConnections, Roll, SlowLink, Stop};
-    let Some(kind) = FaultKind::named(word) else { return false };
-    matches!(kind, Kill | Stop | Roll | Pause | Isolate | Cut | Flap | SlowLink | Loss | ResetConnections)
 }
 
 /// Loads and brokers have the names of the scenario. An address that no known broker has stands for itself.
@@ -308,68 +275,9 @@ fn mark_growing(read_back: &mut ReadBack, history: &History) {
     }
 }
 
-fn logs(run: &Run<'_>, view: &ClusterView, deleted_ns: &[Option<u64>]) -> Logs {
-    let mut logs = Logs::of(&run.history, &run.read_back);
-    for (index, (partition, deleted_ns)) in run.history.partitions.iter().zip(deleted_ns).enumerate() {
-        let starts = view.starts.get(partition).map_or(&[][..], Vec::as_slice);
-        logs.add_seen(index, starts, run.setup.compacted(partition).is_some(), *deleted_ns);
-    }
-    // Only in such a log is a missing record a lost one.
-    let is_whole = |partition: &TopicPartition| {
-        let is_read = run.read_back.partitions.get(partition).is_some_and(|read| read.incomplete.is_none());
-        is_read && run.setup.compacted(partition).is_none() && !run.setup.is_transacted(partition)
-    };
-    let mut elections = Vec::new();
-    for partition in &run.history.partitions {
-        match view.new_epochs.get(partition) {
-            Some(times) if is_whole(partition) => elections.push(times.clone()),
-            _ => elections.push(Vec::new()),
-        }
-    }
-    logs.add_elections(&run.history, &elections);
-    logs.find_lost_below_start(run);
-    logs
-}
-
-/// Adds the row of each check that concerns the plan. A partition that could not be read back is an obstacle.
-fn add_checks(
-    found: &mut RunFindings,
-    identity: &mut RunIdentity,
-    plan: &Scenario,
-    findings: &Findings,
-    events: &[Stamped],
-) {
-    let safety = &plan.expect.safety;
-    let is_named = |slug: &str| safety.iter().any(|wanted| wanted == slug);
-    let concerns = |id: &str| {
-        (plan.groups().next().is_some() || !id.starts_with("C-GRP-"))
-            && (plan.transacting().next().is_some() || !history_checks::transactions::is_of_transactions(id))
-            && !history_checks::Check::is_of_share_groups(id)
-    };
-    let mut relevant = findings.checks.clone();
-    relevant.retain(|it| concerns(it.id) || is_named(it.slug) || matches!(it.judgement, Judgement::Violated(_)));
-    found.checks = check_rows(relevant, events, safety, &identity.allowed);
-    for check in CHECKS.iter().filter(|check| findings.checks.iter().all(|it| it.id != check.id)) {
-        if concerns(check.id) || is_named(check.slug) {
-            let why = if findings.checks.is_empty() {
-                "the records were not read back"
-            } else {
-                "the clients' observations in this run are not enough for this check"
-            };
-            let outcome = CheckOutcome::NotJudged { why: why.to_owned() };
-            found.checks.push(CheckRow { id: check.id.to_owned(), slug: check.slug.to_owned(), outcome });
-        }
-    }
-    for row in &findings.set_aside {
-        if report::is_wanted(safety, row.slug) {
-            found.set_aside(row.slug, row.items, row.reason);
-        }
-    }
-    if let Some(partition) = findings.unread.first() {
-        found.obstacles.push(format!("{partition} could not be read back"));
-        if let Some(real) = &mut identity.real {
-            real.has_unread = true;
-        }
+fn note_unread(identity: &mut RunIdentity, findings: &Findings) {
+    if let Some(real) = &mut identity.real {
+        real.has_unread |= !findings.unread.is_empty();
     }
 }
 

@@ -272,7 +272,7 @@ impl Observer {
                     let id = metadata.topics.get(name_of(&partition.topic)).map(|topic| topic.id).unwrap_or_default();
                     partition.topic = self.ids.checker_name(&partition.topic, id);
                     let mut view = lock(&self.view);
-                    let known = view.starts.entry(self.names.shown_partition(&partition)).or_default();
+                    let known = view.logs.starts.entry(self.names.shown_partition(&partition)).or_default();
                     if known.last().is_none_or(|(_, last)| *last < start.offset) {
                         known.push((asked_before.0, start.offset));
                     }

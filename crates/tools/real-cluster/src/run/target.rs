@@ -543,7 +543,7 @@ impl<'a> Target<'a> for RealCluster<'a> {
     fn update_lag(&mut self) {
         let view = lock(&self.view);
         self.recorder.set_starts(|partition| {
-            let starts = view.starts.get(&self.site.names.shown_partition(partition));
+            let starts = view.logs.starts.get(&self.site.names.shown_partition(partition));
             starts.and_then(|starts| starts.last()).map_or(Offset::ZERO, |(_, start)| *start)
         });
     }

@@ -235,7 +235,7 @@ fn lost_metric(result: &RunResult) -> Option<KeyMetric> {
     let is_checked = findings.checks.iter().any(|row| matches!(row.outcome, CheckOutcome::Held { .. }));
     let is_refused = findings.not_checked.iter().any(|row| row.slug == "progress");
     let has_unread = acks.iter().any(|row| row.unread > 0) || identity.real.as_ref().is_some_and(|it| it.has_unread);
-    let is_read = findings.stuck.is_empty() && !is_refused && !has_unread && (is_checked || identity.real.is_none());
+    let is_read = findings.stuck.is_empty() && !is_refused && !has_unread && (is_checked || !identity.is_black_box());
     let is_known = measured.lost > 0 || result.verdict() != Verdict::Safety && is_read && !findings.was_interrupted;
 
     let has_logs = identity.conditions.timers.is_some();

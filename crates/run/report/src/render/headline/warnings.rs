@@ -44,6 +44,7 @@ pub(crate) fn of_outcome(result: &RunResult) -> Vec<String> {
     warnings.extend(operations::warnings(&result.measurements.operations));
     warnings.extend(warn_of_missing_work(result));
     warnings.extend(warn_of_skipped_faults(result));
+    warnings.extend(result.identity.traced().into_iter().flat_map(|traced| traced.warnings()));
     warnings.extend(result.measurements.reduction.warnings());
     warnings.extend(result.measurements.reduction.warn_of_transfers());
     warnings.extend(result.measurements.counters.users.iter().map(ToString::to_string));
@@ -130,7 +131,11 @@ fn warn_of_unavailable_partitions(result: &RunResult) -> Option<String> {
 
 /// Warns of the faults that `--skip-faults` removed from the scenario.
 fn warn_of_skipped_faults(result: &RunResult) -> Option<String> {
-    let (_, what) = result.identity.real.as_ref()?.notes.iter().find(|(name, _)| name == RealTarget::LEFT_OUT)?;
+    let what = match result.identity.traced() {
+        Some(traced) if traced.skipped_faults.is_empty() => return None,
+        Some(traced) => traced.skipped_faults.join(", "),
+        None => result.identity.real.as_ref()?.notes.iter().find(|(name, _)| name == RealTarget::LEFT_OUT)?.1.clone(),
+    };
     Some(format!("this run did not test the faults that --skip-faults left out: {what}"))
 }
 

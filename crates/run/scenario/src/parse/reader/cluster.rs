@@ -64,6 +64,11 @@ keys! {
     /// Facts about the real cluster that this scenario lacks. They are shown with each answer. `simctl init --from`
     /// writes this key.
     "ignored" as IGNORED_FACTS<Phrases>: phrases(), unset("none");
+    /// [Another broker](docs/guides/apache-kafka.md) for the nodes: `"apache-kafka"`, or the path of a broker file,
+    /// whose commands are run. `--broker` sets this key.
+    "broker" as BROKER<String>: string(), unset("Wavetank's");
+    /// Leaves out the faults that cannot apply to that broker. `--skip-faults` sets this key.
+    "skip_faults" as SKIPS_FAULTS<bool>: boolean(), default(false);
 }
 
 keys! {

@@ -29,6 +29,9 @@ pub(super) fn add_settings(document: &mut Document, result: &RunResult, plan: &S
         }
     } else {
         add_phrases(document, "model", &describe_model(result, plan));
+        if let Some(traced) = result.identity.traced() {
+            document.add(Block::finding(Priority::Decisive, "broker", &traced.describe()));
+        }
         if let Some(clock) = &result.notes.clock {
             document.add(Block::finding(Priority::Decisive, "clock", &clock.to_string()));
         }
@@ -100,7 +103,7 @@ fn describe_values(name: &str, values: impl Iterator<Item = String>) -> Option<S
 
 fn describe_model(result: &RunResult, plan: &Scenario) -> Vec<String> {
     let mut phrases = Vec::new();
-    if plan.needs_cluster() {
+    if plan.needs_cluster() && result.identity.traced().is_none() {
         let mode = if plan.cluster.conduct().is_kafka() { "on" } else { "off" };
         phrases.push(format!("Kafka compatibility mode {mode}"));
     }

@@ -33,7 +33,6 @@ pub enum CommandFileError {
 #[error("`timeout` must be a duration, like \"2min\"")]
 pub struct BadTimeout;
 
-#[expect(clippy::disallowed_types, reason = "the command line reads its own files")]
 pub fn read(path: &Path) -> Result<Source, CommandFileError> {
     let name = path.display().to_string();
     let mut bytes = Vec::new();

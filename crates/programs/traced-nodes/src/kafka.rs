@@ -1,0 +1,83 @@
+//! Finds the Apache Kafka and the JDK of this computer.
+
+use std::env;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use crate::error::TracedError;
+
+/// Where `scripts/tools/apache-kafka install` puts the jars.
+const DEFAULT_HOME: &str = "target/apache-kafka";
+const OLDEST_RELEASE: [u32; 2] = [3, 9];
+/// Kafka 4 needs it. Kafka 3.9 does not, but the class archive does.
+const OLDEST_JAVA: u32 = 17;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Installation {
+    /// The folder of the jars.
+    pub libs: PathBuf,
+    pub version: String,
+    pub java_home: PathBuf,
+    pub java_version: String,
+}
+
+impl Installation {
+    pub fn find() -> Result<Self, TracedError> {
+        let home = env::var_os("KAFKA_HOME").filter(|home| !home.is_empty()).unwrap_or_else(|| DEFAULT_HOME.into());
+        let libs = Path::new(&home).join("libs");
+        let Some(version) = find_version(&libs) else { return Err(TracedError::NoKafka { libs }) };
+        if numbers_of(&version)[..] < OLDEST_RELEASE[..] {
+            return Err(TracedError::OldKafka(version));
+        }
+
+        let java = match env::var_os("JAVA_HOME") {
+            Some(home) if !home.is_empty() => Path::new(&home).join("bin/java"),
+            _ => PathBuf::from("java"),
+        };
+        let (java_home, java_version) = ask_java(&java).map_err(|error| TracedError::NoJava { java, error })?;
+        if numbers_of(&java_version).first().is_none_or(|major| *major < OLDEST_JAVA) {
+            return Err(TracedError::OldJava { kafka: version, java: java_version });
+        }
+        Ok(Self { libs: libs.canonicalize()?, version, java_home, java_version })
+    }
+}
+
+/// The version in the name of the broker's jar, such as `kafka_2.13-4.3.1.jar`.
+fn find_version(libs: &Path) -> Option<String> {
+    let names = libs.read_dir().ok()?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+    let version = |name: String| Some(name.strip_prefix("kafka_")?.strip_suffix(".jar")?.split_once('-')?.1.to_owned());
+    // Some releases also have `kafka_2.13-4.3.1-sources.jar`.
+    names.filter_map(version).min_by_key(String::len)
+}
+
+fn numbers_of(version: &str) -> Vec<u32> {
+    version.split(|letter: char| !letter.is_ascii_digit()).map_while(|digits| digits.parse().ok()).collect()
+}
+
+/// Returns its home and its version. The command itself may be a script of a version manager.
+fn ask_java(java: &Path) -> io::Result<(PathBuf, String)> {
+    let output = Command::new(java).args(["-XshowSettings:properties", "-version"]).stdin(Stdio::null()).output()?;
+    let settings = String::from_utf8_lossy(&output.stderr);
+    let property = |name: &str| {
+        let value = settings.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(" = "));
+        value.ok_or_else(|| io::Error::other(format!("it does not show the property {name}")))
+    };
+    Ok((property("java.home")?.into(), property("java.runtime.version")?.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_version_comes_from_the_brokers_jar() {
+        let libs = tempfile::tempdir().unwrap();
+        assert_eq!(find_version(libs.path()), None);
+        for name in ["kafka-clients-9.0.0.jar", "kafka_2.13-3.10.0-sources.jar", "kafka_2.13-3.10.0.jar"] {
+            std::fs::write(libs.path().join(name), "").unwrap();
+        }
+        assert_eq!(find_version(libs.path()).unwrap(), "3.10.0");
+        assert!(numbers_of("3.10.0")[..] > OLDEST_RELEASE[..] && numbers_of("3.8.1")[..] < OLDEST_RELEASE[..]);
+    }
+}

@@ -1,0 +1,118 @@
+//! The folders, the machine and the command of a node.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use runtime::Address;
+use scenario::Scenario;
+use scenario::hardware::disk_of;
+use tempfile::TempDir;
+use tracer::{Machine, Mount};
+
+use crate::addresses::Addresses;
+use crate::broker::Broker;
+use crate::broker_file::{Endpoint, PROPERTIES_FILE, Variables};
+
+/// Where a node sees its own folder, and Kafka's files.
+const HOME: &str = "/wavetank";
+const KAFKA_HOME: &str = "/wavetank/kafka";
+const CACHE: &str = "/wavetank/cache";
+pub(crate) const ARCHIVE_FILE: &str = "classes.jsa";
+/// These keep the user and the computer out of a JVM's run.
+pub(crate) const JAVA_OPTIONS: &str = "-XX:-UsePerfData -Djava.io.tmpdir=/wavetank -Duser.home=/wavetank";
+
+const FOLDER_PREFIX: &str = "wavetank-nodes-";
+const LOCK_FILE: &str = "lock";
+
+/// The temporary folder of a run, with a folder for each node.
+pub(crate) struct RunFolder {
+    /// It is canonical, so that the paths which the kernel reports begin with it.
+    path: PathBuf,
+    _folder: TempDir,
+    _lock: File,
+}
+
+impl RunFolder {
+    pub fn create(addresses: &Addresses) -> io::Result<Self> {
+        remove_abandoned_folders();
+        let folder = TempDir::with_prefix(FOLDER_PREFIX)?;
+        let path = folder.path().canonicalize()?;
+        // The lock has its name only once it is held.
+        let lock = File::create(path.join("new"))?;
+        lock.lock()?;
+        fs::rename(path.join("new"), path.join(LOCK_FILE))?;
+
+        fs::write(path.join("hosts"), addresses.hosts_file())?;
+        fs::write(path.join("nsswitch.conf"), "hosts: files\npasswd: files\ngroup: files\n")?;
+        Ok(Self { path, _folder: folder, _lock: lock })
+    }
+
+    pub fn of_node(&self, host: &str) -> PathBuf {
+        self.path.join(host)
+    }
+}
+
+/// A run that was killed has left its data behind.
+fn remove_abandoned_folders() {
+    for entry in std::env::temp_dir().read_dir().into_iter().flatten().flatten() {
+        let path = entry.path();
+        if entry.file_name().to_string_lossy().starts_with(FOLDER_PREFIX)
+            && File::open(path.join(LOCK_FILE)).is_ok_and(|lock| lock.try_lock().is_ok())
+        {
+            drop(fs::remove_dir_all(path));
+        }
+    }
+}
+
+pub(crate) struct Launch {
+    pub machine: Machine,
+    pub command: Command,
+}
+
+impl Launch {
+    /// Writes the node's configuration.
+    pub fn prepare(
+        broker: &Broker,
+        plan: &Scenario,
+        folder: &RunFolder,
+        addresses: &Addresses,
+        host: &str,
+    ) -> io::Result<Self> {
+        let real_home = folder.of_node(host);
+        let must_format = broker.file.prepare_data(&real_home)?;
+        let endpoints = |host: &str, port| Endpoint { own: Address::new(host, port), public: Address::new(host, port) };
+        let variables = Variables::of_node(plan, host, Path::new(HOME), &endpoints);
+        fs::write(real_home.join(PROPERTIES_FILE), broker.file.properties(&variables))?;
+
+        let mut machine = Machine::new(host.to_owned(), addresses.ip_of(host));
+        machine.sync_time = disk_of(plan, host).sync;
+        machine.mounts.push(Mount::new("/etc/hosts", folder.path.join("hosts")));
+        machine.mounts.push(Mount::new("/etc/nsswitch.conf", folder.path.join("nsswitch.conf")));
+
+        let mut command = Command::new("/bin/sh");
+        let mut file = broker.file.clone();
+        if let (Some(kafka), Some(archive)) = (&broker.kafka, &broker.archive) {
+            fs::create_dir_all(real_home.join("kafka"))?;
+            machine.mounts.push(Mount::new(Path::new(KAFKA_HOME).join("libs"), &kafka.libs));
+            machine.mounts.push(Mount::new(CACHE, &archive.folder));
+            machine.mounts.push(Mount::new("/etc/passwd", "/dev/null"));
+
+            let mut options = JAVA_OPTIONS.to_owned();
+            if archive.is_written {
+                let option = format!("-XX:ArchiveClassesAtExit={CACHE}/{ARCHIVE_FILE}");
+                file.start = format!("JDK_JAVA_OPTIONS=\"$JDK_JAVA_OPTIONS {option}\"\n{}", file.start);
+            } else {
+                options += &format!(" -XX:SharedArchiveFile={CACHE}/{ARCHIVE_FILE}");
+            }
+            command.env_clear().current_dir(&real_home);
+            command.env("JAVA_HOME", &kafka.java_home).env("KAFKA_HOME", KAFKA_HOME);
+            command.env("JDK_JAVA_OPTIONS", options).env("TZ", "UTC");
+        }
+        machine.mounts.push(Mount::new(HOME, real_home));
+
+        command.args(file.shell_arguments(Path::new(HOME), must_format)).envs(&variables.0).stdin(Stdio::null());
+        Ok(Self { machine, command })
+    }
+}

@@ -1,0 +1,33 @@
+//! Runs unchanged broker programs, such as Apache Kafka, as the nodes of a simulated cluster.
+//!
+//! A [`Broker`] says how to start a node. Each node is a job of the tracer, and has a simulated host in the world. The
+//! world's tasks use [`Nodes`] to start and stop the processes, and a relay on each host carries the sockets of its
+//! process through the simulated network. Whenever no task is ready, the [`Runner`] runs the processes up to the
+//! world's next event. Start reading at `runner.rs`.
+//!
+//! A node's files are real, in a temporary folder.
+
+#![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "real programs need real files")]
+#![cfg_attr(not(internal_docs), doc(hidden))]
+
+mod addresses;
+mod broker;
+pub mod broker_file;
+mod class_archive;
+pub mod command_file;
+mod error;
+mod framing;
+mod kafka;
+mod launch;
+mod nodes;
+mod output;
+mod relay;
+mod runner;
+mod wakers;
+
+pub use broker::Broker;
+pub use class_archive::WarmUp;
+pub use error::TracedError;
+pub use nodes::Nodes;
+pub use output::Warning;
+pub use runner::{Outcome, Runner};

@@ -1,0 +1,181 @@
+//! The world's side of the nodes: a task on each host that follows the life of its process.
+
+use std::pin::pin;
+use std::process::ExitStatus;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use collections::SortedMap;
+use futures_util::future::{Either, select};
+use rand::RngExt;
+use runtime::{Env, Observation, lock};
+use tokio::sync::Notify;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tracer::SocketRequest;
+
+use crate::output::Warning;
+use crate::relay::Relays;
+
+/// What the task of a host learns.
+pub(crate) enum ProcessEvent {
+    Socket(SocketRequest),
+    Exited(ExitStatus),
+}
+
+/// What the world asks of the runner.
+pub(crate) enum Command {
+    Start { host: String, events: UnboundedSender<ProcessEvent> },
+    Terminate { host: String },
+    Kill { host: String },
+    Wipe { host: String },
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Life {
+    Running,
+    Stopped,
+    /// It has ended by itself.
+    Failed,
+}
+
+struct Process {
+    life: Life,
+    stop: Arc<Notify>,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    pub commands: Vec<Command>,
+    pub warnings: Vec<Warning>,
+    processes: SortedMap<String, Process>,
+}
+
+/// Clones are handles of the same nodes.
+#[derive(Clone)]
+pub struct Nodes {
+    pub(crate) state: Arc<Mutex<State>>,
+    pub(crate) relays: Arc<Relays>,
+    failures: Arc<Notify>,
+    startup: Duration,
+    timeout: Duration,
+}
+
+/// Kills the process when its host ends.
+struct KillOnDrop {
+    nodes: Nodes,
+    host: String,
+}
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        self.nodes.command(Command::Kill { host: self.host.clone() });
+    }
+}
+
+impl Nodes {
+    pub(crate) fn new(relays: Relays, startup: Duration, timeout: Duration) -> Self {
+        Self { state: Arc::default(), relays: Arc::new(relays), failures: Arc::default(), startup, timeout }
+    }
+
+    /// How long a node may take to start, and to stop.
+    pub const fn timeout(&self) -> Duration {
+        self.timeout
+    }
+
+    /// Runs a process on a new start of its host.
+    pub fn start(&self, host: &str, env: &Env) {
+        let stop = Arc::<Notify>::default();
+        lock(&self.state).processes.insert(host.to_owned(), Process { life: Life::Running, stop: Arc::clone(&stop) });
+        env.spawn_detached("process", self.clone().run(host.to_owned(), env.clone(), stop));
+    }
+
+    /// Sends SIGTERM, and SIGKILL if the broker's timeout passes.
+    pub fn stop(&self, host: &str) {
+        if let Some(process) = lock(&self.state).processes.get(host) {
+            process.stop.notify_one();
+        }
+    }
+
+    /// Deletes the data of a node whose process has ended.
+    pub fn wipe(&self, host: &str) {
+        self.command(Command::Wipe { host: host.to_owned() });
+    }
+
+    pub fn has_ended(&self, host: &str) -> bool {
+        lock(&self.state).processes.get(host).is_none_or(|process| process.life != Life::Running)
+    }
+
+    /// Whether the process has ended without being asked to.
+    pub fn has_failed(&self, host: &str) -> bool {
+        lock(&self.state).processes.get(host).is_some_and(|process| process.life == Life::Failed)
+    }
+
+    /// Notified when a process has failed.
+    pub fn failures(&self) -> Arc<Notify> {
+        Arc::clone(&self.failures)
+    }
+
+    /// How many responses all processes have sent.
+    pub fn responses(&self) -> u64 {
+        self.relays.responses.load(Relaxed)
+    }
+
+    /// The warnings since the last call.
+    pub fn take_warnings(&self) -> Vec<Warning> {
+        std::mem::take(&mut lock(&self.state).warnings)
+    }
+
+    fn command(&self, command: Command) {
+        lock(&self.state).commands.push(command);
+    }
+
+    async fn run(self, host: String, env: Env, stop: Arc<Notify>) {
+        let life = self.supervise(&host, &env, &stop).await;
+        lock(&self.state).processes.entry(host).and_modify(|process| process.life = life);
+        if life == Life::Failed {
+            self.failures.notify_one();
+        }
+    }
+
+    async fn supervise(&self, host: &str, env: &Env, stop: &Notify) -> Life {
+        // Computing takes no simulated time, so a process would otherwise start within milliseconds.
+        let delay = self.startup.mul_f64(env.rng("startup").random_range(0.5..1.5));
+        if let Either::Right(_) = select(pin!(env.sleep(delay)), pin!(stop.notified())).await {
+            return Life::Stopped;
+        }
+
+        let (sender, events) = unbounded_channel();
+        self.command(Command::Start { host: host.to_owned(), events: sender });
+        let _kill = KillOnDrop { nodes: self.clone(), host: host.to_owned() };
+        match select(pin!(self.serve(env, events)), pin!(stop.notified())).await {
+            Either::Left((status, _)) => {
+                let why = status.map_or("it could not be run".to_owned(), |status| format!("it ended with {status}"));
+                env.observe(Observation::Fatal { why });
+                Life::Failed
+            }
+            Either::Right(((), serving)) => {
+                self.command(Command::Terminate { host: host.to_owned() });
+                _ = env.timeout(self.timeout, serving).await;
+                Life::Stopped
+            }
+        }
+    }
+
+    /// Starts a relay for each socket, until the process has ended.
+    async fn serve(&self, env: &Env, mut events: UnboundedReceiver<ProcessEvent>) -> Option<ExitStatus> {
+        loop {
+            let relays = Arc::clone(&self.relays);
+            match events.recv().await? {
+                ProcessEvent::Exited(status) => return Some(status),
+                ProcessEvent::Socket(SocketRequest::Listen(listener)) => {
+                    env.spawn_detached("listen", relays.listen(env.clone(), listener));
+                }
+                ProcessEvent::Socket(SocketRequest::Connect(attempt)) => {
+                    env.spawn_detached("relay", relays.connect(env.clone(), attempt));
+                }
+                ProcessEvent::Socket(_) => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! Runs the processes of the nodes between the events of the world.
+//!
+//! The tracer and the world each have a clock, and both start at 0. The tracer always runs first, up to the world's
+//! next event. If a process produces output before that, the output enters the world at its own time instead.
+
+use std::io::{self, PipeReader, Read};
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Waker;
+
+use collections::SortedMap;
+use protocol::run_time::Time;
+use runtime::lock;
+use scenario::Scenario;
+use tokio::sync::mpsc::UnboundedSender;
+use tracer::{ClockError, Job, Leak, Signal, Tracer};
+use world::{ClockSetting, HostId, World};
+
+use crate::addresses::Addresses;
+use crate::broker::Broker;
+use crate::broker_file::wipe;
+use crate::error::TracedError;
+use crate::launch::{Launch, RunFolder};
+use crate::nodes::{Command, Nodes, ProcessEvent};
+use crate::output::Output;
+use crate::relay::Relays;
+use crate::wakers::Wakers;
+
+struct Process {
+    job: Job,
+    id: HostId,
+    events: UnboundedSender<ProcessEvent>,
+    output: PipeReader,
+    is_paused: bool,
+    clock: ClockSetting,
+}
+
+/// What has happened in the processes, and has not entered the world yet.
+#[derive(Default)]
+struct Pending {
+    events: Vec<(UnboundedSender<ProcessEvent>, ProcessEvent)>,
+    wakers: Vec<Waker>,
+}
+
+/// What is left of the processes after a run.
+#[non_exhaustive]
+pub struct Outcome {
+    /// The influences that the seed did not control.
+    pub leaks: Vec<String>,
+    /// What the nodes have printed.
+    pub log: String,
+    /// The last lines of the first node that has ended by itself, or else of the first node.
+    pub last_lines: String,
+}
+
+pub struct Runner<'a> {
+    broker: &'a Broker,
+    plan: &'a Scenario,
+    nodes: Nodes,
+    tracer: Tracer,
+    /// By host.
+    processes: SortedMap<String, Process>,
+    pending: Pending,
+    output: Output,
+    first_failed: Option<String>,
+    error: Option<io::Error>,
+    /// It is dropped after the tracer, which kills the processes.
+    folder: RunFolder,
+}
+
+impl<'a> Runner<'a> {
+    /// `clients` are the other hosts of the world.
+    pub fn new(broker: &'a Broker, plan: &'a Scenario, clients: Vec<String>, seed: u64) -> Result<Self, TracedError> {
+        let addresses = Addresses([plan.cluster.hosts(), clients].concat());
+        let folder = RunFolder::create(&addresses)?;
+        let relays = Relays { addresses, wakers: Wakers::default(), checksum: 0.into(), responses: 0.into() };
+        Ok(Self {
+            broker,
+            plan,
+            nodes: Nodes::new(relays, broker.file.startup, broker.file.timeout),
+            tracer: Tracer::new(seed, World::START_DATE).map_err(TracedError::NoTracer)?,
+            processes: SortedMap::new(),
+            pending: Pending::default(),
+            output: Output::default(),
+            first_failed: None,
+            error: None,
+            folder,
+        })
+    }
+
+    pub fn nodes(&self) -> Nodes {
+        self.nodes.clone()
+    }
+
+    /// The [`world::Pace`] of the world.
+    pub fn pace(&mut self, world: &World, next: Option<Time>) -> bool {
+        match self.run_until(world, next.unwrap_or(Time::NEVER)) {
+            Ok(has_input) => has_input,
+            Err(error) => {
+                // The tasks of the hosts notice that their processes are gone, and the run comes to its end.
+                self.error.get_or_insert(error);
+                self.tracer.kill_all();
+                self.processes.clear();
+                world.has_ready_tasks()
+            }
+        }
+    }
+
+    pub fn finish(self) -> Result<Outcome, TracedError> {
+        if let Some(error) = self.error {
+            return Err(error.into());
+        }
+        // Address randomization was never seen to change a run of a broker.
+        let leaks = self.tracer.leaks().keys().filter(|leak| **leak != Leak::RandomAddresses);
+        let host = self.first_failed.or_else(|| self.plan.cluster.hosts().into_iter().next()).unwrap_or_default();
+        Ok(Outcome {
+            leaks: leaks.map(Leak::to_string).collect(),
+            log: self.output.log(),
+            last_lines: self.output.last_lines(&host),
+        })
+    }
+
+    fn now(&self) -> Time {
+        Time::ZERO + self.tracer.now()
+    }
+
+    /// Returns whether an input has entered the world before `next`.
+    fn run_until(&mut self, world: &World, next: Time) -> io::Result<bool> {
+        let commands = std::mem::take(&mut lock(&self.nodes.state).commands);
+        for command in commands {
+            self.carry_out(command, world)?;
+        }
+        if world.has_ready_tasks() {
+            return Ok(true);
+        }
+        self.follow_hosts(world)?;
+        self.tracer.note_input();
+
+        // A relay may have begun to wait for a socket that is ready.
+        let mut has_output = self.nodes.relays.wakers.take_has_new_wait();
+        loop {
+            if has_output {
+                self.collect()?;
+            }
+            let at = self.now().max(world.now());
+            if at >= next {
+                return Ok(false);
+            }
+            if !self.pending.events.is_empty() || !self.pending.wakers.is_empty() {
+                self.deliver(world, at);
+                return Ok(true);
+            }
+            if self.processes.is_empty() && next == Time::NEVER {
+                return Ok(false);
+            }
+            has_output = self.tracer.run_until(next - Time::ZERO)?;
+        }
+    }
+
+    fn carry_out(&mut self, command: Command, world: &World) -> io::Result<()> {
+        match command {
+            Command::Start { host, events } if self.error.is_none() => {
+                let addresses = &self.nodes.relays.addresses;
+                let Launch { machine, mut command } =
+                    Launch::prepare(self.broker, self.plan, &self.folder, addresses, &host)?;
+                let (output, writer) = io::pipe()?;
+                rustix::io::ioctl_fionbio(&output, true)?;
+                let (job, _) = self.tracer.spawn_on(machine, command.stdout(writer.try_clone()?).stderr(writer))?;
+
+                let id = world.host(&host).expect("the host of a node");
+                let process = Process { job, id, events, output, is_paused: false, clock: ClockSetting::default() };
+                self.processes.insert(host, process);
+            }
+            Command::Start { .. } => {}
+            Command::Terminate { host } => {
+                if let Some(process) = self.processes.get(&host) {
+                    self.tracer.signal(process.job, Signal::Terminate)?;
+                }
+            }
+            Command::Kill { host } => {
+                if let Some(process) = self.processes.remove(&host) {
+                    self.tracer.signal(process.job, Signal::Kill)?;
+                }
+            }
+            Command::Wipe { host } => wipe(&self.folder.of_node(&host))?,
+        }
+        Ok(())
+    }
+
+    /// Gives each process the pause and the clocks of its host.
+    fn follow_hosts(&mut self, world: &World) -> io::Result<()> {
+        for process in self.processes.values_mut() {
+            let is_paused = world.is_paused(process.id);
+            if std::mem::replace(&mut process.is_paused, is_paused) != is_paused {
+                self.tracer.signal(process.job, if is_paused { Signal::Pause } else { Signal::Resume })?;
+            }
+
+            let clock = world.clock_error(process.id);
+            if std::mem::replace(&mut process.clock, clock) != clock {
+                let mut error = ClockError::default();
+                error.date_ahead_ns = clock.offset;
+                error.drift_ppm = clock.drift_ppm;
+                error.is_date_frozen = clock.frozen;
+                self.tracer.set_clock_error(process.job, error);
+            }
+        }
+        Ok(())
+    }
+
+    /// Looks at everything that the processes may have done.
+    fn collect(&mut self) -> io::Result<()> {
+        let now = self.now();
+        let exits = self.tracer.take_exits();
+        let mut requests = self.tracer.take_socket_requests();
+        for (host, process) in &mut self.processes {
+            let mut printed = Vec::new();
+            // The pipe does not block, so this ends with an error while it is open.
+            drop(process.output.read_to_end(&mut printed));
+            if !printed.is_empty() {
+                self.output.add(now, host, &printed);
+                self.tracer.note_input();
+            }
+
+            for request in requests.extract_if(.., |request| request.job() == process.job) {
+                self.pending.events.push((process.events.clone(), ProcessEvent::Socket(request)));
+            }
+            if let Some(exit) = exits.iter().find(|exit| exit.job == process.job) {
+                self.first_failed.get_or_insert_with(|| host.clone());
+                self.pending.events.push((process.events.clone(), ProcessEvent::Exited(exit.status)));
+            }
+        }
+
+        lock(&self.nodes.state).warnings.append(&mut self.output.warnings);
+        self.pending.wakers.extend(self.nodes.relays.wakers.take_ready()?);
+        Ok(())
+    }
+
+    fn deliver(&mut self, world: &World, at: Time) {
+        world.arrive(at, self.nodes.relays.checksum.load(Relaxed).into());
+        for (task, event) in self.pending.events.drain(..) {
+            // The host may have ended meanwhile.
+            drop(task.send(event));
+        }
+        for waker in self.pending.wakers.drain(..) {
+            waker.wake();
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! What a scenario can do if its nodes are traced programs, such as Apache Kafka.
+//!
+//! Nobody sees into such a node. Only its messages, its exit and what it prints are known.
+
+use crate::derived::hardware::disk_of;
+use crate::fault::{Action, FaultKind, FaultLine, TriggerEvent};
+use crate::model::Scenario;
+use crate::model::costs::Costs;
+use crate::model::shape::FuzzerKind;
+use crate::parse::reader::cluster::{BROKER, SKIPS_FAULTS};
+use crate::syntax::reach::ReachKind;
+
+/// Why a fault cannot apply to traced nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum UnsupportedFault {
+    #[error("its files are on the real disk, which cannot fail")]
+    Disk,
+    #[error("the steps inside it are not visible")]
+    Steps,
+    #[error("two of its processes cannot share a node id")]
+    Twin,
+    #[error("it has a fixed set of voters")]
+    Voters,
+    #[error("it starts with its own feature levels")]
+    Upgrade,
+    #[error("it runs without [security]")]
+    Security,
+    #[error("a run has only one broker program")]
+    Replacement,
+    #[error("its messages do not show the event `{0}` when it happens")]
+    Event(&'static str),
+}
+
+/// Whether the messages of a cluster show this event when it happens.
+pub const fn is_visible(kind: ReachKind) -> bool {
+    !matches!(kind, ReachKind::Probe(_) | ReachKind::IsrJoining | ReachKind::Compacted | ReachKind::Rebalancing)
+}
+
+fn check_kind(kind: FaultKind) -> Result<(), UnsupportedFault> {
+    use FaultKind as Kind;
+    match kind {
+        Kind::PowerOff | Kind::SlowDisk | Kind::StallDisk | Kind::DiskFull | Kind::FailDisk | Kind::BadStart => {
+            Err(UnsupportedFault::Disk)
+        }
+        Kind::ReadError | Kind::WriteError | Kind::FsyncError | Kind::FsyncLie | Kind::ShortWrite => {
+            Err(UnsupportedFault::Disk)
+        }
+        Kind::LostRename | Kind::BitRot | Kind::MisdirectedWrite | Kind::ZeroTail => Err(UnsupportedFault::Disk),
+        Kind::CrashAt => Err(UnsupportedFault::Steps),
+        Kind::Twin => Err(UnsupportedFault::Twin),
+        Kind::AddVoter | Kind::RemoveVoter | Kind::ReplaceVoter => Err(UnsupportedFault::Voters),
+        Kind::Upgrade => Err(UnsupportedFault::Upgrade),
+        Kind::ExpireCertificate | Kind::ChangePassword | Kind::Revoke => Err(UnsupportedFault::Security),
+        _ => Ok(()),
+    }
+}
+
+pub fn check_fault(line: &FaultLine) -> Result<(), UnsupportedFault> {
+    check_kind(line.action.kind())?;
+    if line.details.dir.is_some() || matches!(line.action, Action::Directory(_)) {
+        return Err(UnsupportedFault::Disk);
+    }
+    if line.details.to.is_some() {
+        return Err(UnsupportedFault::Replacement);
+    }
+    match line.on.as_ref().map(|trigger| &trigger.event.value) {
+        Some(TriggerEvent::Reached(event)) if !is_visible(event.kind) => {
+            Err(UnsupportedFault::Event(event.kind.word()))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Scenario {
+    /// The broker file of the nodes, unless they run Wavetank's broker inside the world.
+    pub fn traced_broker(&self) -> Option<String> {
+        let broker = self.extras.get(&BROKER, "");
+        (!broker.is_empty()).then_some(broker)
+    }
+
+    pub(crate) fn skips_unsupported_faults(&self) -> bool {
+        self.extras.get(&SKIPS_FAULTS, "")
+    }
+
+    /// Whether the nodes have Kafka's timers, which its compatibility mode imitates.
+    pub(crate) fn has_kafkas_timers(&self) -> bool {
+        self.cluster.conduct().is_kafka() || self.traced_broker().is_some()
+    }
+
+    /// Keeps a seed from choosing what traced nodes lack. `self` has the seed's themes, and `original` has none.
+    pub(crate) fn limit_choices_to_traced(&mut self, original: &Self) {
+        if original.security.is_none() {
+            self.security = None;
+            self.loads.retain(|load| load.fuzzer() != Some(FuzzerKind::Access));
+        }
+        if let Some(chaos) = &mut self.chaos {
+            chaos.menu.retain(|(kind, _)| check_kind(*kind).is_ok());
+        }
+        // That end freezes hosts by the state of their logs.
+        self.core_first = false;
+    }
+}
+
+/// Removes the faults that cannot apply, and returns their labels.
+pub fn remove_unsupported_faults(plan: &mut Scenario) -> Vec<String> {
+    plan.faults.extract_if(.., |line| check_fault(line).is_err()).map(|line| line.label).collect()
+}
+
+/// Removes the processors, drive queues and network cards. The work of a traced node has no price, so they would show
+/// a capacity that means nothing. The links and the time of an fsync stay.
+pub fn remove_machines(plan: &mut Scenario) {
+    let fsync_ns = disk_of(plan, "").sync.as_nanos() as u64;
+    plan.hardware.disk.fsync = Some(fsync_ns);
+    let between_racks = std::mem::take(&mut plan.hardware.costs.between_racks);
+    plan.hardware.costs = Costs { between_racks, ..Costs::default() };
+}

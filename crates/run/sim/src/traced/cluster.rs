@@ -1,0 +1,88 @@
+//! The traced nodes of a run, and what their messages have shown.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use history::hosts::host_of;
+use report::TracedBroker;
+use runtime::{Env, Observation, lock};
+use scenario::{Reach, ReachKind, Scenario, traced};
+use tokio::sync::Notify;
+use traced_nodes::{Broker, Nodes};
+use world::World;
+
+use super::polling;
+use super::replicas::Progress;
+use super::wire::Wire;
+
+/// Removes from a plan what traced nodes cannot do or show, and describes the broker for the result.
+pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
+    let mut described = TracedBroker::default();
+    described.name = broker.name();
+    described.kafka_version = broker.kafka_version();
+    described.java_version = broker.java_version();
+    described.skipped_faults = traced::remove_unsupported_faults(plan);
+    described.omissions.extend(broker.remove_unused_properties(plan).map(str::to_owned));
+    traced::remove_machines(plan);
+
+    // Rebalances are found afterwards, in the history.
+    let is_hidden = |goal: &mut Reach| !traced::is_visible(goal.kind) && goal.kind != ReachKind::Rebalancing;
+    let hidden = Vec::from_iter(plan.expect.reach.extract_if(.., is_hidden).map(|goal| goal.text.value));
+    if !hidden.is_empty() {
+        described.omissions.push(format!("not visible from outside, so not checked: {}", hidden.join(", ")));
+    }
+    described
+}
+
+/// Clones are handles of the same cluster.
+#[derive(Clone)]
+pub(crate) struct TracedCluster {
+    pub nodes: Nodes,
+    pub(super) wire: Arc<Mutex<Wire>>,
+    has_events: Arc<Notify>,
+}
+
+impl TracedCluster {
+    pub fn new(nodes: Nodes, scenario: &Scenario) -> Self {
+        Self { nodes, wire: Arc::new(Mutex::new(Wire::new(scenario))), has_events: Arc::default() }
+    }
+
+    /// How long a node may take to start.
+    pub const fn start_timeout(&self) -> Duration {
+        self.nodes.timeout()
+    }
+
+    /// Takes a fact of the world. Returns the log ends that it shows.
+    pub fn observe_fact(&self, fact: &world::FactEvent) -> Vec<Progress> {
+        let mut wire = lock(&self.wire);
+        wire.observe_fact(fact);
+        if !wire.events.is_empty() {
+            self.has_events.notify_one();
+        }
+        std::mem::take(&mut wire.replicas.progress)
+    }
+
+    /// Takes an event of a host.
+    pub fn observe_event(&self, host: &str, event: &world::Event) {
+        lock(&self.wire).observe_event(host, &event.what);
+        if event.what == Observation::DiskReplaced {
+            self.nodes.wipe(host);
+        }
+    }
+
+    /// Reports the events that the messages show, from now on. A subscriber of facts must not call the world itself.
+    pub fn start_reporting(&self, world: &World, env: &Env, scenario: &Scenario) {
+        let Self { wire, has_events, .. } = self.clone();
+        let world = world.clone();
+        env.spawn_detached("reporting", async move {
+            loop {
+                has_events.notified().await;
+                let events = std::mem::take(&mut lock(&wire).events);
+                for (node, what) in events {
+                    world.observe(world.host(&host_of(node)), what);
+                }
+            }
+        });
+        polling::start(env, scenario, &self.wire, &self.has_events);
+    }
+}

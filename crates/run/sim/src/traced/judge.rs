@@ -1,0 +1,99 @@
+//! Runs the black-box checks, with what the messages have shown.
+
+use cluster_checks::RunEnd;
+use cluster_checks::event::Stamped;
+use collections::StableSort;
+use history_checks::Findings;
+use load::record::{CheckedResponses, Recorder};
+use protocol::TopicPartition;
+use protocol::run_time::Time;
+use report::RunFindings;
+use report::measure::Logs;
+use runtime::observation::QuorumRole;
+use runtime::{Observation, lock};
+use scenario::{ReachKind, Scenario};
+use scenario_runner::Played;
+use scenario_runner::black_box::{self, Generation, SeenLogs};
+use traced_nodes::Warning;
+
+use super::cluster::TracedCluster;
+use crate::watch::Watch;
+
+/// What a run has left for its checks.
+pub(crate) struct BlackBoxRun<'a> {
+    pub scenario: &'a Scenario,
+    pub played: &'a Played,
+    pub recorder: &'a Recorder,
+    /// Whether the partitions were read back.
+    pub is_read: bool,
+}
+
+impl TracedCluster {
+    /// Adds the checks to `found`, and returns what was removed from the logs.
+    pub fn judge(&self, run: &BlackBoxRun<'_>, end: &mut RunEnd, watch: &mut Watch, found: &mut RunFindings) -> Logs {
+        let BlackBoxRun { scenario, played, recorder, is_read } = *run;
+        let seen_logs = self.add_log_facts(end);
+        add_rebalances(run, end, watch);
+        for Warning { at, host, text, .. } in self.nodes.take_warnings() {
+            watch.add_milestone(at, &host, Observation::Note { what: text });
+        }
+        number_milestones(&mut watch.milestones);
+
+        let history = end.black_box();
+        let mut findings = if is_read { history_checks::judge(&history) } else { Findings::default() };
+        if scenario.fuzzer().next().is_some() {
+            let CheckedResponses { counts, surprises, .. } = recorder.checked_responses();
+            let changes = black_box::cluster_changes(scenario, played, &times_of_changes(watch));
+            cluster_checks::check_from_outside(counts.iter().sum(), &surprises, &changes, &mut findings);
+        }
+        black_box::add_checks(found, scenario, &findings, &watch.milestones);
+
+        black_box::logs(&history, &seen_logs, &recorder.deleted_ns())
+    }
+
+    fn add_log_facts(&self, end: &mut RunEnd) -> SeenLogs {
+        let mut logs = SeenLogs::default();
+        for ((id, index), seen) in std::mem::take(&mut lock(&self.wire).replicas.partitions) {
+            let partition = TopicPartition::new(end.topics.checker_name(&seen.topic, id), index);
+            if !seen.lossy_elections.is_empty() {
+                end.set_lossy_elections(&partition, seen.lossy_elections);
+            }
+            logs.starts.insert(partition.clone(), seen.starts);
+            logs.new_epochs.insert(partition, seen.new_epochs);
+        }
+        logs
+    }
+}
+
+/// Adds the rebalances as the members saw them.
+fn add_rebalances(run: &BlackBoxRun<'_>, end: &RunEnd, watch: &mut Watch) {
+    let generations = black_box::find_generations(&end.history, run.scenario, &run.played.windows);
+    for ((group, generation), Generation { began, settled, members }) in generations {
+        watch.goals.hit(ReachKind::Rebalancing, None, began);
+        for (at, state) in [(began, "Rebalancing"), (settled, "Stable")] {
+            let partition = TopicPartition::new("", 0);
+            let what = Observation::GroupState { partition, group: group.into(), state, generation, members };
+            watch.add_milestone(at, "its members", what);
+        }
+    }
+}
+
+/// Sorts the added milestones in, and gives each the number of the event before it.
+fn number_milestones(milestones: &mut [Stamped]) {
+    milestones.stable_sort_by_key(|event| event.at_ns);
+    let mut last_id = 0;
+    for event in milestones {
+        last_id = last_id.max(event.id);
+        event.id = last_id;
+    }
+}
+
+/// When a broker was fenced or unfenced, or a partition or the quorum changed.
+fn times_of_changes(watch: &Watch) -> Vec<Time> {
+    let is_change = |event: &&Stamped| match &event.what {
+        Observation::PartitionCommitted { leader_epoch, .. } => leader_epoch.0 > 0,
+        Observation::QuorumState { role, .. } => *role == QuorumRole::Leader,
+        _ => false,
+    };
+    watch.milestones.iter().filter(is_change).chain(&watch.fencings).map(Stamped::at).collect()
+}
