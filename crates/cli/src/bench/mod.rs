@@ -25,6 +25,7 @@ use crate::shared::answers::batch;
 use crate::shared::error::CommandError;
 use crate::shared::estimate;
 use crate::shared::load::load;
+use crate::shared::other_broker;
 use crate::shared::terminal::Terminal;
 use arguments::{BenchArguments, Target};
 use real_runs::RealRuns;
@@ -52,6 +53,7 @@ fn read(
         sets.insert(0, local::ONE_MACHINE.to_owned());
     }
     let mut reading = load(file, &sets)?;
+    other_broker::refuse_for_capacity(&reading.scenario)?;
     if on.foreign().is_some() && reading.scenario.cluster.named_compatibility_mode().is_none() {
         sets.push("cluster.conduct=kafka".to_owned());
         reading = load(file, &sets)?;

@@ -25,6 +25,7 @@ use crate::grid::{output, runner, stored};
 use crate::shared::answers::batch;
 use crate::shared::error::CommandError;
 use crate::shared::load::load;
+use crate::shared::other_broker;
 use crate::shared::output::{publish, store};
 use crate::shared::terminal::Terminal;
 
@@ -42,6 +43,7 @@ pub fn report(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8,
         Setup { seeds: (1..=arguments.repeat).collect(), real: real_target(arguments)?, jobs: arguments.batch.jobs };
     let sets = [fit_default_scenario(arguments, &setup)?, arguments.sets.clone()].concat();
     let scenario = load(&arguments.file, &sets)?.scenario;
+    other_broker::refuse_for_capacity(&scenario)?;
     if !scenario.loads.iter().any(is_producer) || !scenario.swarm.is_empty() {
         return Err(CommandError::usage(
             "--report needs a scenario with a producer and without [swarm]; leave out FILE for the default",

@@ -30,6 +30,7 @@ use crate::shared::error::CommandError;
 use crate::shared::estimate::{self, seconds_per_run};
 use crate::shared::injected_bug::plant;
 use crate::shared::load::{load, load_again, simulation_options};
+use crate::shared::other_broker;
 use crate::shared::output::create_file;
 use crate::shared::reading::read_all;
 use crate::shared::run_report::{self, Printer};
@@ -89,6 +90,7 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> Result<u8, Comm
             if let Some((option, _)) = options.iter().find(|(_, is_given)| *is_given) {
                 return Err(CommandError::Usage(format!("`{option}` needs exactly one file and one seed")));
             }
+            other_broker::check_installed(&readings)?;
             several::run(arguments, &readings, &seeds, terminal)
         }
     }

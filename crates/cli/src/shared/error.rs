@@ -31,13 +31,20 @@ pub enum CommandError {
     Failed(io::Error),
 }
 
+impl From<RunError> for CommandError {
+    fn from(error: RunError) -> Self {
+        match error {
+            RunError::NeedsOwnBroker(_) | RunError::Traced(TracedError::BrokerFile(_)) => Self::usage(error),
+            RunError::Traced(_) => Self::Unfit(error.to_string()),
+            _ => Self::Failed(io::Error::other(error)),
+        }
+    }
+}
+
 impl From<PlayError> for CommandError {
     fn from(error: PlayError) -> Self {
         match error {
-            PlayError::Broker(why) => match *why {
-                RunError::NeedsOwnBroker(_) | RunError::Traced(TracedError::BrokerFile(_)) => Self::usage(why),
-                _ => Self::Unfit(why.to_string()),
-            },
+            PlayError::Broker(why) => Self::from(*why),
             _ => Self::Failed(io::Error::other(error)),
         }
     }

@@ -8,6 +8,7 @@ pub mod estimate;
 pub mod injected_bug;
 pub mod load;
 pub mod nightly;
+pub mod other_broker;
 pub mod output;
 pub mod reading;
 pub mod run_report;

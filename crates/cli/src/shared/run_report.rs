@@ -60,7 +60,7 @@ impl Printer<'_> {
             (false, _) => {
                 let mut document =
                     document(self.played, self.diagnosis, "-v and summary.txt have the full report", style);
-                let summary = summary(result, self.diagnosis, style, style.verbose && result.identity.real.is_none());
+                let summary = summary(result, self.diagnosis, style, style.verbose && !result.identity.is_black_box());
                 document.add(Block::lines(summary).only_in_report());
 
                 let closing_lines = self.links(Path::new(""), true).lines().count() + 1;

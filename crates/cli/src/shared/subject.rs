@@ -1,12 +1,11 @@
 //! Finds the run that a command such as `replay` or `shrink` works on. The user names the run by its folder, by its
 //! token, or by a scenario and a seed.
 
-use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use explain::journal::{Journal, run_name};
-use explain::played::{RecordedRun, RecordingOptions};
+use explain::played::{PlayError, RecordedRun, RecordingOptions};
 use local_machine::folder;
 use local_machine::program::build;
 use report::{command_options, shell_word};
@@ -215,19 +214,18 @@ impl Subject {
     }
 
     /// Repeats the run in this process. `recording` says which events are kept.
-    pub fn play(&self, recording: impl Into<RecordingOptions>) -> io::Result<RecordedRun> {
+    pub fn play(&self, recording: impl Into<RecordingOptions>) -> Result<RecordedRun, PlayError> {
         self.rerun(recording.into(), false)
     }
 
     /// Repeats the run in this process, and also records a transcript of its messages and log lines.
-    pub fn transcribe(&self, detail: Detail) -> io::Result<RecordedRun> {
+    pub fn transcribe(&self, detail: Detail) -> Result<RecordedRun, PlayError> {
         self.rerun(detail.into(), true)
     }
 
-    fn rerun(&self, recording: RecordingOptions, transcribes: bool) -> io::Result<RecordedRun> {
+    fn rerun(&self, recording: RecordingOptions, transcribes: bool) -> Result<RecordedRun, PlayError> {
         let options = simulation_options(&self.path, &self.sets, self.seed);
         RecordedRun::again(&self.plan, options, self.journal().as_ref(), recording, transcribes)
-            .map_err(io::Error::other)
     }
 
     /// Describes the mismatch if the repeated run has a different trace hash than the original run.

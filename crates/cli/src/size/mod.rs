@@ -33,6 +33,7 @@ use crate::shared::answers::cluster::{describe, describe_briefly};
 use crate::shared::error::CommandError;
 use crate::shared::estimate;
 use crate::shared::load::load;
+use crate::shared::other_broker;
 use crate::shared::terminal::Terminal;
 use arguments::SizeArguments;
 use obstacle::{Miss, Obstacle, VOTERS};
@@ -47,6 +48,7 @@ const CLIENTS_MAX: u32 = 1_000;
 pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let SizeArguments { file, sets, broker_down, max, batch, .. } = arguments;
     let scenario = batch::accept_scenario(load(file, sets)?, terminal);
+    other_broker::refuse_for_capacity(&scenario)?;
     refuse_unsizable(&scenario)?;
     let (subject, own) = Subject::of(arguments, &scenario)?;
     let key = subject.key();

@@ -18,6 +18,7 @@ use crate::seed_sweep::{announce_cost, empty_parts};
 use crate::shared::error::CommandError;
 use crate::shared::injected_bug::plant;
 use crate::shared::load::load;
+use crate::shared::other_broker;
 use crate::shared::reading::read_all;
 use crate::shared::terminal::Terminal;
 use arguments::{MessageFormat, SweepArguments};
@@ -43,6 +44,7 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8, 
     let Some(seeds) = seeds else { return Err(CommandError::usage("a sweep needs --seeds, like --seeds 100")) };
 
     let readings = read_all(load, files, sets, terminal)?;
+    other_broker::check_installed(&readings)?;
     let night = arguments.night.read(terminal)?;
     let night = night.as_ref();
     if arguments.corpus.is_some() {

@@ -20,6 +20,8 @@ const HOME: &str = "/wavetank";
 const KAFKA_HOME: &str = "/wavetank/kafka";
 const CACHE: &str = "/wavetank/cache";
 pub(crate) const ARCHIVE_FILE: &str = "classes.jsa";
+/// The node that the warm-up stops. Its first process writes the archive, which makes its start much slower.
+const WARM_UP_HOST: &str = "b1";
 /// These keep the user and the computer out of a JVM's run.
 pub(crate) const JAVA_OPTIONS: &str = "-XX:-UsePerfData -Djava.io.tmpdir=/wavetank -Duser.home=/wavetank";
 
@@ -100,11 +102,11 @@ impl Launch {
             machine.mounts.push(Mount::new("/etc/passwd", "/dev/null"));
 
             let mut options = JAVA_OPTIONS.to_owned();
-            if archive.is_written {
-                let option = format!("-XX:ArchiveClassesAtExit={CACHE}/{ARCHIVE_FILE}");
-                file.start = format!("JDK_JAVA_OPTIONS=\"$JDK_JAVA_OPTIONS {option}\"\n{}", file.start);
-            } else {
+            if !archive.is_written {
                 options += &format!(" -XX:SharedArchiveFile={CACHE}/{ARCHIVE_FILE}");
+            } else if must_format && host == WARM_UP_HOST {
+                let option = format!("-Xlog:cds*=off -XX:ArchiveClassesAtExit={CACHE}/{ARCHIVE_FILE}");
+                file.start = format!("JDK_JAVA_OPTIONS=\"$JDK_JAVA_OPTIONS {option}\"\n{}", file.start);
             }
             command.env_clear().current_dir(&real_home);
             command.env("JAVA_HOME", &kafka.java_home).env("KAFKA_HOME", KAFKA_HOME);

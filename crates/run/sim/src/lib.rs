@@ -166,6 +166,11 @@ pub fn run(
     }
 }
 
+/// Checks that this computer has what the broker file with this name needs.
+pub fn check_broker(name: &str) -> Result<(), RunError> {
+    Ok(Broker::find(name).map(drop)?)
+}
+
 /// Runs a scenario whose nodes are the program of a broker file.
 fn run_traced(
     scenario: &Scenario,

@@ -107,6 +107,9 @@ pub fn accept_scenario(reading: Reading, terminal: &mut Terminal) -> Scenario {
 /// Describes the assumptions behind a scenario's metrics: the compatibility mode, timeouts, hardware model and scaling.
 pub fn conditions(scenario: &Scenario) -> String {
     let timers = scenario.cluster.timers.word();
+    if let Some(broker) = scenario.traced_broker() {
+        return format!("{broker} with `{timers}` timeouts, checked from outside; latencies include no computing");
+    }
     let hardware = scenario.hardware.costs.title();
     let usage = Usage::of(scenario);
     let whose =

@@ -11,6 +11,7 @@ use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::values::keys_of_sets;
 use crate::shared::error::CommandError;
 use crate::shared::load;
+use crate::shared::other_broker;
 
 /// The cluster that `whatif` and `survive` test.
 #[derive(Args, Debug)]
@@ -134,6 +135,7 @@ impl ClusterArguments {
         if reading.scenario.cluster.named_compatibility_mode().is_none() {
             reading = read(&[sets, vec!["cluster.conduct=kafka".to_owned()]].concat())?;
         }
+        other_broker::check_installed(std::slice::from_ref(&reading))?;
         if !reading.scenario.swarm.is_empty() || reading.scenario.topics.is_empty() {
             return Err(CommandError::usage(
                 "this command needs a fixed cluster: a scenario with at least one topic and no [swarm] table",

@@ -33,6 +33,8 @@ mod study;
 mod support;
 mod sweeps;
 mod targets;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod traced;
 mod tutorial;
 mod waits;
 mod watch;

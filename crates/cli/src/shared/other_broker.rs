@@ -1,0 +1,26 @@
+//! What commands check before they start runs with another broker.
+
+use scenario::{Reading, Scenario};
+
+use crate::shared::error::CommandError;
+
+/// Fails at once if a broker cannot run here, rather than in the process of each seed.
+pub fn check_installed(readings: &[Reading]) -> Result<(), CommandError> {
+    let mut names = Vec::from_iter(readings.iter().filter_map(|reading| reading.scenario.traced_broker()));
+    names.dedup();
+    for name in names {
+        sim::check_broker(&name)?;
+    }
+    Ok(())
+}
+
+/// For the commands that measure a capacity.
+pub fn refuse_for_capacity(scenario: &Scenario) -> Result<(), CommandError> {
+    if scenario.traced_broker().is_some() {
+        return Err(CommandError::usage(
+            "another broker has no capacity in the simulation, because computing takes no simulated time\n  \
+             --profile kafka models Kafka's costs, and `simctl bench --on local --broker` measures them",
+        ));
+    }
+    Ok(())
+}
