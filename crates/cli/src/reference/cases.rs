@@ -37,7 +37,7 @@ pub fn page() -> String {
 const fn describe_incident(incident: Incident) -> &'static str {
     match incident {
         Incident::LostResponse => "The broker stores a batch, but the Produce response is lost.",
-        Incident::KilledAfterCommit => "The program is killed just after a commit.",
+        Incident::KilledAfterCommit => "The program is killed just after a commit, while its file writes are slow.",
         Incident::LostLeader => "A leader accepts records while it is cut off from its followers, and is then killed.",
         Incident::WritesFailThenKilled => "Only the program's writes fail, and then the program is killed.",
         Incident::Killed => "The program is killed and restarted.",
@@ -78,6 +78,12 @@ const fn describe_incident(incident: Incident) -> &'static str {
             "All brokers are down for half of `--budget` (at most 310 s), or until the program exits. The default \
              outlasts Java's `delivery.timeout.ms`. For librdkafka, use `--budget 11m`."
         }
+        Incident::DependencyResets => "Connections to supporting programs and to the HTTP endpoint are reset for 15 s.",
+        Incident::DependencyErrors => "The HTTP endpoint responds with 503 for 15 s.",
+        Incident::DependencyStalls => "Supporting programs and the HTTP endpoint do not respond for 35 s.",
+        Incident::DependencyRestarts => "Each supporting program in turn is killed, and restarted after 3 s.",
+        Incident::DependencyResetsThenKilled => "Those connections are reset, and then the program is killed.",
+        Incident::DependencyStallsThenKilled => "Those connections stall, and then the program is killed.",
     }
 }
 

@@ -9,6 +9,13 @@ const fn request(api: ApiKey, fault: RequestFault) -> Case {
 
 /// The most promising first. A program gets those that fit it.
 pub const CORE: &[Case] = &[
+    // A record is dropped when the database or an HTTP call fails.
+    Case::Incident(Incident::DependencyResets),
+    Case::Incident(Incident::DependencyErrors),
+    Case::Incident(Incident::DependencyStalls),
+    Case::Incident(Incident::DependencyRestarts),
+    Case::Incident(Incident::DependencyResetsThenKilled),
+    Case::Incident(Incident::DependencyStallsThenKilled),
     // Work is lost or repeated around a commit.
     Case::Incident(Incident::LostResponse),
     Case::Incident(Incident::KilledAfterCommit),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use program_host::DependencyFault;
 use protocol::ApiKey;
 use scenario::{Case, Incident, quoted};
 
@@ -10,6 +11,11 @@ use crate::script::{AWAIT_RESTART, Step, fault, keys, restarting, seconds, sleep
 
 /// Longer than the five minutes for which librdkafka tries to deliver a record.
 const MAX_OUTAGE: Duration = seconds(310);
+
+/// Outlasts a few retries with pauses between them.
+const DEPENDENCY_OUTAGE: Duration = seconds(15);
+/// Outlasts the 30 s that many clients wait for a response or a connection.
+const DEPENDENCY_STALL: Duration = seconds(35);
 
 /// Lets a fault strike all its messages until it is healed.
 const ALL: &str = r#"for = "10m""#;
@@ -70,6 +76,12 @@ pub const fn about(incident: Incident) -> &'static str {
         Incident::SilentBroker => "A broker is cut off from everyone, and its connections stay open",
         Incident::WritesFail => "The program's writes fail for 40 s",
         Incident::LongOutage => "All brokers are down for longer than clients retry",
+        Incident::DependencyResets => "Connections to the database or the endpoint are reset",
+        Incident::DependencyErrors => "The HTTP endpoint responds with 503",
+        Incident::DependencyStalls => "The database or the endpoint does not respond for 35 s",
+        Incident::DependencyRestarts => "The database is killed and restarted",
+        Incident::DependencyResetsThenKilled => "The program's dependencies fail, and then it is killed",
+        Incident::DependencyStallsThenKilled => "The program's dependencies stall, and then it is killed",
     }
 }
 
@@ -78,7 +90,12 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
     let link = format!("{} | {}", profile.instance(1), profile.all_brokers());
     let brokers: Vec<String> = profile.brokers.iter().map(|host| quoted(host)).collect();
     let brokers = brokers.join(", ");
-    let kill_all = Step::Fault(format!("kill = [{brokers}]"));
+    let kill_all = || {
+        // A pipeline gets no inputs during the outage, so it must hold outputs before.
+        let mut steps = Vec::from_iter(profile.input().and(refuse_writes(profile, ALL)));
+        steps.extend([sleep(1), Step::Fault(format!("kill = [{brokers}]"))]);
+        steps
+    };
     let main = profile.input().or(profile.output())?;
     let change = [Step::Fault(restarting("stop", &main.leader())), sleep(1), Step::AwaitWhole];
     let responses = format!("{} -> {}", profile.all_brokers(), profile.instance(1));
@@ -136,19 +153,14 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
             steps.extend([fault("reset_connections", &link), sleep(3)]);
             steps
         }
-        Incident::ClusterRestart => vec![kill_all, sleep(4)],
+        Incident::ClusterRestart => [kill_all(), vec![sleep(4)]].concat(),
         Incident::SilentBroker => vec![fault("isolate", &main.leader()), sleep(40), fault("reset_connections", &link)],
         // The isolation level of a share group is a property of the cluster, not of the program.
         Incident::AbortedInputs if profile.input().is_some() && !profile.has_share_group() => vec![sleep(5)],
         Incident::WritesFail => vec![refuse_writes(profile, ALL)?, Step::AwaitEffect, Step::AwaitStart(seconds(40))],
         // A job ends by itself.
         _ if profile.activity.is_job() => return None,
-        Incident::LongOutage => {
-            // A pipeline gets no inputs during the outage, so it must hold outputs before.
-            let mut steps = Vec::from_iter(refuse_writes(profile, ALL));
-            steps.extend([sleep(1), kill_all, Step::AwaitStartWithinPhase(MAX_OUTAGE)]);
-            steps
-        }
+        Incident::LongOutage => [kill_all(), vec![Step::AwaitStartWithinPhase(MAX_OUTAGE)]].concat(),
         Incident::RestartAtFailover if profile.input().is_some() => {
             let down = [fault("stop", &profile.instance(1)), sleep(2)];
             [&down[..], &change, &[Step::Heal, AWAIT_RESTART, sleep(1)], &change].concat()
@@ -165,16 +177,42 @@ fn of_instances(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
     // Two instances with one fixed id, or one store of offsets, would only get in each other's way.
     let is_single = profile.transacts() || profile.program.keeps_offsets_elsewhere;
     let can_share = profile.group().is_some_and(|it| profile.program.instances > 1 || !it.is_static && !is_single);
+    let beyond_commit = profile.commit_interval() + seconds(2);
     Some(match incident {
         Incident::Killed => vec![Step::Fault(kill), AWAIT_RESTART],
         Incident::Restarted => vec![Step::Fault(restarting("stop", &first)), AWAIT_RESTART],
         Incident::KilledAfterCommit if profile.activity.commit_interval_ms.is_some() => {
             let commit = keys("late_message", &profile.responses("{OffsetCommit, TxnOffsetCommit}"), r#"by = "1ms""#);
-            vec![Step::Fault(commit), Step::OnStrike(Duration::from_millis(50), kill), Step::AwaitEffect, AWAIT_RESTART]
+            vec![
+                // Computing takes no simulated time, so an effect in a file would always overtake the commit before it.
+                Step::Dependencies(DependencyFault::SlowFiles),
+                Step::Fault(commit),
+                Step::OnStrike(Duration::from_millis(50), kill),
+                Step::AwaitEffect,
+                Step::HealDependencies,
+                AWAIT_RESTART,
+            ]
         }
         Incident::WritesFailThenKilled => {
-            let beyond_commit = Step::Sleep(profile.commit_interval() + seconds(2));
-            vec![refuse_writes(profile, ALL)?, Step::AwaitEffect, beyond_commit, Step::Fault(kill)]
+            vec![refuse_writes(profile, ALL)?, Step::AwaitEffect, Step::Sleep(beyond_commit), Step::Fault(kill)]
+        }
+        Incident::DependencyErrors if profile.calls_endpoint() => {
+            disturb(profile, DependencyFault::Errors, [Step::AwaitStart(DEPENDENCY_OUTAGE)])?
+        }
+        Incident::DependencyResets => disturb(profile, DependencyFault::Resets, [Step::AwaitStart(DEPENDENCY_OUTAGE)])?,
+        Incident::DependencyStalls => disturb(profile, DependencyFault::Stalls, [Step::AwaitStart(DEPENDENCY_STALL)])?,
+        Incident::DependencyResetsThenKilled => {
+            disturb(profile, DependencyFault::Resets, [Step::Sleep(beyond_commit), Step::Fault(kill), sleep(1)])?
+        }
+        Incident::DependencyStallsThenKilled => {
+            disturb(profile, DependencyFault::Stalls, [Step::Sleep(beyond_commit), Step::Fault(kill), sleep(1)])?
+        }
+        Incident::DependencyRestarts if !profile.supporting.is_empty() => {
+            let mut steps = Vec::new();
+            for host in &profile.supporting {
+                steps.extend([fault("kill", host), sleep(3), Step::Heal, sleep(1), Step::AwaitWork]);
+            }
+            steps
         }
         Incident::LongPause if profile.group().is_some() => vec![fault("pause", &first), beyond_session],
         Incident::Zombie if can_share && profile.has_long_session() => {
@@ -205,6 +243,16 @@ fn of_instances(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
         }
         _ => return None,
     })
+}
+
+/// A fault of the program's dependencies, and the steps that follow its first effect. `None` without dependencies.
+fn disturb(profile: &Profile, fault: DependencyFault, then: impl IntoIterator<Item = Step>) -> Option<Vec<Step>> {
+    if !profile.has_dependencies() {
+        return None;
+    }
+    let mut steps = vec![Step::Dependencies(fault), Step::AwaitDisturbance];
+    steps.extend(then);
+    Some(steps)
 }
 
 fn awaits_acks(profile: &Profile) -> bool {

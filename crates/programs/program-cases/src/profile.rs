@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use protocol::ApiKey;
 use report::{Activity, ApiUsed, GroupProtocol, GroupUsed};
-use scenario::{Program, Scenario};
+use scenario::{Life, Program, Scenario};
 
 /// A case waits for a session timeout of at most this length.
 const MAX_AWAITED_SESSION: Duration = Duration::from_secs(10);
@@ -16,11 +16,15 @@ pub struct Profile {
     pub(crate) brokers: Vec<String>,
     /// Whether a load aborts transactions.
     pub(crate) has_aborted_inputs: bool,
+    /// The hosts of the supporting programs.
+    pub(crate) supporting: Vec<String>,
 }
 
 impl Profile {
     pub fn new(scenario: &Scenario, program: &Program, activity: Activity) -> Self {
+        let supporting = scenario.programs.iter().filter(|it| it.life == Life::Supporting);
         Self {
+            supporting: supporting.flat_map(Program::hosts).collect(),
             activity,
             program: program.clone(),
             brokers: scenario.cluster.broker_hosts(),
@@ -54,6 +58,15 @@ impl Profile {
 
     pub(crate) fn commit_interval(&self) -> Duration {
         Duration::from_millis(self.activity.commit_interval_ms.unwrap_or(0))
+    }
+
+    pub(crate) fn calls_endpoint(&self) -> bool {
+        self.program.effects.as_ref().is_some_and(|effects| effects.http.is_some())
+    }
+
+    /// Whether it may use a server that `simctl` has started. Other servers are never touched.
+    pub(crate) fn has_dependencies(&self) -> bool {
+        self.calls_endpoint() || !self.supporting.is_empty()
     }
 
     pub(crate) fn transacts(&self) -> bool {

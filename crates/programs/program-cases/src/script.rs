@@ -2,12 +2,20 @@
 
 use std::time::Duration;
 
+use program_host::DependencyFault;
+
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     /// Begins a fault with these keys.
     Fault(String),
     /// The same so long after the fault before it has struck a message.
     OnStrike(Duration, String),
+    /// Begins a fault of the first instance's dependencies.
+    Dependencies(DependencyFault),
+    /// Ends that fault, if there is one.
+    HealDependencies,
+    /// Waits until that fault has had an effect. The case has none without that.
+    AwaitDisturbance,
     /// Waits until the last fault has had an effect. The case has none without that.
     AwaitEffect,
     /// The same for a request that comes before the program works again, or never.
@@ -17,7 +25,7 @@ pub(crate) enum Step {
     AwaitStart(Duration),
     /// The same, at most for what is left of the phase.
     AwaitStartWithinPhase(Duration),
-    /// Ends the faults of the case.
+    /// Ends the other faults of the case.
     Heal,
     /// Waits until all brokers serve, and all replicas are in sync.
     AwaitWhole,

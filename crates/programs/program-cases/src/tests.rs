@@ -1,5 +1,6 @@
 //! Which cases fit, and what their trials ask for.
 
+use program_host::DependencyFault;
 use protocol::run_time::Time;
 use report::{Activity, CaseEnd};
 use scenario::{Case, Scenario};
@@ -49,6 +50,9 @@ struct Run {
 impl Observed for Run {
     fn hits(&self, _: &str) -> u64 {
         self.hits
+    }
+    fn is_disturbed(&self) -> bool {
+        self.hits > 0
     }
     fn is_cluster_whole(&self) -> bool {
         true
@@ -137,5 +141,31 @@ fn each_broker_stays_down_in_turn() {
     for (index, broker) in ["b1", "b2", "b3"].into_iter().enumerate() {
         assert!(matches!(&asked[2 * index], Next::Fault(keys) if keys.starts_with(&format!("kill = \"{broker}\""))));
         assert!(matches!(asked[2 * index + 1], Next::Heal(_)));
+    }
+}
+
+#[test]
+fn only_dependencies_that_simctl_has_started_fail_and_each_is_healed() {
+    let with = |keys: &str| {
+        let scenario = scenario::good(&format!("topics.in = {{}}\n{keys}"));
+        Profile::new(&scenario, &scenario.programs[0], pipeline().activity)
+    };
+    let outside = with("program.app.effects = { topic = 'in', match = 'key', rows = 'rows' }");
+    let endpoint = with("program.app.effects = { topic = 'in', match = 'key', http = '/' }");
+    let database = with("program.app = {}\nprogram.db.supporting = true");
+    for (name, fits) in [
+        ("dependency-resets", [false, true, true]),
+        ("dependency-stalls-then-killed", [false, true, true]),
+        ("dependency-errors", [false, true, false]),
+        ("dependency-restarts", [false, false, true]),
+    ] {
+        let case = Case::read(name).unwrap();
+        assert_eq!([&outside, &endpoint, &database].map(|profile| fitting(profile).contains(&case)), fits, "{name}");
+    }
+
+    for (hits, end) in [(1, CaseEnd::Recovered), (0, CaseEnd::NoEffect)] {
+        let asked = course(&database, Case::read("dependency-resets").unwrap(), &Run { hits, works: true });
+        assert_eq!(asked[..2], [Next::Dependencies(Some(DependencyFault::Resets)), Next::Dependencies(None)]);
+        assert_eq!(asked.last(), Some(&Next::Done(end)));
     }
 }

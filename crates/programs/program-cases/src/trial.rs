@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use program_host::DependencyFault;
 use protocol::run_time::Time;
 use report::CaseEnd;
 use scenario::{Case, Incident, ProgramState, quoted};
@@ -27,6 +28,8 @@ const COMMIT_INTERVAL_MAX: Duration = seconds(6);
 pub trait Observed {
     /// How often the fault with this label has had an effect.
     fn hits(&self, label: &str) -> u64;
+    /// Whether the present fault of the first instance's dependencies has had an effect.
+    fn is_disturbed(&self) -> bool;
     fn is_cluster_whole(&self) -> bool;
     /// Whether the brokers that run lead all partitions, and can commit records in them.
     fn does_cluster_serve(&self) -> bool;
@@ -45,6 +48,8 @@ pub enum Next {
     Fault(String),
     /// End the faults with these labels.
     Heal(Vec<String>),
+    /// Begin this fault of the first instance's dependencies, or end the present one.
+    Dependencies(Option<DependencyFault>),
     /// Tell the checker that the program has owed work since this time.
     Standstill(Time),
     Done(CaseEnd),
@@ -64,6 +69,7 @@ pub struct Trial {
     /// The number in the label of the first fault.
     first_number: usize,
     labels: Vec<String>,
+    has_dependency_fault: bool,
     end: CaseEnd,
 }
 
@@ -90,6 +96,7 @@ impl Trial {
             phase_end,
             first_number: faults + 1,
             labels: Vec::new(),
+            has_dependency_fault: false,
             end: CaseEnd::Recovered,
         })
     }
@@ -143,6 +150,16 @@ impl Trial {
                 return Some(self.begin(now, &format!(r#"on = "struck({before}) + {}ms", {keys}"#, delay.as_millis())));
             }
             Step::Heal => return Some(Next::Heal(self.labels.clone())),
+            Step::Dependencies(fault) => {
+                self.has_dependency_fault = true;
+                self.fault_at = now;
+                return Some(Next::Dependencies(Some(*fault)));
+            }
+            Step::HealDependencies => {
+                return std::mem::take(&mut self.has_dependency_fault).then_some(Next::Dependencies(None));
+            }
+            Step::AwaitDisturbance if run.is_disturbed() => {}
+            Step::AwaitDisturbance if self.is_late(now, RECOVERY) => self.give_up(),
             Step::Sleep(length) if waited >= *length => {}
             Step::AwaitEffect | Step::AwaitEffectOrWork if has_struck() => {}
             Step::AwaitEffect if self.is_late(now, NEXT_REQUEST + self.heartbeat_interval_max()) => self.give_up(),
@@ -202,4 +219,4 @@ impl Trial {
 }
 
 /// The last steps of each case.
-const CLOSING: [Step; 3] = [Step::Heal, Step::AwaitWhole, Step::AwaitWork];
+const CLOSING: [Step; 4] = [Step::HealDependencies, Step::Heal, Step::AwaitWhole, Step::AwaitWork];

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use world::{HostId, PortState, Time, World};
 
-use crate::interface::{Direction, Exit, Input, Output, Outside, Signal};
+use crate::interface::{DependencyFault, Direction, Exit, Input, Output, Outside, Signal};
 
 /// The state of a port may be out of date for so many ns.
 const PORTS_EVERY: u64 = 1_000_000;
@@ -46,6 +46,10 @@ pub enum BridgeEvent {
     Behind(u64),
     /// See [`Input::Http`].
     Http(Direction, String),
+    /// Its dependencies have this fault from now on, or none.
+    Dependencies(Option<DependencyFault>),
+    /// See [`Input::Busy`].
+    Busy,
 }
 
 /// A real connection that a relay is to carry.
@@ -79,6 +83,10 @@ pub(crate) struct Guest {
     pub ended: Option<Exit>,
     pub has_sent_request: bool,
     pub has_claimed: bool,
+    pub has_listened: bool,
+    pub dependency_fault: Option<DependencyFault>,
+    /// Whether that fault has had an effect.
+    pub is_disturbed: bool,
     /// How many of its processes have ended by themselves.
     pub exits: u32,
     pub ports: Vec<Port>,
@@ -192,6 +200,25 @@ impl Bridge {
         self.state().outputs.push(Output::Variable { name, value });
     }
 
+    /// Begins a fault of an instance's dependencies, or ends the present one.
+    pub fn set_dependency_fault(&self, now: Time, host: &str, fault: Option<DependencyFault>) {
+        let mut state = self.state();
+        let guest = state.guest(host);
+        if std::mem::replace(&mut guest.dependency_fault, fault) == fault {
+            return;
+        }
+        guest.is_disturbed = false;
+
+        state.now = now;
+        state.outputs.push(Output::Dependencies { host: host.to_owned(), fault });
+        state.note(host, BridgeEvent::Dependencies(fault));
+    }
+
+    /// Whether the present fault of an instance's dependencies has had an effect.
+    pub fn is_disturbed(&self, host: &str) -> bool {
+        self.state().guest(host).is_disturbed
+    }
+
     pub fn reply(&self, id: u64, text: String, is_last: bool) {
         self.state().outputs.push(Output::Reply { id, text, is_last });
     }
@@ -230,18 +257,27 @@ impl Bridge {
             return true;
         }
         let Some((at, input)) = is_paced.then(|| outside.wait(now, next)).flatten() else { return false };
-        let mut digest = SipHasher13::new();
-        input.hash(&mut digest);
-        world.arrive(at, digest.finish());
+        world.arrive(at, digest(&input));
         state.now = at;
         match input {
             Input::Command { .. } => self.commanded.notify_one(),
-            Input::Interrupted { .. } => self.bell.notify_one(),
+            Input::Interrupted { .. } | Input::Listening { .. } => self.bell.notify_one(),
             _ => {}
         }
         state.take(input);
         true
     }
+}
+
+/// What an input adds to the trace hash.
+fn digest(input: &Input) -> u64 {
+    let mut hasher = SipHasher13::new();
+    match input {
+        // The last lines are only quoted. They may contain what differs between equal runs, such as the run's id.
+        Input::Exited { host, start, exit, .. } => (host, start, exit).hash(&mut hasher),
+        _ => input.hash(&mut hasher),
+    }
+    hasher.finish()
 }
 
 impl State {
@@ -323,6 +359,9 @@ impl State {
                 }
                 self.note(&host, BridgeEvent::Exited { exit, was_asked, last_lines });
             }
+            Input::Listening { host } => _ = self.guests.entry(host).and_modify(|guest| guest.has_listened = true),
+            Input::Disturbed { host } => _ = self.guests.entry(host).and_modify(|guest| guest.is_disturbed = true),
+            Input::Busy { host } => self.note(&host, BridgeEvent::Busy),
             Input::Behind { ns } => self.note("", BridgeEvent::Behind(ns)),
             Input::Command { id, text } => match self.refusal.clone() {
                 Some(text) => self.outputs.push(Output::Reply { id, text, is_last: true }),

@@ -38,6 +38,8 @@ pub struct Status {
     pub has_sent_request: bool,
     /// Whether any of its processes has printed a line that `says` matches.
     pub has_claimed: bool,
+    /// Whether it is a supporting program, and has accepted connections.
+    pub has_listened: bool,
     /// How many of its processes have ended by themselves.
     pub exits: u32,
     /// How its last process ended, once no other follows on this start of its host.
@@ -58,6 +60,9 @@ impl Instance {
             ended: None,
             has_sent_request: false,
             has_claimed: false,
+            has_listened: false,
+            dependency_fault: None,
+            is_disturbed: false,
             exits: 0,
             ports: servers.iter().map(|&id| Port { server: world.name(id).to_string(), id, known: None }).collect(),
         };
@@ -73,6 +78,7 @@ impl Instance {
         self.with(|guest| Status {
             has_sent_request: guest.has_sent_request,
             has_claimed: guest.has_claimed,
+            has_listened: guest.has_listened,
             exits: guest.exits,
             ended: guest.ended.clone(),
         })

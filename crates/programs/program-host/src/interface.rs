@@ -52,6 +52,26 @@ pub enum Input {
     Interrupted { why: String },
     /// An HTTP request to or from an instance has succeeded. `text` is its body, or its URL path if it has no body.
     Http { host: String, direction: Direction, text: String },
+    /// A supporting program accepts connections.
+    Listening { host: String },
+    /// The present [`DependencyFault`] of an instance has had its first effect.
+    Disturbed { host: String },
+    /// A thread of an instance has run for a long time without waiting or writing.
+    Busy { host: String },
+}
+
+/// How the things that an instance uses beside Kafka fail: the HTTP endpoint, supporting programs and files.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum DependencyFault {
+    /// The endpoint responds with 503.
+    Errors,
+    /// Open and new connections are reset.
+    Resets,
+    /// Connections stay open, and carry nothing.
+    Stalls,
+    /// A write to a file comes late, as if the program had computed before it. This needs simulated time.
+    SlowFiles,
 }
 
 /// Whether something outside Kafka enters or leaves a program.
@@ -140,6 +160,11 @@ pub enum Output {
     Variable {
         name: &'static str,
         value: String,
+    },
+    /// From now on the dependencies of an instance have this fault, or none.
+    Dependencies {
+        host: String,
+        fault: Option<DependencyFault>,
     },
     /// The answer to a command, or a part of it.
     Reply {

@@ -22,7 +22,7 @@ mod response;
 pub use bridge::{Bridge, BridgeEvent, Note};
 pub use environment::{fill, number};
 pub use instance::{Instance, Status};
-pub use interface::{Direction, Exit, Input, Output, Outside, Signal};
+pub use interface::{DependencyFault, Direction, Exit, Input, Output, Outside, Signal};
 pub use journal::{JournalError, Recording, Replay, check_journal};
 pub use response::Response;
 pub use world::{PortState, Time};

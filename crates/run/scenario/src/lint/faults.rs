@@ -63,7 +63,7 @@ impl Lint<'_> {
                 Clients::All => self.scenario.client_hosts(),
                 Clients::Killable => self.scenario.mortal_hosts(),
                 Clients::Rollable => self.scenario.rollable_hosts(),
-                Clients::Services => self.scenario.service_hosts(),
+                Clients::Services => self.scenario.server_hosts(),
                 Clients::OnlyWorkloads => {
                     self.client(term, span);
                     continue;

@@ -4,9 +4,10 @@ use crate::derived::index::Index;
 use crate::derived::setup::setup;
 use crate::lint::context::Lint;
 use crate::model::case::Cases;
+use crate::model::program::{Life, Program};
 use crate::model::shape::RateSource;
 use crate::model::{Keys, Load, Phase, Work};
-use crate::syntax::diagnostic::{Spanned, code};
+use crate::syntax::diagnostic::{Spanned, Suggest, code};
 
 impl Lint<'_> {
     pub(super) fn check_programs(&mut self) {
@@ -30,12 +31,29 @@ impl Lint<'_> {
             for topic in program.copies.iter().flat_map(|copies| [&copies.from].into_iter().chain(copies.outputs())) {
                 self.topic_of_load(topic, &by_name);
             }
+            self.check_ports(program);
         }
         for phase in self.scenario.phases.iter().filter(|phase| phase.pacing.follows_program()) {
             self.phase_of_program(phase);
         }
         for load in &self.scenario.loads {
             self.load_of_program(load);
+        }
+    }
+
+    /// Checks that each `{port:NAME}` in a program's `env` names a supporting program.
+    fn check_ports(&mut self, program: &Program) {
+        let supporting = self.scenario.programs.iter().filter(|it| it.life == Life::Supporting);
+        let known = Vec::from_iter(supporting.map(|it| it.name.value.as_str()));
+        for rest in program.env.values().flat_map(|value| value.split("{port:").skip(1)) {
+            if let Some((name, _)) = rest.split_once('}')
+                && !known.contains(&name)
+            {
+                let span = self.find(&format!("{{port:{name}}}"));
+                self.problems
+                    .error(code::NO_SUCH_HOST, span, format!("there is no program `{name}` with `supporting = true`"))
+                    .suggest(name, "supporting programs", known.iter().copied());
+            }
         }
     }
 

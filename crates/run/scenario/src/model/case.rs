@@ -128,6 +128,12 @@ pub enum Incident {
     SilentBroker,
     WritesFail,
     LongOutage,
+    DependencyResets,
+    DependencyErrors,
+    DependencyStalls,
+    DependencyRestarts,
+    DependencyResetsThenKilled,
+    DependencyStallsThenKilled,
 }
 
 impl Incident {
@@ -165,6 +171,12 @@ impl Incident {
         ("silent-broker", Self::SilentBroker),
         ("writes-fail", Self::WritesFail),
         ("long-outage", Self::LongOutage),
+        ("dependency-resets", Self::DependencyResets),
+        ("dependency-errors", Self::DependencyErrors),
+        ("dependency-stalls", Self::DependencyStalls),
+        ("dependency-restarts", Self::DependencyRestarts),
+        ("dependency-resets-then-killed", Self::DependencyResetsThenKilled),
+        ("dependency-stalls-then-killed", Self::DependencyStallsThenKilled),
     ];
 }
 

@@ -306,7 +306,7 @@ impl Scenario {
         hosts
     }
 
-    /// The instances of the programs that are started again when they end.
+    /// The instances of the services under test.
     pub fn service_hosts(&self) -> Vec<String> {
         self.programs.iter().filter(|program| program.life == Life::Service).flat_map(Program::hosts).collect()
     }
@@ -321,7 +321,13 @@ impl Scenario {
     /// The hosts of the clients that can be killed and started again.
     pub fn mortal_hosts(&self) -> Vec<String> {
         let of_loads = self.hosts_of(|load| matches!(load.work, Work::Produce(_) | Work::Consume { .. }));
-        [of_loads, self.service_hosts()].concat()
+        [of_loads, self.server_hosts()].concat()
+    }
+
+    /// The instances of the programs that run throughout the phases: services, and supporting programs.
+    pub(crate) fn server_hosts(&self) -> Vec<String> {
+        let servers = self.programs.iter().filter(|program| matches!(program.life, Life::Service | Life::Supporting));
+        servers.flat_map(Program::hosts).collect()
     }
 
     /// The hosts of the clients that a rolling deployment can replace: members of groups, and services.

@@ -78,10 +78,12 @@ pub enum Life {
     AtEnd,
     /// `at_start = true`: a step that prepares the run. The others start when it has succeeded.
     AtStart,
+    /// `supporting = true`: a server that the others use, such as a database. It starts first and stops last.
+    Supporting,
 }
 
 impl Life {
-    /// Whether it runs during the phases.
+    /// Whether it is tested during the phases.
     pub const fn meets_faults(self) -> bool {
         matches!(self, Self::Service | Self::Once)
     }

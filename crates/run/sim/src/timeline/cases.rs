@@ -8,6 +8,7 @@ use collections::{SortedSet, StableSort};
 use history::hosts::host_of;
 use program_cases::{Needs, Next, Observed, Profile, Trial, fitting, needs};
 use program_checks::{Live, Traffic};
+use program_host::Bridge;
 use protocol::run_time::Time;
 use rand::RngExt;
 use report::{CaseEnd, CaseRow};
@@ -22,11 +23,17 @@ use crate::timeline::state::CasePhase;
 struct Moment<'m, 'a> {
     driver: &'m Driver<'a>,
     program: Live<'m>,
+    /// The host of the program's first instance.
+    host: &'m str,
 }
 
 impl Observed for Moment<'_, '_> {
     fn hits(&self, label: &str) -> u64 {
         self.driver.fault_status(label).map_or(0, |fault| fault.hits)
+    }
+
+    fn is_disturbed(&self) -> bool {
+        self.driver.bridge().is_some_and(|bridge| bridge.is_disturbed(self.host))
     }
 
     fn is_cluster_whole(&self) -> bool {
@@ -70,6 +77,10 @@ impl<'a> Driver<'a> {
         }
     }
 
+    fn bridge(&self) -> Option<&Bridge> {
+        self.queue.as_ref()?.bridge.as_ref()
+    }
+
     fn live<'t>(&self, traffic: &'t Traffic, program: &Program) -> Live<'t> {
         traffic.live(&program.name.value, self.world.now())
     }
@@ -95,6 +106,7 @@ impl<'a> Driver<'a> {
 
     async fn try_cases(&mut self, traffic: &Mutex<Traffic>, program: &Program, cases: &Cases, end: Time) -> bool {
         let name = &program.name.value;
+        let host = &format!("{name}-1");
         let mut phase = match self.cases.take() {
             Some(phase) => phase,
             None => CasePhase { waiting: self.order(cases, &self.profile(traffic, program)), trial: None },
@@ -115,7 +127,7 @@ impl<'a> Driver<'a> {
                 lock(traffic).cases(name).push(row);
                 continue;
             };
-            let next = trial.step(now, &Moment { driver: self, program: self.live(&lock(traffic), program) });
+            let next = trial.step(now, &Moment { driver: self, program: self.live(&lock(traffic), program), host });
             match next {
                 Next::Wait => {
                     if trial.skips_sessions() {
@@ -135,6 +147,11 @@ impl<'a> Driver<'a> {
                     }
                 },
                 Next::Heal(labels) => faults::heal_labels(self, &labels),
+                Next::Dependencies(fault) => {
+                    if let Some(bridge) = self.bridge() {
+                        bridge.set_dependency_fault(now, host, fault);
+                    }
+                }
                 Next::Standstill(since) => lock(traffic).note_standstill(name, since, now),
                 Next::Done(end) => {
                     lock(traffic).cases(name).last_mut().expect("the case has begun").end = end;

@@ -31,9 +31,11 @@ keys! {
     "at_start": boolean() => LIFE, default(false);
     /// A check that runs after the other programs have ended. Its exit code counts.
     "at_end": boolean() => LIFE, default(false);
+    /// A [server that the other programs use](docs/guides/effects.md#databases). It starts first and stops last.
+    "supporting": boolean() => LIFE, default(false);
     /// Additional environment variables. `{bootstrap}`, `{instance}` and `{dir}` stand for the brokers, the instance
     /// number and the run's empty folder, and `{broker}` for a single address. [Effects](docs/guides/effects.md) add
-    /// `{run}`, `{port}` and `{endpoint}`. Export secrets in the shell instead.
+    /// `{run}`, `{port}`, `{port:NAME}` and `{endpoint}`. Export secrets in the shell instead.
     "env": custom("table", |fields, _, cx| Some(env(fields, cx)), show_env) => field!(env);
     /// The program's consumer group, so that random faults can target its coordinator.
     "group": string().optional() => field!(group);
@@ -63,7 +65,8 @@ keys! {
     /// Patterns for the lines in which the program reports a record as stored or processed. The program must flush
     /// these lines.
     "says": nested(&SAYS, |fields, _, cx| SAYS.read_all(Says::default(), fields, cx)) => field!(says);
-    /// How long the phases wait for each instance's first request. With `once`, they do not wait by default.
+    /// How long the phases wait for each instance's first request. With `once`, they do not wait by default. With
+    /// `supporting`, how long the program may take to listen.
     "startup": duration() => field!(startup), default("30s"), always;
     /// How long the program may take to catch up after the faults. With `once`, `at_start` or `at_end`, how long it
     /// may take to exit.
@@ -123,7 +126,8 @@ const OUTPUT_TOPICS: Place<Copies, Vec<Spanned<String>>> = Place::Computed(
     },
 );
 
-const LIVES: [(&str, Life); 3] = [("once", Life::Once), ("at_start", Life::AtStart), ("at_end", Life::AtEnd)];
+const LIVES: [(&str, Life); 4] =
+    [("supporting", Life::Supporting), ("once", Life::Once), ("at_start", Life::AtStart), ("at_end", Life::AtEnd)];
 
 const LIFE: Place<Program, bool> = Place::Named(
     |program, key| Some(LIVES.contains(&(key, program.life))),
@@ -170,7 +174,12 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
     if maps_inputs(&program) && !fields.has("promise") {
         program.promises.push(Guarantee::AtLeastOnce);
     }
-    if (program.life != Life::Service || program.is_driver) && fields.valid("startup").is_none() {
+    if program.life == Life::Supporting && program.instances > 1 {
+        let advice = "add a table for each server";
+        cx.conflict(fields.place_of("instances")?, "a supporting program has one instance", advice);
+    }
+    let is_awaited = matches!(program.life, Life::Service | Life::Supporting) && !program.is_driver;
+    if !is_awaited && fields.valid("startup").is_none() {
         program.startup = 0;
     }
     Some(Program { name: name?, ..program })
