@@ -4,6 +4,7 @@ use collections::SortedMap;
 use history::Seconds;
 use history_checks::{StoryLine, Violation};
 use report::{AffectedInput, ProgramRow};
+use wording::counted;
 
 use crate::view::ProgramView;
 
@@ -34,6 +35,8 @@ pub(crate) struct Findings {
     pub was_machine_busy: bool,
     /// Whether the cluster has lost its records. Then nothing else is checked.
     pub blames_cluster: bool,
+    /// How many of the inputs that the program has finished have no effect yet.
+    pub missing_effects: usize,
 }
 
 impl Findings {
@@ -82,6 +85,17 @@ impl Findings {
             self.obstacles.push(why.clone());
         }
         self.entries.entry(slug).or_default().why_idle.get_or_insert(why);
+    }
+
+    /// Notes finished inputs without an effect. Returns whether they are lost, rather than possibly late.
+    pub fn confirm_missing(&mut self, view: ProgramView<'_>, slug: &'static str, missing: usize) -> bool {
+        self.missing_effects += missing;
+        if missing > 0 && view.late_programs.iter().any(|name| name == view.name()) {
+            let why = format!("{} was still {} behind; raise `patience`", view.name(), counted(missing, "effect"));
+            self.mark_inconclusive(slug, why);
+            return false;
+        }
+        true
     }
 
     pub fn warn(&mut self, text: String) {

@@ -33,7 +33,7 @@ pub use progress::Standing;
 pub use progress::watched::Wait;
 pub use recovery::recovery;
 pub use subject::Subject;
-pub use verdict::{Verdict, judge};
+pub use verdict::{Verdict, count_missing_effects, judge};
 pub use view::Ending;
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ pub struct Live<'a> {
 }
 
 impl Traffic {
-    fn index_of(&self, name: &str) -> usize {
+    pub(crate) fn index_of(&self, name: &str) -> usize {
         self.instances.programs.iter().position(|it| it.subject.name == name).expect("the program is followed")
     }
 
@@ -157,7 +157,8 @@ impl<'a> Live<'a> {
     }
 
     /// Whether it has read on in each of its partitions, has written, and `with_commit` has moved an offset, as far as
-    /// it does these things.
+    /// it does these things. Reading alone is no work if the program also commits or has effects, because clients
+    /// prefetch.
     pub fn has_worked_since(self, since: Time, with_commit: bool) -> bool {
         let view = self.view;
         let mut has_read = false;
@@ -170,11 +171,17 @@ impl<'a> Live<'a> {
         }
         let must_read = self.inputs().next().is_some() || view.subject().pipeline.is_some();
         let must_write = !must_read || view.subject().pipeline.is_some();
-        let mut committing = view.groups.of(view.index).filter(|(_, group)| group.commits != Commits::Never).peekable();
-        let must_commit = with_commit && must_read && committing.peek().is_some();
-        (has_read || !must_read)
-            && (!must_write || self.has_written_since(since, with_commit))
-            && (!must_commit || committing.any(|(_, group)| group.advances.last() > Some(&since)))
+        if must_read && !has_read || must_write && !self.has_written_since(since, with_commit) {
+            return false;
+        }
+
+        let committing = view.groups.of(view.index).filter(|(_, group)| group.commits != Commits::Never);
+        let committed_at = committing.map(|(_, group)| group.advances.last().copied()).max();
+        let worked_at = match committed_at {
+            Some(at) if with_commit => return !must_read || at > Some(since),
+            _ => committed_at.flatten().max(view.last_effect_at()),
+        };
+        !must_read || worked_at.is_none_or(|at| at > since)
     }
 
     fn has_written_since(self, since: Time, with_commit: bool) -> bool {

@@ -87,6 +87,15 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
     Verdict { findings: by_check, programs, obstacles, was_machine_busy }
 }
 
+/// How many inputs this program has finished without an effect so far. It may have saved them for later.
+pub fn count_missing_effects(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>, name: &str) -> usize {
+    let outcomes: Vec<_> = traffic.logs.all.iter().map(Log::outcomes).collect();
+    let view = ProgramView { traffic, ending, outcomes: &outcomes, index: traffic.index_of(name) };
+    let mut findings = Findings::default();
+    checks(view, &mut findings, standing);
+    findings.missing_effects
+}
+
 /// A check at the end may look elsewhere, and a test suite may use only clients that it has added.
 fn unconnected(traffic: &Traffic, ending: Ending<'_>) -> Vec<String> {
     let programs = &traffic.instances.programs;

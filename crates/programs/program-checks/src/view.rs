@@ -5,6 +5,7 @@ use std::time::Duration;
 use collections::{SortedMap, StableSort};
 use history::Keep;
 use history_checks::StoryLine;
+use program_host::Direction;
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use report::GroupProtocol;
@@ -139,6 +140,20 @@ impl<'a> ProgramView<'a> {
             }
         }
         story
+    }
+
+    /// When the program last had a visible effect: a stored record, a printed claim or an HTTP call.
+    pub fn last_effect_at(self) -> Option<Time> {
+        let program = self.program();
+        let stored_at = self.own_sends().rev().find_map(Send::done_at);
+        let call = program.http.iter().rfind(|(direction, _)| *direction == Direction::Effect);
+        stored_at.max(program.said.last().map(|said| said.at)).max(call.map(|(_, call)| call.at))
+    }
+
+    /// Whether an input was written before the run began to wait for missing effects. Another program may keep writing
+    /// inputs, and the latest of those may be in progress when the programs are stopped.
+    pub fn is_due(self, input: &StoredRecord<'_>) -> bool {
+        self.catch_up.as_ref().is_none_or(|catch_up| input.write.at <= catch_up.end)
     }
 
     /// Whether committed offsets do not say how far it has come.

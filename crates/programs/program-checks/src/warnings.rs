@@ -42,7 +42,8 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
         findings.warn(text);
     }
     let program = view.program();
-    let crashes = || program.exits.iter().filter(|exit| !exit.is_success && program.subject.life == Life::Service);
+    let is_server = matches!(program.subject.life, Life::Service | Life::Supporting);
+    let crashes = || program.exits.iter().filter(|exit| !exit.is_success && is_server);
     for case in program.cases.iter().filter(|case| case.end == CaseEnd::Restarted) {
         findings.warn(format!("after {} the program neither made progress nor exited, so it was restarted", case.name));
     }

@@ -266,7 +266,8 @@ pub fn limit_with_programs(scenario: &Scenario) -> Duration {
     let phases = Duration::from_nanos(scenario.phase_starts().pop().unwrap_or(0));
     let mut limit = Duration::from_secs(120) + phases;
     for program in &scenario.programs {
-        limit += Duration::from_nanos(program.startup) + Duration::from_nanos(program.patience);
+        // A program gets its patience to catch up, and again for missing effects.
+        limit += Duration::from_nanos(program.startup) + 2 * Duration::from_nanos(program.patience);
     }
     limit
 }

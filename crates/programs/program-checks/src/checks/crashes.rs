@@ -26,6 +26,8 @@ const SLUG: &str = "crashed";
 const MIN_RETRY_PERIOD: Duration = Duration::from_secs(10);
 /// A fault within this time after a request may have prevented the response. A Fetch usually waits for 500 ms.
 const RESPONSE_WINDOW: Duration = Duration::from_millis(600);
+/// A process may exit for this long after a dependency began to fail, whatever Kafka did meanwhile.
+const DEPENDENCY_WINDOW: Duration = Duration::from_secs(40);
 
 /// A retriable error or a missing response, from which a process did not recover.
 struct RetriableProblem {
@@ -49,6 +51,10 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     for (exit, process) in program.exits.iter().zip(&program.exited).filter(|(exit, _)| !exit.is_success) {
         let at = Time(exit.at_ns);
         let Some(requests) = view.instances.requests.get(process) else { continue };
+        if view.instances.dependency_failures.iter().any(|failure| (at - DEPENDENCY_WINDOW..=at).contains(failure)) {
+            continue;
+        }
+
         let problem = match requests.working_since {
             Some(since) => find_recent_problem(view, requests, since.max(at - MIN_RETRY_PERIOD)..at),
             None => find_problem_at_startup(view, *process, requests, at),

@@ -18,7 +18,7 @@ const SLUG: &str = "exit-code";
 const SHOWN_OUTPUT_LINES: usize = 8;
 
 pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
-    if matches!(view.subject().life, Life::Service | Life::AtStart) || view.instances.is_lister(view.name()) {
+    if !matches!(view.subject().life, Life::Once | Life::AtEnd) || view.instances.is_lister(view.name()) {
         return;
     }
     for instance in view.instances.of(view.index) {

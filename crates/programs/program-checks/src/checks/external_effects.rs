@@ -23,8 +23,8 @@ history_checks::rules! {
         "Accept a record only after it is processed; by default the next poll accepts it. Flush each printed line.",
         tags: [DataLoss];
     NO_EFFECT = "input-lost/no-effect",
-        "Commit or accept a record only after its effect is durable; auto-commit does not wait for that. If the \
-         program drops inputs on purpose, set `filters = true`.", tags: [DataLoss];
+        "Commit or accept a record only after its effect is durable; auto-commit does not wait for that. Retry an \
+         effect that fails, or exit. If the program drops inputs on purpose, set `filters = true`.", tags: [DataLoss];
 }
 
 /// The evidence that a program has finished processing a record.
@@ -64,7 +64,11 @@ impl Input<'_> {
                 story
             }
             Completion::Accept(accepted) => accepted.story(view, &format!("no {noun} mentions the record")),
-            Completion::Passed => vec![line(self.at(), "", format!("the input is written; no {noun} mentions it"))],
+            Completion::Passed => {
+                let mut story = vec![line(self.at(), "", format!("the input is written; no {noun} mentions it"))];
+                story.extend(positions::restart_around(view, &self.record));
+                story
+            }
         }
     }
 }
@@ -98,12 +102,14 @@ pub(crate) fn judge<'a>(
         let slug = items.slug();
         let has_own_offsets = view.keeps_offsets_elsewhere() && (items.declared.is_some() || readings.is_empty());
         if let Some(defect) = &items.defect {
+            // A program may lock its database while it runs, so any row may be missing.
+            findings.missing_effects += usize::from(items.medium == Medium::Rows);
             findings.mark_inconclusive(slug, defect.clone());
         } else if has_own_offsets && !has_caught_up {
             findings.mark_inconclusive(slug, format!("{} commits no offsets, and had not caught up", view.name()));
         } else {
             let effects = Effects::new(items);
-            let inputs = if has_own_offsets { effects.passed() } else { effects.committed(readings, accepted) };
+            let inputs = if has_own_offsets { effects.passed(findings) } else { effects.committed(readings, accepted) };
             effects.check(findings, inputs);
         }
     }
@@ -145,14 +151,20 @@ impl<'a> Effects<'a> {
 
     /// The finished records of a program that stores its own offsets: in each partition, those between the first and
     /// the last record that had an effect.
-    fn passed(&self) -> Inputs<'a> {
+    fn passed(&self, findings: &mut Findings) -> Inputs<'a> {
         let view = self.items.view;
         let mut inputs = Inputs::new();
         for (log, _) in view.traffic.fetches.of(view.index).filter(|(log, _)| !view.has_lost(*log)) {
             let mut records =
                 Vec::from_iter(positions::retained(view, log).skip_while(|it| self.name_of(it).is_none()));
-            records.truncate(records.iter().rposition(|it| self.name_of(it).is_some()).map_or(0, |last| last + 1));
-            records.retain(|record| record.write.at < positions::due_before(view, log));
+            let end = records.iter().rposition(|it| self.name_of(it).is_some()).map_or(0, |last| last + 1);
+            let mut tail = records.split_off(end);
+            for part in [&mut records, &mut tail] {
+                part.retain(|record| record.write.at < positions::due_before(view, log));
+            }
+            if self.covers(view.logs[log].topic()) {
+                positions::check_tail(view, findings, &tail);
+            }
 
             let records = records.into_iter().map(|record| Input { settled: Completion::Passed, record });
             inputs.entry(("", view.traffic.logs[log].topic())).or_default().extend(records);
@@ -183,6 +195,7 @@ impl<'a> Effects<'a> {
         {
             findings.unchecked(items.slug(), items.why_unmatched());
         } else {
+            findings.missing_effects += inputs.len();
             findings.mark_inconclusive(items.slug(), items.why_unmatched());
         }
     }
@@ -240,28 +253,55 @@ impl<'a> Effects<'a> {
             Some(Name::Text(_)) => view.records[record.id].value.is_some(),
             _ => true,
         };
+        let dead_letters = find_dead_letters(view);
         let mut names = SortedSet::new();
+        let mut excused = 0;
         let mut checked = 0;
         let mut lost = Vec::new();
         for input in inputs {
             if let Some(name) = self.name_of(&input.record) {
                 checked += 1;
                 names.insert(name);
+            } else if view.records[input.record.id].value.is_some_and(|value| dead_letters.contains(&value)) {
+                excused += 1;
+                findings.count("inputs that went to a dead letter topic", 1);
+            } else if !view.is_due(&input.record) {
+                excused += 1;
             } else if can_be_named(&input.record) {
                 checked += 1;
                 lost.push(input);
             }
         }
 
-        if items.declared.is_some() && names.len() + lost.len() < inputs.len() {
+        if items.declared.is_some() && names.len() + lost.len() + excused < inputs.len() {
             findings.unchecked(items.slug(), "inputs whose `match` value is missing or not unique");
         }
         if items.has_guarantees() && view.subject().filters {
             return findings.count("inputs without an effect", lost.len());
         }
-        findings.count_checked(items.slug(), checked);
-        report_loss(items, findings, &lost, checked);
+        if findings.confirm_missing(view, items.slug(), lost.len()) {
+            findings.count_checked(items.slug(), checked);
+            report_loss(items, findings, &lost, checked);
+        }
     }
+}
+
+/// The digests of the values that the program has stored in dead letter topics. Those are the topics to which it wrote
+/// nothing before a dependency failed.
+fn find_dead_letters(view: ProgramView<'_>) -> SortedSet<u64> {
+    let mut values = SortedSet::new();
+    let Some(failed_at) = view.instances.dependency_failures.first() else { return values };
+
+    let mut usual_topics = SortedSet::new();
+    for send in view.own_sends() {
+        let topic = view.traffic.logs[send.log].topic();
+        if send.at < *failed_at {
+            usual_topics.insert(topic);
+        } else if !usual_topics.contains(topic) && view.write_of(send).is_some_and(|(_, it)| it.is_visible()) {
+            values.extend(send.records.clone().filter_map(|id| view.records[id].value));
+        }
+    }
+    values
 }
 
 fn report_loss(items: &Items<'_>, findings: &mut Findings, lost: &[&Input<'_>], checked: usize) {

@@ -65,6 +65,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
         match outputs.iter().find(|(_, output)| matches!(output.outcome, BatchOutcome::Visible(_) | BatchOutcome::Open))
         {
             None if reading.passing(input.offset).at >= in_transit_since => in_transit += 1,
+            None if !view.is_due(input) => checked -= 1,
             None => lost.push((reading, input)),
             Some(_) if inputs_per_identity[&identity] > 1 => with_shared_identity += 1,
             Some(_) if has_intermediate_topics => {}
@@ -91,6 +92,9 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     checked -= in_transit;
     if view.subject().filters {
         return findings.count("inputs without an output", lost.len());
+    }
+    if !findings.confirm_missing(view, SLUG, lost.len()) {
+        return;
     }
     findings.count_checked(SLUG, checked);
 

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
+use history_checks::StoryLine;
 use protocol::run_time::Time;
+use wording::counted;
 
 use crate::checks::copies::Copies;
 use crate::findings::Findings;
@@ -15,13 +17,16 @@ use crate::words::{Evidence, line, share};
 history_checks::rules! {
     pub(crate) EARLY_POSITION = "input-lost/early-position",
         "Store a position only after all earlier outputs are acknowledged, and resume from that position after a \
-         restart.", tags: [DataLoss];
+         restart. A consumer that has no group, or a new one at each start, resumes at `auto.offset.reset`.", tags: [DataLoss];
 }
 
 const SLUG: &str = "input-lost";
 
 /// A program that has fetched all inputs, and has then sent nothing for this long, is considered finished.
 pub(crate) const QUIET: Duration = Duration::from_secs(3);
+
+/// A program may hold the inputs of this long a time in an unfinished batch.
+const MAX_BATCH_SPAN: Duration = Duration::from_secs(10);
 
 /// The records that neither retention nor compaction can have removed before the program read them.
 pub(crate) fn retained(view: ProgramView<'_>, log: LogId) -> impl Iterator<Item = StoredRecord<'_>> {
@@ -57,6 +62,38 @@ pub(crate) fn has_reached(view: ProgramView<'_>, since: Time) -> bool {
     output.is_some() && recent.iter().any(|id| view.records.identity(&pipeline.from, &pipeline.by, *id) == output)
 }
 
+/// `tail` has the inputs of a partition after the last one with an effect. They are not lost, because nothing says that
+/// the program has finished them. But a client fetches even if its program has stopped working, so a long tail cannot
+/// pass.
+pub(crate) fn check_tail(view: ProgramView<'_>, findings: &mut Findings, tail: &[StoredRecord<'_>]) {
+    let (Some(first), Some(last)) = (tail.first(), tail.last()) else { return };
+    if last.write.at - first.write.at <= MAX_BATCH_SPAN || view.subject().filters {
+        return;
+    }
+
+    findings.missing_effects += tail.len();
+    let why = format!(
+        "{} has fetched {} from {} on, but none had an effect; it may have stalled",
+        view.name(),
+        counted(tail.len(), "input"),
+        view.place(first)
+    );
+    findings.mark_inconclusive("stalled", why);
+}
+
+/// The lines of a failure timeline for the end of the last process that read up to an input, and for the next process
+/// if it resumed above that input.
+pub(crate) fn restart_around(view: ProgramView<'_>, input: &StoredRecord<'_>) -> Vec<StoryLine> {
+    let Some(fetched) = view.fetched(input.log) else { return Vec::new() };
+    let Some(before) = fetched.stretches.iter().rfind(|it| it.offsets.start <= input.offset) else { return Vec::new() };
+    let next = fetched.stretches.iter().find(|it| it.at > before.at && it.by != before.by);
+    let Some(next) = next else { return Vec::new() };
+
+    let mut story = Vec::from_iter(view.instances.end_of(before.by));
+    story.push(view.by(next.at, next.by, format!("resumes at {}", next.offsets.start)));
+    story
+}
+
 /// Reports the inputs without an output that lie between two inputs with outputs. Inputs before a partition's first
 /// output are ignored, because the program may start at any offset.
 pub(crate) fn judge(copies: &Copies<'_>, findings: &mut Findings, has_caught_up: bool) {
@@ -84,10 +121,14 @@ pub(crate) fn judge(copies: &Copies<'_>, findings: &mut Findings, has_caught_up:
                 passed_over.push(input);
             }
         }
+        check_tail(view, findings, &passed_over.unwrap_or_default());
     }
 
     if view.subject().filters {
         return findings.count("inputs without an output", lost.len());
+    }
+    if !findings.confirm_missing(view, SLUG, lost.len()) {
+        return;
     }
     findings.count_checked(SLUG, checked);
     if checked == 0 {
@@ -100,9 +141,11 @@ pub(crate) fn judge(copies: &Copies<'_>, findings: &mut Findings, has_caught_up:
     let Some((input, next)) = lost.iter().min_by_key(|(input, _)| input.write.at) else { return };
     let claim =
         format!("{} lost {}, the first is {}", view.name(), share(lost.len(), checked, "input"), view.place(input));
-    let story = view.with_incidents(vec![
+    let mut story = vec![
         line(input.write.at, "", "the input is written; it never gets an output"),
         line(next.write.at, view.name(), format!("writes {} for a later input of that partition", view.place(next))),
-    ]);
+    ];
+    story.extend(restart_around(view, input));
+    let story = view.with_incidents(story);
     findings.report(SLUG, Evidence { claim, count: lost.len(), at: next.write.at, story }.fix(EARLY_POSITION));
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use collections::{SortedMap, SortedSet};
 use history::exchanges::LoadExchanges;
 use history_checks::StoryLine;
-use program_host::{BridgeEvent, Direction, Exit};
+use program_host::{BridgeEvent, DependencyFault, Direction, Exit};
 use protocol::run_time::Time;
 use protocol::{ApiKey, Str};
 use report::{CaseRow, ProcessExit};
@@ -101,6 +101,10 @@ pub(crate) struct Instances {
     ends: SortedMap<Process, usize>,
     /// When the world was behind the wall clock, and by how much.
     pub behind: Vec<(Time, Duration)>,
+    /// When a dependency began to fail.
+    pub dependency_failures: Vec<Time>,
+    /// The processes in which a busy loop was seen.
+    pub busy: SortedSet<Process>,
 }
 
 /// Whether an incident happened on a host, or names it.
@@ -208,14 +212,38 @@ impl Instances {
         self.behind.iter().filter(|(at, _)| (from..=to).contains(at)).map(|(_, delay)| delay).sum()
     }
 
+    fn note_dependencies(&mut self, at: Time, host: &str, fault: Option<DependencyFault>) {
+        let text = match fault {
+            Some(DependencyFault::Errors) => "gets 503 from the endpoint from now on",
+            Some(DependencyFault::Resets) => "has its connections to dependencies reset from now on",
+            Some(DependencyFault::Stalls) => "gets no responses from its dependencies from now on",
+            _ => return,
+        };
+        self.dependency_failures.push(at);
+        self.incidents.push(line(at, host, text));
+    }
+
     pub fn note(&mut self, at: Time, host: &str, what: &BridgeEvent) {
         if let BridgeEvent::Behind(ns) = what {
             self.behind.push((at, Duration::from_nanos(*ns)));
         }
         let Some(by) = self.on(host) else { return };
         let program = &mut self.programs[by.program];
+        let has_ended = matches!(what, BridgeEvent::Exited { .. });
+        if has_ended && program.subject.life == Life::Supporting {
+            self.dependency_failures.push(at);
+        }
+
         match what {
+            BridgeEvent::Dependencies(fault) => self.note_dependencies(at, host, *fault),
+            BridgeEvent::Busy => _ = self.busy.insert(by),
             BridgeEvent::Started => {
+                // Each listing of rows replaces the one before it.
+                if program.subject.life == Life::AtEnd {
+                    program.said.retain(|said| said.by.instance != by.instance);
+                    program.exits.retain(|exit| exit.host != host);
+                    program.exited.retain(|process| process.instance != by.instance);
+                }
                 self.all[by.instance].exit = None;
                 self.all[by.instance].started_at = at;
                 self.advance_process(host);
@@ -235,8 +263,10 @@ impl Instances {
                     row.last_lines = last_lines.clone();
                     program.exits.push(row);
                     program.exited.push(by);
-                    self.incidents.push(line(at, host, shown(&exit.to_string())));
-                    self.note_cause_of_end(host);
+                    if program.subject.life.meets_faults() || program.subject.life == Life::Supporting {
+                        self.incidents.push(line(at, host, shown(&exit.to_string())));
+                        self.note_cause_of_end(host);
+                    }
                 } else if let Exit::Signal(signal @ (SIGABRT | SIGSEGV)) = exit {
                     program.crashes_at_stop.insert(*signal);
                 }

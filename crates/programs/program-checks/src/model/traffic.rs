@@ -43,6 +43,8 @@ pub struct Traffic {
     pub(crate) queues: Queues,
     /// From the end of the faults until the programs had caught up. Later inputs need not have an effect.
     pub catch_up: Option<Range<Time>>,
+    /// The programs whose missing effects were still arriving when their patience ended.
+    pub late_programs: Vec<String>,
     /// The partition of `__transaction_state` that has the records of each transactional id.
     pub transactions: SortedMap<Str, TopicPartition>,
     /// The longest timeout for which a program has asked with each of its transactional ids.

@@ -11,7 +11,6 @@ use wording::counted;
 use crate::model::groups::Group;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
-use crate::model::sends::Send;
 use crate::pace;
 use crate::progress::library;
 use crate::progress::watched::{State, Wait, Watched};
@@ -41,12 +40,16 @@ const POLLS_MIN: u64 = 3;
 const FIRST_COMMIT: Duration = Duration::from_secs(6);
 /// A group that reads a record so often during the wait goes in a circle.
 const CIRCLE: usize = 3;
+/// The default of `max.poll.records`.
+const POLL_RECORDS: i64 = 500;
 
 /// What a group has left undone of the records that were there when the wait began.
 #[derive(Default)]
 struct Backlog {
     unfetched: i64,
     uncommitted: i64,
+    /// The uncommitted records that were written after the program's last visible effect.
+    unprocessed: i64,
     /// The sum over its partitions of what a commit usually adds.
     step: i64,
     /// When commits moved an offset on.
@@ -77,9 +80,10 @@ impl Backlog {
         commits.retain(|commit| commit.offset >= 0);
         let mut peak = None;
         let mut steps = Vec::new();
+        let first_position = fetched.and_then(|fetched| fetched.stretches.first()).map(|it| it.offsets.start);
         for commit in &commits {
             if peak < Some(commit.offset) {
-                if let Some(before) = peak {
+                if let Some(before) = peak.or(first_position).filter(|before| *before < commit.offset) {
                     steps.push(commit.offset - before);
                 }
                 peak = Some(commit.offset);
@@ -111,6 +115,7 @@ impl Backlog {
                 self.note_blocking(wait, view.logs[home].writes[index].at, view.outcomes[home][index]);
             }
         }
+        let last_effect_at = view.last_effect_at().unwrap_or(Time::NEVER);
         for (index, outcome) in log.tail(done) {
             let write = &log.writes[index];
             self.note_blocking(wait, write.at, outcome);
@@ -118,6 +123,9 @@ impl Backlog {
                 let first = write.offsets.start.max(done);
                 self.unfetched += (write.offsets.end - write.offsets.start.max(position)).max(0);
                 self.uncommitted += (write.offsets.end - first).max(0);
+                if write.at > last_effect_at {
+                    self.unprocessed += (write.offsets.end - first).max(0);
+                }
                 // The first record is the one that a consumer gets if it goes on at the committed offset.
                 if !self.firsts.contains_key(&id)
                     && peak.is_some()
@@ -153,9 +161,10 @@ impl Backlog {
         median(intervals)
     }
 
-    /// When it last got on.
+    /// When it last got on. A client prefetches even if nothing takes its records, so a fetch counts only for a group
+    /// that has never committed.
     fn moved_at(&self) -> Time {
-        self.commit_times.last().copied().unwrap_or(Time::ZERO).max(self.fetched_at)
+        self.commit_times.last().copied().unwrap_or(self.fetched_at)
     }
 
     fn size(&self) -> String {
@@ -248,9 +257,11 @@ fn awaits_assignment(Watched { view, wait, .. }: Watched<'_>, group: &Group, bac
     true
 }
 
-/// How long the group may need, at its own pace, for the records that it has fetched and not committed.
+/// How long the group may need, at its own pace, until its next commit. That follows one poll or its usual number of
+/// records, however many more the client has prefetched.
 fn time_for_fetched(view: ProgramView<'_>, group: &Group, backlog: &Backlog) -> Duration {
-    let fetched = u32::try_from(backlog.uncommitted - backlog.unfetched).unwrap_or(0);
+    let fetched = (backlog.uncommitted - backlog.unfetched).min(POLL_RECORDS.max(backlog.step));
+    let fetched = u32::try_from(fetched).unwrap_or(0);
     let polls = backlog.firsts.keys().filter_map(|log| view.fetched(*log)).map(|it| it.advances).max().unwrap_or(0);
     match pace::record_time(view, group) {
         Some(each) => each.saturating_mul(fetched),
@@ -291,8 +302,13 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let commits_regularly = times.len() >= COMMITS_MIN;
     let circle = backlog.firsts.iter().find(|(log, offset)| times_fetched(watched, **log, **offset) >= CIRCLE);
     let crash = watched.crash_loop();
-    // A program that commits every so many records leaves the last ones.
-    let is_little = !commits_regularly || backlog.uncommitted <= 2 * backlog.step;
+    // A program that commits every so many records leaves the last ones. Until its commits show how many that are, only
+    // records without an effect are known to be left undone.
+    let is_little = match times.len() {
+        COMMITS_MIN.. => backlog.uncommitted <= 2 * backlog.step,
+        1.. if has_guarantee => backlog.unprocessed <= 2 * backlog.step,
+        _ => true,
+    };
     if backlog.unfetched == 0 && is_little && (circle.is_none() || group.commits == Commits::Never) && crash.is_none() {
         let enough = match times.len() {
             // Without a commit its guarantee cannot be checked.
@@ -302,7 +318,8 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
         };
         let undone = format!("the group {name} had not committed its last {left} when it was stopped");
         return Some(match backlog.jump {
-            _ if !is_due && quiet < enough => State::Waiting,
+            // Records that have just arrived get their time too.
+            _ if !is_due && quiet.min(wait.now - backlog.fetched_at) < enough => State::Waiting,
             Some(Jump { log, committed: from, position: to }) => State::Unproved(format!(
                 "the group {name} committed {} offset {from} but resumed at {to}, so its next commit will skip \
                  records that were never fetched. Use longer phases to confirm this",
@@ -317,8 +334,7 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
         return Some(State::Waiting);
     }
     let half = wait.length() / 2;
-    let sent_at = view.own_sends().next_back().and_then(Send::done_at);
-    let works = sent_at.max(view.program().said.last().map(|said| said.at)) > Some(wait.now - half);
+    let works = view.last_effect_at() > Some(wait.now - half);
     // A member that was killed in a rebalance can hold its group up for two sessions.
     let is_occupied = works
         || awaits_assignment(watched, group, &backlog)

@@ -65,7 +65,12 @@ impl Watched<'_> {
         evidence.fix(CRASH_LOOP)
     }
 
-    pub fn evidence(self, claim: String, story: Vec<StoryLine>) -> Evidence {
+    pub fn evidence(self, mut claim: String, story: Vec<StoryLine>) -> Evidence {
+        let instances = &self.view.instances;
+        if let Some(busy) = instances.of(self.view.index).find(|it| instances.busy.contains(&it.process)) {
+            claim += &format!("; a thread of {} is in a busy loop", busy.host);
+        }
+
         let at = story.iter().map(|line| Time(line.at_ns)).max().unwrap_or(self.wait.since);
         let next =
             self.view.instances.incidents.iter().find(|it| Time(it.at_ns) > at && Time(it.at_ns) < self.wait.since);

@@ -1,8 +1,9 @@
 //! Inputs and effects outside Kafka.
 
-use program_host::{BridgeEvent, Direction};
+use program_host::{BridgeEvent, DependencyFault, Direction};
 use protocol::run_time::Time;
 
+use crate::count_missing_effects;
 use crate::tests::lab::Lab;
 use crate::tests::lab::Then::{Acked, Unanswered};
 
@@ -13,6 +14,7 @@ const STRICT: &str = "promise = ['exactly-once', 'order']";
 
 fn list_rows(lab: &mut Lab, rows: &str, exit_code: i32) {
     lab.host = "rows-1";
+    lab.note(&BridgeEvent::Started);
     for row in rows.split_whitespace() {
         lab.say(row);
     }
@@ -150,4 +152,69 @@ fn the_lines_of_a_driver_count_for_the_service() {
     assert!(lab.verdict().obstacles.is_empty());
     lab.say("b");
     lab.assert_broken("said-lost/before-report", "app lost 1 of 2");
+}
+
+#[test]
+fn a_missing_row_may_come_with_a_later_listing() {
+    let missing = |lab: &Lab| count_missing_effects(&lab.traffic, lab.ending(), None, "app");
+    let mut lab = sink(ROWS, STRICT, "");
+    assert_eq!(missing(&lab), 3);
+    list_rows(&mut lab, "1", 0);
+    assert_eq!(missing(&lab), 2);
+
+    lab.traffic.late_programs.push("app".to_owned());
+    lab.assert_clean("still 2 effects behind");
+
+    list_rows(&mut lab, "1 2 3", 0);
+    assert_eq!(missing(&lab), 0);
+    lab.assert_clean("(output-twice, 3)");
+}
+
+#[test]
+fn an_input_in_a_dead_letter_topic_is_not_lost_but_one_in_a_usual_topic_is() {
+    let with_copy = |is_usual_topic| {
+        let mut lab = sink(HTTP, "", "1 3");
+        if is_usual_topic {
+            lab.send("invoices", "k=1", Acked);
+        }
+        lab.note(&BridgeEvent::Dependencies(Some(DependencyFault::Errors)));
+        lab.send("invoices", "k=2", Acked);
+        lab
+    };
+    with_copy(false).assert_clean("(inputs that went to a dead letter topic, 1)");
+    with_copy(true).assert_broken("input-lost/no-effect", "1 of 3");
+}
+
+#[test]
+fn the_timeline_of_a_sink_without_a_group_has_its_restart() {
+    let mut lab = Lab::new(ROWS);
+    lab.load("a");
+    lab.fetch(0..1, true);
+    lab.exit(1, false);
+    lab.pass(10_000);
+    lab.load("b c");
+    lab.note(&BridgeEvent::Started);
+    lab.fetch(2..3, true);
+    lab.wait(|_| {});
+    list_rows(&mut lab, "a c", 0);
+
+    let story = lab.assert_broken("input-lost/early-position", "1 of 3").story;
+    let texts = Vec::from_iter(story.iter().map(|line| line.text.as_str()));
+    assert_eq!(texts, ["exited with code 1", "the input is written; no row mentions it", "resumes at 2"]);
+}
+
+#[test]
+fn a_sink_without_a_group_that_has_only_fetched_for_long_does_not_pass() {
+    let obstacles = |pause_ms| {
+        let mut lab = Lab::new(ROWS);
+        lab.load("a b");
+        lab.pass(pause_ms);
+        lab.load("c");
+        lab.fetch(0..3, true);
+        lab.wait(|_| {});
+        list_rows(&mut lab, "a", 0);
+        lab.verdict().obstacles.join("")
+    };
+    assert_eq!(obstacles(9_000), "");
+    assert!(obstacles(11_000).contains("has fetched 2 inputs from orders/0 offset 1"));
 }

@@ -333,3 +333,45 @@ fn after_a_cut_the_wait_is_longer_by_the_pause_of_tcp() {
     assert_eq!(lab.wait(|_| {}), 66 + 38);
     lab.assert_broken("stalled/no-fetch", "3 records behind");
 }
+
+#[test]
+fn prefetched_records_are_no_progress() {
+    let batcher = |batches: i64, left: i64| {
+        let mut lab = Lab::new("copies = { from = 'orders', to = 'invoices', match = 'key' }");
+        lab.assign("app-1");
+        for offset in 0..10 * batches + left {
+            lab.pass(100);
+            lab.load("a");
+            lab.fetch(offset..offset + 1, true);
+            if offset < 10 * batches && offset % 10 == 9 {
+                lab.send("invoices", "a", Acked);
+                lab.commit(offset + 1);
+            }
+        }
+        lab.wait(|_| {});
+        lab
+    };
+    batcher(1, 9).assert_clean("had not committed its last 9 records");
+    batcher(1, 30).assert_broken("stalled/no-commit", "30 records behind");
+    batcher(4, 900).assert_broken("stalled/no-commit", "900 records behind");
+}
+
+#[test]
+fn a_program_that_only_fetches_has_not_worked_again() {
+    let mut lab = reader();
+    let since = Time(lab.now);
+    lab.load("a");
+    lab.fetch(5..6, true);
+    assert!(!lab.traffic.live("app", Time(lab.now)).has_worked_since(since, false));
+    lab.commit(6);
+    assert!(lab.traffic.live("app", Time(lab.now)).has_worked_since(since, false));
+}
+
+#[test]
+fn a_stall_names_a_busy_loop() {
+    let mut lab = reader();
+    lab.note(&BridgeEvent::Busy);
+    lab.load("a");
+    lab.wait(|_| {});
+    lab.assert_broken("stalled/no-fetch", "a thread of app-1 is in a busy loop");
+}

@@ -115,6 +115,12 @@ pub(crate) async fn await_caught_up(
     }
 }
 
+/// How many inputs a program has finished without an effect so far.
+pub(super) fn count_missing_effects(scenario: &Scenario, watch: &Watch, name: &str) -> usize {
+    let Some(traffic) = watch.programs.traffic.as_deref().map(lock) else { return 0 };
+    program_checks::count_missing_effects(&traffic, ending_of(scenario, &[]), watch.programs.standing.as_ref(), name)
+}
+
 /// No transaction has a longer timeout than the brokers allow, whatever its program has asked for.
 pub(crate) fn transaction_timeouts(scenario: &Scenario, watch: &Watch) -> ProgramTimeouts {
     let mut timeouts = ProgramTimeouts::new();
