@@ -109,8 +109,7 @@ impl<'a> Runner<'a> {
         if let Some(error) = self.error {
             return Err(error.into());
         }
-        // Address randomization was never seen to change a run of a broker.
-        let leaks = self.tracer.leaks().keys().filter(|leak| **leak != Leak::RandomAddresses);
+        let leaks = self.tracer.leaks().keys();
         let host = self.first_failed.or_else(|| self.plan.cluster.hosts().into_iter().next()).unwrap_or_default();
         Ok(Outcome {
             leaks: leaks.map(Leak::to_string).collect(),

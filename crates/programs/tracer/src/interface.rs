@@ -89,8 +89,6 @@ pub enum Leak {
     /// The name of a feature that is not emulated.
     Unsupported(&'static str),
     KilledFromOutside,
-    /// Most containers do not let a process turn ASLR off.
-    RandomAddresses,
 }
 
 impl fmt::Display for Leak {
@@ -104,7 +102,6 @@ impl fmt::Display for Leak {
             Self::Preempted => f.write_str("a thread computed for so long that it was preempted"),
             Self::Unsupported(feature) => write!(f, "the program used {feature}, which is not simulated"),
             Self::KilledFromOutside => f.write_str("a process was killed from outside the simulation"),
-            Self::RandomAddresses => f.write_str("this system does not allow turning off address randomization"),
         }
     }
 }

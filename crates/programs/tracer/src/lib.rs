@@ -6,7 +6,8 @@
 //!
 //! Futexes, sleeps and timers are emulated. Sockets, pipes and epoll remain the kernel's: the tracer polls a copy of
 //! the descriptor, and lets the call continue once it cannot block. Programs read the clock from a shared page, through
-//! a replacement of the vDSO. Whatever the tracer cannot control is counted as a [`Leak`].
+//! a replacement of the vDSO. The ids of processes follow from the seed too. Whatever the tracer cannot control is
+//! counted as a [`Leak`].
 //!
 //! The caller can carry a program's TCP connections through a simulated network; see [`SocketRequest`]. A job on a
 //! [`Machine`] has no other network.

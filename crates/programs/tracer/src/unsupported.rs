@@ -62,7 +62,11 @@ impl Tracer {
         match *self {}
     }
 
-    pub fn has_process_id(&self, _number: u32) -> bool {
+    pub fn set_slow_files(&mut self, _job: Job, _are_slow: bool) {
+        match *self {}
+    }
+
+    pub fn take_busy_jobs(&mut self) -> Vec<Job> {
         match *self {}
     }
 

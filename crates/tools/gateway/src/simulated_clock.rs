@@ -4,7 +4,7 @@ use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::time::{Duration, SystemTime};
 
-use collections::{SortedMap, SortedSet};
+use collections::SortedSet;
 use program_host::{Exit, Input, Signal, Time};
 use tracer::{Job, JobExit, Tracer};
 
@@ -17,10 +17,6 @@ const DAY: Duration = Duration::from_secs(86_400);
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// With less time at real pace, the program only made a lookup, for example of a name.
 const MIN_TIME_AT_REAL_PACE: Duration = Duration::from_secs(1);
-/// Shorter numbers occur in requests by chance.
-const MIN_PROCESS_ID_DIGITS: usize = 3;
-/// A record may have the number of a process as its id, and may be sent a few times.
-const MIN_PROCESS_ID_MENTIONS: u32 = 20;
 
 pub struct SimulatedClock {
     pub(crate) tracer: Tracer,
@@ -31,8 +27,6 @@ pub struct SimulatedClock {
     pub(crate) ports: SimulatedPorts,
     /// Those that the tracer does not see.
     leaks: SortedSet<&'static str>,
-    /// How many inputs have contained each process id.
-    process_id_mentions: SortedMap<u32, u32>,
     /// Whether the run ends as soon as [`Self::has_kept_real_pace`].
     pub must_skip_time: bool,
 }
@@ -60,7 +54,6 @@ impl SimulatedClock {
             next_look: Duration::ZERO,
             ports: SimulatedPorts::default(),
             leaks,
-            process_id_mentions: SortedMap::new(),
             must_skip_time: false,
         })
     }
@@ -81,25 +74,8 @@ impl SimulatedClock {
 
     /// Looks for leaks in what enters the world.
     pub(crate) fn inspect(&mut self, input: &Input) {
-        let bytes = match input {
-            Input::Bytes { bytes, .. } => bytes,
-            Input::Line { text, .. } => text.as_bytes(),
-            Input::Command { .. } => {
-                self.leaks.insert("the control port got a request");
-                return;
-            }
-            _ => return,
-        };
-
-        // Client ids and the ids of records often contain it.
-        let numbers = bytes.split(|byte| !byte.is_ascii_digit()).filter(|digits| digits.len() >= MIN_PROCESS_ID_DIGITS);
-        let mut numbers = numbers.filter_map(|digits| str::from_utf8(digits).ok()?.parse().ok());
-        if let Some(pid) = numbers.find(|number| self.tracer.has_process_id(*number)) {
-            let mentions = self.process_id_mentions.entry(pid).or_default();
-            *mentions += 1;
-            if *mentions == MIN_PROCESS_ID_MENTIONS {
-                self.leaks.insert("the program's requests or claims contain its process id");
-            }
+        if matches!(input, Input::Command { .. }) {
+            self.leaks.insert("the control port got a request");
         }
     }
 

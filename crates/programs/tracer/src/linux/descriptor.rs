@@ -1,9 +1,9 @@
 //! The tracer's copies of a process's sockets and pipes. Polling a copy tells whether the process's call would block.
 
 use std::cell::OnceCell;
-use std::io::{self, IoSliceMut};
+use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
-use std::os::fd::OwnedFd;
+use std::os::fd::{BorrowedFd, OwnedFd};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::rc::Rc;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use nix::unistd::Pid;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl, makedev};
 use rustix::net::{
-    AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SocketAddrUnix, SocketFlags, SocketType, bind,
-    getsockname, recvmsg, socket_with, sockopt,
+    AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
+    SendFlags, SocketAddrUnix, SocketFlags, SocketType, bind, getsockname, recvmsg, sendmsg_addr, socket_with, sockopt,
 };
 
 use crate::linux::sys::page::SCRATCH_ADDRESS;
@@ -146,6 +146,45 @@ impl Mailbox {
     pub fn copy(&self, tracee: &Tracee, pid: Pid, reports: &mut Reports, fd: i32) -> io::Result<OwnedFd> {
         self.make_process_send(tracee, reports, fd)?;
         self.receive_from(pid)
+    }
+
+    /// Gives a process a copy of one of the tracer's descriptors, and returns its number there. A path in `/proc` would
+    /// be simpler, but a process that has changed its user cannot open that. `scratch` is free memory of the process.
+    pub fn deliver(
+        &self,
+        tracee: &Tracee,
+        reports: &mut Reports,
+        file: BorrowedFd<'_>,
+        scratch: u64,
+    ) -> io::Result<u64> {
+        let mut inject = |number, arguments: &[u64]| checked(tracee.inject(reports, number, arguments)?);
+
+        // A connected socket receives from nobody else. Binding it to only a family gives it an unused name.
+        let receiver = inject(libc::SYS_socket, &[libc::AF_UNIX as u64, libc::SOCK_DGRAM as u64])?;
+        tracee.write(scratch, &self.address)?;
+        inject(libc::SYS_connect, &[receiver, scratch, self.address.len() as u64])?;
+        inject(libc::SYS_bind, &[receiver, scratch, size_of::<libc::sa_family_t>() as u64])?;
+
+        // All such names have the same length. The family and a zero byte come before the name.
+        let mut address = self.address.clone();
+        tracee.write_words(scratch, [address.len() as u64])?;
+        inject(libc::SYS_getsockname, &[receiver, scratch + 8, scratch])?;
+        tracee.read(scratch + 8, &mut address)?;
+        let name = SocketAddrUnix::new_abstract_name(&address[size_of::<libc::sa_family_t>() + 1..])?;
+
+        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
+        let mut message = SendAncillaryBuffer::new(&mut space);
+        let files = [file];
+        message.push(SendAncillaryMessage::ScmRights(&files));
+        sendmsg_addr(&self.socket, &name, &[IoSlice::new(&[])], &mut message, SendFlags::empty())?;
+
+        let control = scratch + size_of::<libc::msghdr>() as u64;
+        let descriptor = control + size_of::<libc::cmsghdr>() as u64;
+        tracee.write_words(scratch, [0, 0, 0, 0, control, descriptor + 8 - control, 0])?;
+        tracee.write_words(descriptor, [u64::MAX])?;
+        inject(libc::SYS_recvmsg, &[receiver, scratch, libc::MSG_DONTWAIT as u64])?;
+        inject(libc::SYS_close, &[receiver])?;
+        checked(tracee.read_int(descriptor)?.into())
     }
 
     fn make_process_send(&self, tracee: &Tracee, reports: &mut Reports, fd: i32) -> io::Result<()> {

@@ -1,5 +1,6 @@
 //! Starts a traced process, and gives each new program the simulated clock and seeded randomness.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command};
@@ -7,9 +8,11 @@ use std::process::{Child, Command};
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
 use rand::RngExt;
-use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, TargetArch};
+use seccompiler::{
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule, TargetArch,
+};
 
-use crate::interface::{Job, Leak, Machine};
+use crate::interface::{Job, Machine};
 use crate::linux::calls::traced_calls;
 use crate::linux::scheduler::ProcessId;
 use crate::linux::sys::page::{PAGE_SIZE, VDSO_ADDRESS};
@@ -40,13 +43,8 @@ pub fn spawn(system: &mut System, machine: Option<Machine>, command: &mut Comman
 fn attach(system: &mut System, process: ProcessId, pid: Pid, has_machine: bool) -> io::Result<()> {
     system.reports.wait_for_start(pid)?;
     let descendants = Options::PTRACE_O_TRACECLONE | Options::PTRACE_O_TRACEFORK | Options::PTRACE_O_TRACEVFORK;
-    let stops = Options::PTRACE_O_TRACESECCOMP | Options::PTRACE_O_TRACEEXEC;
+    let stops = Options::PTRACE_O_TRACESECCOMP | Options::PTRACE_O_TRACEEXEC | Options::PTRACE_O_TRACESYSGOOD;
     ptrace::setoptions(pid, descendants | stops | Options::PTRACE_O_EXITKILL)?;
-
-    let personality = std::fs::read_to_string(format!("/proc/{pid}/personality"))?;
-    if !i32::from_str_radix(personality.trim(), 16).is_ok_and(|flags| flags & libc::ADDR_NO_RANDOMIZE != 0) {
-        system.leaks.insert(Leak::RandomAddresses, 1);
-    }
 
     // The process gets its filter only now, because it could not have reported a failed `exec` under the filter.
     let tracee = Tracee::of(pid)?;
@@ -56,7 +54,12 @@ fn attach(system: &mut System, process: ProcessId, pid: Pid, has_machine: bool) 
 
 /// Returns the address of the filter's `sock_fprog`.
 fn write_filter(tracee: &Tracee, has_machine: bool) -> io::Result<u64> {
-    let rules = traced_calls(has_machine).map(|number| (number, Vec::new())).collect();
+    let mut rules = BTreeMap::from_iter(traced_calls(has_machine).map(|number| (number, Vec::new())));
+    // `fcntl` is frequent, and only this command has the id of a process.
+    let sets_owner = SeccompCondition::new(1, SeccompCmpArgLen::Dword, SeccompCmpOp::Eq, libc::F_SETOWN as u64);
+    let rule = sets_owner.and_then(|condition| SeccompRule::new(vec![condition])).map_err(io::Error::other)?;
+    rules.insert(libc::SYS_fcntl, vec![rule]);
+
     let filter = SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TargetArch::x86_64);
     let program = filter.and_then(BpfProgram::try_from).map_err(io::Error::other)?;
 
@@ -80,11 +83,9 @@ pub fn prepare_program(
     tracee: &Tracee,
     filter: Option<u64>,
 ) -> io::Result<()> {
-    let path = system.page.path() + "\0";
     tracee.before_first_instruction(&mut system.reports, filter, |tracee, reports| {
-        let address = tracee.stack_pointer() - STACK_SCRATCH;
-        tracee.write(address, path.as_bytes())?;
-        let file = checked(tracee.inject(reports, libc::SYS_open, &[address, libc::O_RDWR as u64])?)?;
+        let file =
+            system.mailbox.deliver(tracee, reports, system.page.file(), tracee.stack_pointer() - STACK_SCRATCH)?;
 
         let flags = (libc::MAP_SHARED | libc::MAP_FIXED_NOREPLACE) as u64;
         for (offset, right) in [(0, libc::PROT_EXEC), (PAGE_SIZE, libc::PROT_WRITE)] {

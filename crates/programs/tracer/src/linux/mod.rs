@@ -3,9 +3,11 @@
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "real processes need real files and clocks")]
 
 mod affinity;
+mod busy;
 mod calls;
 mod clock;
 mod descriptor;
+mod ids;
 mod launch;
 mod network;
 mod proc;

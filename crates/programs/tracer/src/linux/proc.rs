@@ -65,3 +65,14 @@ impl Activity {
 pub fn is_thread_of(pid: Pid, tid: Pid) -> bool {
     fs::exists(format!("/proc/{pid}/task/{tid}")).unwrap_or(false)
 }
+
+pub fn open_descriptors(tid: Pid) -> Vec<i32> {
+    let entries = fs::read_dir(format!("/proc/{tid}/fd")).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
+}
+
+/// What identifies an eventfd among all descriptors of the computer. `None` if the descriptor is something else.
+pub fn counter_id(tid: Pid, fd: i32) -> Option<u32> {
+    let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}")).ok()?;
+    info.lines().find_map(|line| line.strip_prefix("eventfd-id:")?.trim().parse().ok())
+}

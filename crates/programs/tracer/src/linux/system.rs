@@ -13,8 +13,10 @@ use rand_chacha::ChaCha8Rng;
 use rustix::event::PollFlags;
 
 use crate::interface::{Job, JobExit, Leak};
+use crate::linux::busy::Pace;
 use crate::linux::clock::JobClock;
 use crate::linux::descriptor::{Descriptor, Mailbox, Stream};
+use crate::linux::ids::Ids;
 use crate::linux::network::Network;
 use crate::linux::proc::Signals;
 use crate::linux::readiness::Readiness;
@@ -72,10 +74,12 @@ pub struct Thread {
     pub wait: Option<Wait>,
     /// The bytes that its blocking write has written so far.
     pub written: u64,
-    /// For how long it was last put to sleep, if it has not blocked by itself since.
-    pub penalty: Duration,
-    /// How many of its waits in a row have had a very short timeout.
-    pub short_timeouts: u32,
+    /// Its registers at the start of a call whose ids must be translated when it returns.
+    pub unfinished_call: Option<Tracee>,
+    /// Whether it has given work to another thread or process since it last wrote to a file.
+    pub has_handed_over: bool,
+    pub pace: Pace,
+    pub cpu_time: Duration,
     pub core: Option<usize>,
 }
 
@@ -87,6 +91,9 @@ pub struct Process {
     pub descriptors: SortedMap<i32, Descriptor>,
     /// The numbers that its epoll instances have had.
     pub epolls: SortedSet<i32>,
+    /// The signals of each of its signalfds.
+    pub signal_masks: SortedMap<i32, u64>,
+    pub cpu_time: Duration,
 }
 
 pub struct JobState {
@@ -95,6 +102,9 @@ pub struct JobState {
     /// `None` while the first process runs.
     pub status: Option<ExitStatus>,
     pub is_terminating: bool,
+    pub has_slow_files: bool,
+    /// Whether one of its threads has been in a busy loop.
+    pub was_busy: bool,
     pub clock: JobClock,
     /// `None` if it sees the real computer.
     pub view: Option<View>,
@@ -108,11 +118,17 @@ pub struct System {
     pub readiness: Readiness,
     pub timers: Timers,
     pub network: Network,
+    pub ids: Ids,
     pub jobs: SortedMap<Job, JobState>,
     pub processes: SortedMap<ProcessId, Process>,
     pub threads: SortedMap<ThreadId, Thread>,
     /// The threads for which a signal may be pending. A stopped thread does not notice signals by itself.
     pub signalled: SortedSet<ThreadId>,
+    /// The processes whose signalfds may have to become readable.
+    pub notified: SortedSet<ProcessId>,
+    /// The jobs that have become busy, and that the caller has not taken.
+    pub busy_jobs: Vec<Job>,
+    pub turn_began: Duration,
     /// Whether the caller may have something new to read.
     pub has_output: bool,
     /// Whether a descriptor may have become ready since the last poll.
@@ -136,10 +152,14 @@ impl System {
             readiness: Readiness::new()?,
             timers: Timers::default(),
             network: Network::default(),
+            ids: Ids::new(seed),
             jobs: SortedMap::new(),
             processes: SortedMap::new(),
             threads: SortedMap::new(),
             signalled: SortedSet::new(),
+            notified: SortedSet::new(),
+            busy_jobs: Vec::new(),
+            turn_began: Duration::ZERO,
             has_output: false,
             needs_poll: false,
             exits: Vec::new(),
@@ -175,8 +195,18 @@ impl System {
     pub fn add_job(&mut self, leader: Pid, view: Option<View>) -> Job {
         self.last_id += 1;
         let job = Job(self.last_id);
-        self.jobs
-            .insert(job, JobState { leader, status: None, is_terminating: false, clock: JobClock::default(), view });
+        self.jobs.insert(
+            job,
+            JobState {
+                leader,
+                status: None,
+                is_terminating: false,
+                has_slow_files: false,
+                was_busy: false,
+                clock: JobClock::default(),
+                view,
+            },
+        );
         job
     }
 
@@ -185,8 +215,18 @@ impl System {
         self.last_id += 1;
         let process = ProcessId(self.last_id);
         let rng = ChaCha8Rng::from_rng(&mut self.entropy);
-        self.processes
-            .insert(process, Process { pid, job, rng, descriptors: SortedMap::new(), epolls: SortedSet::new() });
+        self.processes.insert(
+            process,
+            Process {
+                pid,
+                job,
+                rng,
+                descriptors: SortedMap::new(),
+                epolls: SortedSet::new(),
+                signal_masks: SortedMap::new(),
+                cpu_time: Duration::ZERO,
+            },
+        );
         self.add_thread(process, pid);
         process
     }
@@ -200,16 +240,20 @@ impl System {
             unhandled_call: None,
             wait: None,
             written: 0,
-            penalty: Duration::ZERO,
-            short_timeouts: 0,
+            unfinished_call: None,
+            has_handed_over: false,
+            pace: Pace::default(),
+            cpu_time: Duration::ZERO,
             core: None,
         };
         self.threads.insert(id, thread);
+        self.ids.add(tid, Some(self.processes[&process].job));
         self.scheduler.add(id);
     }
 
     pub fn note_signal(&mut self, process: ProcessId) {
         self.signalled.extend(self.threads_of(process));
+        self.notified.insert(process);
     }
 
     /// Ends the wait of a thread, if it has one.
@@ -223,6 +267,9 @@ impl System {
 
     pub fn remove_thread(&mut self, id: ThreadId) {
         self.take_wait(id);
+        if self.threads.get(&id).is_some_and(|thread| thread.pace.is_computing()) {
+            self.count_leak(Leak::Preempted);
+        }
         if let Some(thread) = self.threads.remove(&id)
             && self.processes.get(&thread.process).is_none_or(|process| process.pid != thread.tid)
         {
@@ -245,6 +292,7 @@ impl System {
         }
 
         self.process(process).descriptors.clear();
+        self.process(process).signal_masks.clear();
         self.timers.0.retain(|(of, timer), _| *of != process || *timer == TimerId::Alarm);
         self.scheduler.wake_blocked_by(1, Blocker::Vfork(process));
         self.has_output = true;
@@ -298,6 +346,7 @@ impl System {
             self.kill(process)?;
         }
         self.network.forget_job(job);
+        self.ids.forget_job(job);
         self.exits.push(JobExit { job, status });
         Ok(())
     }

@@ -11,6 +11,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::interface::{ClockError, Job, JobExit, Leak, Machine, Signal};
 use crate::linux::affinity::Affinity;
+use crate::linux::calls::signal_descriptors;
 use crate::linux::scheduler::{ThreadId, Wake};
 use crate::linux::system::System;
 use crate::linux::watchdog::Watchdog;
@@ -88,7 +89,7 @@ impl Tracer {
         launch::spawn(&mut self.system, Some(machine), command)
     }
 
-    /// From now on, the job's connections to this address are simulated.
+    /// From now on, the job's connections to this address are simulated, and so is its server at this port.
     pub fn simulate_address(&mut self, job: Job, address: SocketAddr) {
         self.system.network.simulate_address(job, address);
     }
@@ -102,6 +103,12 @@ impl Tracer {
     pub fn set_clock_error(&mut self, job: Job, error: ClockError) {
         let now = self.now();
         self.system.jobs.entry(job).and_modify(|state| state.clock.set(now, error));
+    }
+
+    /// While this is set, a thread that has given work to another one is slow to make its next write to a file or to
+    /// its standard output, as if it computed in between.
+    pub fn set_slow_files(&mut self, job: Job, are_slow: bool) {
+        self.system.jobs.entry(job).and_modify(|state| state.has_slow_files = are_slow);
     }
 
     /// Does nothing if the job has ended.
@@ -150,6 +157,7 @@ impl Tracer {
 
         while self.now() < limit {
             self.expire_timers()?;
+            self.refresh_signal_descriptors()?;
             let now = self.now();
             let is_overdue = self.has_run && now >= self.last_poll + POLL_INTERVAL;
             if is_overdue || self.system.needs_poll && !self.system.scheduler.has_ready(now) {
@@ -174,9 +182,9 @@ impl Tracer {
         Ok(std::mem::take(&mut self.system.has_output))
     }
 
-    /// Process ids are the real ones, so they differ between runs.
-    pub fn has_process_id(&self, number: u32) -> bool {
-        self.system.processes.values().any(|process| process.pid.as_raw() as u32 == number)
+    /// The jobs in which a thread has been found in a busy loop since the last call. Each job is returned once.
+    pub fn take_busy_jobs(&mut self) -> Vec<Job> {
+        std::mem::take(&mut self.system.busy_jobs)
     }
 
     pub fn take_exits(&mut self) -> Vec<JobExit> {
@@ -213,6 +221,16 @@ impl Tracer {
         for process in self.system.timers.expire(now)? {
             self.system.note_signal(process);
             self.system.needs_poll = true;
+        }
+        Ok(())
+    }
+
+    fn refresh_signal_descriptors(&mut self) -> io::Result<()> {
+        while let Some(id) = self.system.notified.pop_first() {
+            if let Some(process) = self.system.processes.get(&id).filter(|it| !it.signal_masks.is_empty()) {
+                signal_descriptors::refresh(process)?;
+                self.system.needs_poll = true;
+            }
         }
         Ok(())
     }

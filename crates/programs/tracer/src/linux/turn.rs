@@ -9,26 +9,20 @@ use nix::unistd::Pid;
 
 use crate::interface::Leak;
 use crate::linux::calls::call::{Action, Call, Resumption};
-use crate::linux::calls::handle;
+use crate::linux::calls::{handle, ids};
 use crate::linux::launch::prepare_program;
 use crate::linux::proc::is_thread_of;
 use crate::linux::scheduler::{Blocker, NEVER, ProcessId, ThreadId, Wake};
-use crate::linux::sys::raw::resume;
+use crate::linux::sys::raw::{change_signal, resume, resume_until_return};
 use crate::linux::sys::reports::Stop;
 use crate::linux::sys::tracee::Tracee;
-use crate::linux::system::{Interruption, System, Thread};
+use crate::linux::system::{Interruption, System};
 use crate::linux::watchdog::{Alarm, Watchdog};
 
 /// After this many calls and readings of the clock without blocking, a thread is put to sleep.
 const CALLS_PER_TURN: i64 = 500;
 /// The same limit, including the calls that take no simulated time.
 const STOPS_PER_TURN: u32 = 100_000;
-/// The sleep doubles each time, so that a busy loop soon lets simulated time pass.
-const MIN_PENALTY: Duration = Duration::from_micros(10);
-const MAX_PENALTY: Duration = Duration::from_millis(8);
-/// A loop of shorter timeouts is a busy loop too. After so many in a row, its timeouts get the same penalty.
-const SHORT_TIMEOUT: Duration = Duration::from_micros(150);
-const MAX_SHORT_TIMEOUTS: u32 = 100;
 /// A call that blocks in the kernel is repeated after this time.
 const KERNEL_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -47,10 +41,19 @@ pub fn run(system: &mut System, watchdog: &mut Watchdog, thread: ThreadId, wake:
     let job = system.process(process).job;
     let offsets = system.jobs[&job].clock.offsets(system.page.now());
     system.page.start_turn(CALLS_PER_TURN, offsets.monotonic_ns, offsets.date_ns);
+    system.turn_began = system.page.now();
 
     let result = Turn { system, watchdog, thread, process, is_exiting: false, stops: 0 }.run(wake);
+    let cpu_time = system.page.now() - system.turn_began;
+    system.processes.entry(process).and_modify(|process| process.cpu_time += cpu_time);
+    system.threads.entry(thread).and_modify(|thread| thread.cpu_time += cpu_time);
+
     if let Some(state) = system.jobs.get_mut(&job) {
         state.clock.end_turn(system.page.now(), offsets);
+        if !state.was_busy && system.threads.get(&thread).is_some_and(|thread| thread.pace.is_busy()) {
+            state.was_busy = true;
+            system.busy_jobs.push(job);
+        }
     }
     match result {
         Err(error) if error.raw_os_error() == Some(libc::ESRCH) => {
@@ -66,7 +69,7 @@ impl Turn<'_> {
         let resumption = self.system.take_wait(self.thread).map(|wait| Resumption { wake, deadline: wait.deadline });
         let thread = self.system.thread(self.thread);
         if wake != Wake::Timeout {
-            thread.short_timeouts = 0;
+            thread.pace.note_event();
         }
 
         let mut flow = Continue(0);
@@ -75,9 +78,12 @@ impl Turn<'_> {
         }
 
         while let Continue(signal) = flow {
-            let tid = self.system.thread(self.thread).tid;
-            self.watchdog.note_resumed(self.system.process(self.process).pid, tid);
-            let stop = resume(tid, signal).and_then(|()| self.system.reports.wait_for(tid));
+            let pid = self.system.process(self.process).pid;
+            let thread = self.system.thread(self.thread);
+            let tid = thread.tid;
+            self.watchdog.note_resumed(pid, tid, thread.pace.time_slice());
+            let resumed = if thread.unfinished_call.is_some() { resume_until_return(tid) } else { resume(tid, signal) };
+            let stop = resumed.and_then(|()| self.system.reports.wait_for(tid));
             self.watchdog.note_stopped();
             flow = self.handle_stop(tid, stop?)?;
         }
@@ -87,6 +93,10 @@ impl Turn<'_> {
     /// Returns the signal with which the thread continues, or 0, unless its turn is over.
     fn handle_stop(&mut self, tid: Pid, stop: Stop) -> io::Result<ControlFlow<(), i32>> {
         self.stops += 1;
+        if !matches!(stop, Stop::Signal(_)) {
+            self.note_progress();
+        }
+
         match stop {
             Stop::Call => {
                 let tracee = Tracee::of(tid)?;
@@ -94,13 +104,23 @@ impl Turn<'_> {
                 if yields || self.system.page.is_turn_over() || self.stops >= STOPS_PER_TURN {
                     let thread = self.system.thread(self.thread);
                     thread.unhandled_call = Some(tracee);
-                    let penalty = raise_penalty(thread);
+                    let penalty = thread.pace.note_full_turn();
                     return Ok(self.sleep(penalty));
                 }
                 self.handle_call(&tracee, None)
             }
             Stop::Signal(libc::SIGSTOP) => self.handle_sigstop(tid),
-            Stop::Signal(signal) => Ok(Continue(signal)),
+            Stop::Signal(signal) => {
+                // A stop of the whole process has no signal to change.
+                _ = change_signal(tid, |info| ids::show_sender(&self.system.ids, info));
+                Ok(Continue(signal))
+            }
+            Stop::Returning => {
+                if let Some(began) = self.system.thread(self.thread).unfinished_call.take() {
+                    ids::finish(&self.system.ids, &began)?;
+                }
+                Ok(Continue(0))
+            }
             Stop::Cloned | Stop::Vforked => self.add_child(tid, stop == Stop::Vforked),
             Stop::Executed => {
                 self.system.reset_after_exec(self.thread);
@@ -116,23 +136,38 @@ impl Turn<'_> {
         }
     }
 
+    /// It depends on the real clock when a preempted thread gets on. A thread that spins forever leaks nothing.
+    fn note_progress(&mut self) {
+        let pace = &mut self.system.thread(self.thread).pace;
+        if pace.is_computing() || pace.is_spinning() {
+            pace.note_call();
+            self.system.count_leak(Leak::Preempted);
+        }
+    }
+
     fn handle_call(&mut self, tracee: &Tracee, resumption: Option<Resumption>) -> io::Result<ControlFlow<(), i32>> {
         self.is_exiting = tracee.call_number() == libc::SYS_exit;
-        let action = handle(&mut Call::new(self.system, self.thread, tracee, resumption))?;
+        let mut call = Call::new(self.system, self.thread, tracee, resumption);
+        let action = handle(&mut call)?;
+        let translated = ids::needs_finish(&call).then_some(call.arguments);
         // The call may have killed the thread's own job.
         let Some(thread) = self.system.threads.get_mut(&self.thread) else { return Ok(Break(())) };
 
         match action {
-            Action::Pass => {}
+            Action::Pass => {
+                if let Some(arguments) = translated {
+                    tracee.set_arguments(&arguments)?;
+                    thread.unfinished_call = Some(*tracee);
+                }
+            }
+            Action::Delay(time) => {
+                thread.unhandled_call = Some(*tracee);
+                return Ok(self.sleep(time));
+            }
             Action::Return(result) => tracee.set_result(result)?,
             Action::Block(mut wait) => {
-                let is_short = wait.deadline <= self.system.page.now() + SHORT_TIMEOUT;
-                thread.short_timeouts = if is_short { thread.short_timeouts.saturating_add(1) } else { 0 };
-                if thread.short_timeouts > MAX_SHORT_TIMEOUTS {
-                    wait.deadline += raise_penalty(thread);
-                } else {
-                    thread.penalty = Duration::ZERO;
-                }
+                let penalty = thread.pace.note_wait(wait.deadline.saturating_sub(self.system.page.now()));
+                wait.deadline = wait.deadline.saturating_add(penalty);
 
                 self.system.scheduler.block(self.thread, wait.blocker, wait.deadline);
                 for interest in &wait.interests {
@@ -152,12 +187,17 @@ impl Turn<'_> {
 
     /// The signal is never delivered. The kernel restarts an interrupted call when the thread continues.
     fn handle_sigstop(&mut self, tid: Pid) -> io::Result<ControlFlow<(), i32>> {
-        let (leak, delay) = match self.watchdog.take_alarm() {
-            Some(Alarm::Sleeping) => (Leak::BlockedInKernel(Tracee::of(tid)?.call_number()), KERNEL_RETRY_INTERVAL),
-            Some(Alarm::Computing(time)) => (Leak::Preempted, time),
-            None => (Leak::Unsupported("SIGSTOP"), Duration::ZERO),
+        let delay = match self.watchdog.take_alarm() {
+            Some(Alarm::Computing) => self.system.thread(self.thread).pace.note_preemption(),
+            Some(Alarm::Sleeping) => {
+                self.system.count_leak(Leak::BlockedInKernel(Tracee::of(tid)?.call_number()));
+                KERNEL_RETRY_INTERVAL
+            }
+            None => {
+                self.system.count_leak(Leak::Unsupported("SIGSTOP"));
+                Duration::ZERO
+            }
         };
-        self.system.count_leak(leak);
         self.system.has_output = true;
         Ok(self.sleep(delay))
     }
@@ -171,6 +211,7 @@ impl Turn<'_> {
             return Ok(Continue(0));
         }
 
+        self.system.thread(self.thread).unfinished_call = Some(Tracee::of(tid)?);
         let job = self.system.process(self.process).job;
         let process = self.system.add_process(job, child);
         if is_vfork {
@@ -184,9 +225,4 @@ impl Turn<'_> {
         self.system.scheduler.block(self.thread, Blocker::Time, self.system.page.now() + time);
         Break(())
     }
-}
-
-fn raise_penalty(thread: &mut Thread) -> Duration {
-    thread.penalty = (2 * thread.penalty).clamp(MIN_PENALTY, MAX_PENALTY);
-    thread.penalty
 }

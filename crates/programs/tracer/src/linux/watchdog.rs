@@ -11,16 +11,12 @@ use crate::linux::proc::Activity;
 use crate::linux::sys::raw::{SignalInfo, send_signal};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
-/// Compilers and garbage collectors compute for a long time, and a preemption makes the run unrepeatable.
-const FIRST_TIME_SLICE: Duration = Duration::from_secs(3);
-/// After that there is nothing to lose, and the thread may be waiting for another one in a loop.
-const LATER_TIME_SLICE: Duration = Duration::from_millis(50);
 
 /// Why the watchdog has sent SIGSTOP.
 #[derive(Clone, Copy)]
 pub enum Alarm {
     Sleeping,
-    Computing(Duration),
+    Computing,
 }
 
 /// One stretch in which a thread runs without stopping.
@@ -29,6 +25,7 @@ struct Stretch {
     pid: Pid,
     tid: Pid,
     number: u64,
+    time_slice: Duration,
 }
 
 #[derive(Default)]
@@ -53,9 +50,9 @@ impl Watchdog {
         Ok(Self { shared, stretches: 0, _alive: alive })
     }
 
-    pub fn note_resumed(&mut self, pid: Pid, tid: Pid) {
+    pub fn note_resumed(&mut self, pid: Pid, tid: Pid, time_slice: Duration) {
         self.stretches += 1;
-        lock(&self.shared).running = Some(Stretch { pid, tid, number: self.stretches });
+        lock(&self.shared).running = Some(Stretch { pid, tid, number: self.stretches, time_slice });
     }
 
     pub fn note_stopped(&self) {
@@ -72,7 +69,6 @@ fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
 }
 
 fn watch(shared: &Mutex<Shared>, ended: &mpsc::Receiver<()>) {
-    let mut time_slice = FIRST_TIME_SLICE;
     let mut previous = None;
     let mut first_cpu_time = None;
     let mut was_sleeping = false;
@@ -90,9 +86,8 @@ fn watch(shared: &Mutex<Shared>, ended: &mpsc::Receiver<()>) {
         let computed = activity.cpu_time.saturating_sub(*first_cpu_time.get_or_insert(activity.cpu_time));
         let alarm = if std::mem::replace(&mut was_sleeping, activity.is_sleeping) && activity.is_sleeping {
             Alarm::Sleeping
-        } else if computed >= time_slice {
-            time_slice = LATER_TIME_SLICE;
-            Alarm::Computing(computed)
+        } else if computed >= stretch.time_slice {
+            Alarm::Computing
         } else {
             continue;
         };

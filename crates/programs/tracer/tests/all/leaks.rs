@@ -75,8 +75,20 @@ fn a_loop_without_calls_is_preempted() {
 }
 
 #[test]
+fn a_loop_of_calls_is_busy_unless_it_writes() {
+    for (work, is_busy) in [("pass", true), ("os.write(null, b'x')", false)] {
+        let script =
+            format!("\n    null = os.open('/dev/null', os.O_WRONLY)\n    while True: os.sched_yield(); {work}");
+        let mut lab = Lab::python(&script);
+        lab.run_until(15);
+        assert_eq!(lab.tracer.take_busy_jobs() == [lab.job], is_busy);
+        assert_eq!(lab.leaks(), []);
+    }
+}
+
+#[test]
 fn a_kill_from_outside_ends_the_job() {
-    let mut lab = Lab::shell("echo $$; exec sleep 5");
+    let mut lab = Lab::shell("read real_id rest </proc/self/stat; echo $real_id; exec sleep 5");
     lab.run_until(1);
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(lab.output.trim().parse().unwrap()), nix::sys::signal::SIGKILL)
         .unwrap();

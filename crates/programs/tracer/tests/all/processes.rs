@@ -87,13 +87,87 @@ fn the_children_of_a_terminated_shell_may_finish() {
 
 #[test]
 fn no_process_outlives_its_job_or_the_tracer() {
+    let sleeper = "sh -c 'read real_id rest </proc/self/stat; echo $real_id; exec sleep 1000'";
     let is_alive = |pid: &str| Path::new("/proc").join(pid.trim()).join("cwd").exists();
-    assert!(!is_alive(&Lab::shell("setsid sleep 1000 & echo $!; sleep 1").finish_cleanly()));
+    assert!(!is_alive(&Lab::shell(&format!("setsid {sleeper} & sleep 1")).finish_cleanly()));
 
-    let mut lab = Lab::shell("sleep 1000 & echo $!; wait");
+    let mut lab = Lab::shell(&format!("{sleeper} & wait"));
     lab.run_until(1);
     let pid = lab.output.clone();
     assert!(is_alive(&pid));
     drop(lab);
     assert!(!is_alive(&pid));
+}
+
+#[test]
+fn the_ids_of_processes_follow_from_the_seed_and_work_everywhere() {
+    let script = r#"
+    import ctypes, fcntl, resource, subprocess
+    assert os.getpid() == threading.get_native_id() == os.getpgrp()
+    assert os.readlink(f"/proc/{os.getpid()}/task/{os.getpid()}/cwd") == os.getcwd()
+    resource.prlimit(os.getpid(), resource.RLIMIT_CORE)
+    fcntl.fcntl(os.pipe()[0], fcntl.F_SETOWN, os.getpid())
+
+    child = subprocess.Popen(["sh", "-c", "echo $$ $PPID"], stdout=subprocess.PIPE, text=True)
+    assert child.stdout.read() == f"{child.pid} {os.getpid()}\n"
+    assert os.waitid(os.P_PID, child.pid, os.WEXITED).si_pid == child.pid
+
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    if (forked := os.fork()) == 0:
+        os.kill(os.getppid(), signal.SIGUSR1); os._exit(0)
+    assert signal.sigwaitinfo([signal.SIGUSR1]).si_pid == forked == os.wait()[0]
+
+    # glibc tells the other threads by a signal, and checks its sender.
+    threading.Thread(target=time.sleep, args=[1]).start()
+    os.setgid(os.getgid())
+    print(os.getpid(), os.getppid(), forked)
+"#;
+    let [first, again, other] = [1, 1, 2].map(|seed| Lab::seeded_python(seed, script).finish_cleanly());
+    assert_eq!(first, again);
+    assert_ne!(first, other);
+}
+
+#[test]
+fn a_signalfd_is_readable_while_its_signal_is_pending() {
+    let script = r#"
+    import ctypes, struct
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGURG])
+    fd = ctypes.CDLL(None).signalfd(-1, struct.pack("Q", 1 << signal.SIGURG - 1), 0)
+    if (child := os.fork()) == 0:
+        for _ in range(2): time.sleep(10); os.kill(os.getppid(), signal.SIGURG)
+        os._exit(0)
+    events = select.epoll(); events.register(fd, select.EPOLLIN)
+    log(len(events.poll()))
+    for _ in range(2):
+        number, _, _, sender = struct.unpack_from("4i", os.read(fd, 1024))
+        log(number, sender == child, events.poll(1))
+"#;
+    assert_eq!(Lab::python(script).finish_cleanly(), "10 1\n11 23 True []\n21 23 True []\n");
+}
+
+#[test]
+fn a_child_may_change_its_user() {
+    let script = r#"
+    import subprocess
+    # Only root can become another user, and only with CAP_SYS_PTRACE can the tracer follow it.
+    capabilities = int(open("/proc/self/status").read().split("CapEff:")[1].split()[0], 16)
+    user = 65534 if os.getuid() == 0 and capabilities & 1 << 19 else os.getuid()
+    code = subprocess.call(["/bin/sleep", "100"], user=user)
+    log(code)
+"#;
+    assert_eq!(Lab::python(script).finish_cleanly(), "100 0\n");
+}
+
+#[test]
+fn with_slow_files_other_threads_overtake_a_write() {
+    let script = r#"
+    work = threading.Semaphore(0)
+    threading.Thread(target=lambda: (work.acquire(), time.sleep(0.05), os._exit(0))).start()
+    time.sleep(1); work.release(); os.write(1, b"written"); time.sleep(1)
+"#;
+    for (are_slow, output) in [(false, "written"), (true, "")] {
+        let mut lab = Lab::python(script);
+        lab.tracer.set_slow_files(lab.job, are_slow);
+        assert_eq!(lab.finish_cleanly(), output);
+    }
 }

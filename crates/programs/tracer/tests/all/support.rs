@@ -89,8 +89,7 @@ impl Lab {
         output
     }
 
-    /// Without the leak that every run in a container has.
     pub fn leaks(&self) -> Vec<Leak> {
-        self.tracer.leaks().keys().filter(|leak| **leak != Leak::RandomAddresses).cloned().collect()
+        self.tracer.leaks().keys().cloned().collect()
     }
 }

@@ -111,3 +111,40 @@ fn the_seed_decides_randomness_and_the_order_of_threads() {
     assert_eq!(first, again);
     assert!(first.lines().zip(other.lines()).all(|(one, another)| one != another), "{first}{other}");
 }
+
+#[test]
+fn cpu_clocks_stand_still_during_a_sleep() {
+    let script = r#"
+    own = time.pthread_getcpuclockid(threading.get_ident())
+    clocks = lambda: [time.process_time(), time.thread_time(), time.clock_gettime(own)]
+    before = clocks(); time.sleep(100)
+    print([0 < after - before < 1 for before, after in zip(before, clocks())])
+"#;
+    assert_eq!(Lab::python(script).finish_cleanly(), "[True, True, True]\n");
+}
+
+#[test]
+fn select_returns_what_is_left_of_its_timeout() {
+    let script = r#"
+    import ctypes
+    reader, writer = os.pipe()
+    threading.Timer(10.5, os.write, [writer, b"x"]).start()
+    readable, timeout = (ctypes.c_long * 16)(1 << reader), (ctypes.c_long * 2)(60, 0)
+    print(ctypes.CDLL(None).select(reader + 1, readable, None, None, timeout), timeout[0])
+"#;
+    assert_eq!(Lab::python(script).finish_cleanly(), "1 49\n");
+}
+
+#[test]
+fn a_duplicate_of_a_timerfd_has_the_same_timer() {
+    let script = r#"
+    import ctypes, struct
+    libc = ctypes.CDLL(None)
+    original = libc.timerfd_create(time.CLOCK_MONOTONIC, 0)
+    duplicate = os.dup(original)
+    print(libc.timerfd_settime(duplicate, 0, struct.pack("4q", 0, 0, 7, 0), None))
+    os.close(original); os.read(duplicate, 8)
+    log("expired")
+"#;
+    assert_eq!(Lab::python(script).finish_cleanly(), "0\n7 expired\n");
+}

@@ -31,6 +31,8 @@ pub enum Action {
     /// The call is skipped, and has this result.
     Return(i64),
     Block(Wait),
+    /// The thread makes the call again after this time.
+    Delay(Duration),
 }
 
 impl Action {
@@ -92,6 +94,11 @@ impl<'a> Call<'a> {
     /// `None` unless the job runs on a simulated machine.
     pub fn view(&mut self) -> Option<&mut View> {
         self.system.jobs.get_mut(&self.job)?.view.as_mut()
+    }
+
+    /// Notes that the thread has given work to another thread or process.
+    pub fn note_handover(&mut self) {
+        self.system.thread(self.thread).has_handed_over = true;
     }
 
     pub fn now(&self) -> Duration {

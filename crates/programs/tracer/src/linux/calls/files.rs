@@ -86,7 +86,7 @@ fn view<'a>(call: &'a mut Call<'_>) -> &'a mut View {
     call.view().expect("only jobs on a machine stop at these calls")
 }
 
-fn read_path(call: &Call<'_>, mut address: u64) -> io::Result<PathBuf> {
+pub fn read_path(call: &Call<'_>, mut address: u64) -> io::Result<PathBuf> {
     let mut path = Vec::new();
     let mut piece = [0; 256];
     while address != 0 && path.len() < libc::PATH_MAX as usize {
@@ -163,7 +163,7 @@ pub fn translate(call: &mut Call<'_>, paths: &[PathArgument]) -> io::Result<Acti
     }
 }
 
-fn with_terminator(path: &Path) -> Vec<u8> {
+pub fn with_terminator(path: &Path) -> Vec<u8> {
     [path.as_os_str().as_bytes(), &[0]].concat()
 }
 

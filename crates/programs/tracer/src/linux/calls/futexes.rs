@@ -26,6 +26,9 @@ pub fn futex(call: &mut Call<'_>) -> io::Result<Action> {
         _ => return Ok(call.leak(Leak::Unsupported("a futex operation such as priority inheritance"))),
     };
     let woken = call.system.scheduler.wake_blocked_by(limit, blocker);
+    if woken > 0 {
+        call.note_handover();
+    }
     Ok(Action::Return(woken.min(count) as i64))
 }
 

@@ -7,9 +7,11 @@ pub mod call;
 mod clocks;
 mod files;
 mod futexes;
+pub mod ids;
 mod machine;
 mod polling;
 mod processes;
+pub mod signal_descriptors;
 mod simulated_sockets;
 mod sockets;
 mod streams;
@@ -56,6 +58,7 @@ const HANDLERS: &[(i64, Handler)] = &[
     (libc::SYS_time, clocks::time),
     (libc::SYS_getrandom, streams::getrandom),
     (libc::SYS_connect, sockets::connect),
+    (libc::SYS_bind, simulated_sockets::bind),
     (libc::SYS_listen, sockets::listen),
     (libc::SYS_accept, sockets::accept),
     (libc::SYS_accept4, sockets::accept),
@@ -90,6 +93,12 @@ const HANDLERS: &[(i64, Handler)] = &[
     (libc::SYS_pause, processes::wait_for_signal),
     (libc::SYS_rt_sigsuspend, processes::wait_for_signal),
     (libc::SYS_rt_sigtimedwait, processes::wait_for_signal),
+    (libc::SYS_signalfd, signal_descriptors::create),
+    (libc::SYS_signalfd4, signal_descriptors::create),
+    (libc::SYS_getpid, ids::own_id),
+    (libc::SYS_gettid, ids::own_id),
+    (libc::SYS_capget, ids::capabilities),
+    (libc::SYS_capset, ids::capabilities),
     (libc::SYS_sched_getaffinity, processes::sched_getaffinity),
     (libc::SYS_sched_setaffinity, succeed),
     // The thread has slept before this handler runs.
@@ -97,9 +106,6 @@ const HANDLERS: &[(i64, Handler)] = &[
     // Programs fall back to calls that are emulated.
     (libc::SYS_io_uring_setup, refuse),
     (libc::SYS_futex_waitv, refuse),
-    // A copy of a signalfd would report the tracer's own signals.
-    (libc::SYS_signalfd, |call| Ok(call.leak(Leak::Unsupported("signalfd")))),
-    (libc::SYS_signalfd4, |call| Ok(call.leak(Leak::Unsupported("signalfd")))),
     (libc::SYS_ptrace, |call| Ok(call.leak(Leak::Unsupported("ptrace")))),
 ];
 
@@ -118,16 +124,34 @@ const MACHINE_HANDLERS: &[(i64, Handler)] = &[
     (libc::SYS_fstatfs, files::statfs),
     (libc::SYS_getdents64, files::list_directory),
     (libc::SYS_getcwd, files::getcwd),
-    (libc::SYS_bind, simulated_sockets::bind),
     (libc::SYS_sysinfo, machine::sysinfo),
     (libc::SYS_uname, machine::uname),
 ];
 
+/// The other jobs stop at these calls instead.
+const REAL_COMPUTER_HANDLERS: &[(i64, Handler)] = &[
+    (libc::SYS_pwrite64, streams::write),
+    (libc::SYS_pwritev, streams::write),
+    (libc::SYS_openat, ids::resolve_path),
+    (libc::SYS_newfstatat, ids::resolve_path),
+    (libc::SYS_statx, ids::resolve_path),
+    (libc::SYS_readlinkat, ids::resolve_path),
+    (libc::SYS_faccessat, ids::resolve_path),
+    (libc::SYS_faccessat2, ids::resolve_path),
+    (libc::SYS_open, ids::resolve_path),
+    (libc::SYS_stat, ids::resolve_path),
+    (libc::SYS_readlink, ids::resolve_path),
+    (libc::SYS_access, ids::resolve_path),
+];
+
 pub fn traced_calls(has_machine: bool) -> impl Iterator<Item = i64> {
     let mut numbers = Vec::from_iter(HANDLERS.iter().map(|(number, _)| *number));
+    numbers.extend(ids::CALLS);
     if has_machine {
         numbers.extend(MACHINE_HANDLERS.iter().map(|(number, _)| *number));
         numbers.extend(files::PATH_CALLS.iter().map(|(number, _)| *number));
+    } else {
+        numbers.extend(REAL_COMPUTER_HANDLERS.iter().map(|(number, _)| *number));
     }
     numbers.into_iter()
 }
@@ -147,12 +171,15 @@ fn dispatch(call: &mut Call<'_>) -> io::Result<Action> {
         if let Some(paths) = find(files::PATH_CALLS, call.number) {
             return files::translate(call, paths);
         }
+    } else if let Some(handler) = find(REAL_COMPUTER_HANDLERS, call.number) {
+        return handler(call);
     }
-    // The program may have a seccomp filter of its own.
+    // The call only has ids, or the program has a seccomp filter of its own.
     Ok(Action::Pass)
 }
 
 pub fn handle(call: &mut Call<'_>) -> io::Result<Action> {
+    ids::resolve_arguments(call);
     match dispatch(call) {
         // The kernel rejects a bad argument too, and knows the right error.
         Err(error) if matches!(error.raw_os_error(), Some(libc::EFAULT | libc::EINVAL)) => Ok(Action::Pass),

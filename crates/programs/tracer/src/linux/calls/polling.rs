@@ -66,14 +66,24 @@ pub fn select(call: &mut Call<'_>) -> io::Result<Action> {
         descriptors.extend((0..limit).filter(|fd| bits[fd / 8] & (1 << (fd % 8)) != 0).map(|fd| (fd as i32, *events)));
     }
 
-    let request = Request { descriptors, timeout: call.read_time(time, unit)?, interruption: call.read_mask(mask)? };
-    wait(call, request, |call| {
+    let timeout = call.read_time(time, unit)?;
+    let request = Request { descriptors, timeout, interruption: call.read_mask(mask)? };
+    let action = wait(call, request, |call| {
         bits.fill(0);
         for (address, _) in &sets {
             call.tracee.write(*address, &bits)?;
         }
         call.write_time(time, Duration::ZERO, unit)
-    })
+    })?;
+
+    // The call returns how much of its timeout is left, and the kernel would measure that by the real clock.
+    let Some(timeout) = timeout.filter(|it| !it.is_zero() && matches!(action, Action::Pass)) else { return Ok(action) };
+    let left = timeout.min(call.deadline_after(Some(timeout)).saturating_sub(call.now()));
+    let arguments = call.arguments;
+    let can_inject = mask == 0 && !call.is_interrupted();
+    let action = if can_inject { Action::Return(call.inject(call.number, &arguments)?) } else { action };
+    call.write_time(time, left, unit)?;
+    Ok(action)
 }
 
 fn from_milliseconds(timeout: i32) -> Option<Duration> {

@@ -9,7 +9,7 @@ use crate::linux::proc::Activity;
 use crate::linux::scheduler::{Blocker, NEVER, Wake};
 use crate::linux::sys::page::SCRATCH_ADDRESS;
 use crate::linux::sys::raw::resume;
-use crate::linux::system::Interruption;
+use crate::linux::system::{Interruption, Thread};
 
 /// The offset of `si_pid` in a `siginfo_t`.
 const PID_OFFSET: u64 = 16;
@@ -75,7 +75,10 @@ pub fn kill(call: &mut Call<'_>) -> io::Result<Action> {
 pub fn kill_thread(call: &mut Call<'_>) -> io::Result<Action> {
     let tid = call.int(if call.number == libc::SYS_tgkill { 1 } else { 0 });
     let target = call.system.threads.iter().find(|(_, thread)| thread.tid.as_raw() == tid);
-    call.system.signalled.extend(target.map(|(id, _)| *id));
+    if let Some((&thread, &Thread { process, .. })) = target {
+        call.system.signalled.insert(thread);
+        call.system.notified.insert(process);
+    }
     Ok(Action::Pass)
 }
 
@@ -88,7 +91,9 @@ pub fn kill_any(call: &mut Call<'_>) -> io::Result<Action> {
             call.system.kill(process)?;
         }
     }
-    call.system.signalled.extend(call.system.threads.keys().copied());
+    for process in call.system.processes_where(|_| true) {
+        call.system.note_signal(process);
+    }
     Ok(Action::Pass)
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::unix::net::UnixStream;
 use std::rc::Rc;
 
@@ -32,10 +32,15 @@ fn in_family_of(other: SocketAddr, address: SocketAddr) -> SocketAddr {
     }
 }
 
-/// Only jobs on a machine stop at this call.
+/// On the real computer, only the ports of the job's simulated addresses are simulated.
 pub fn bind(call: &mut Call<'_>) -> io::Result<Action> {
     let Some(stream) = call.stream(call.int(0))? else { return Ok(Action::Pass) };
     let Some(mut local) = decode_address(&read_address(call)?) else { return Ok(Action::Pass) };
+    let loopback = SocketAddr::from((Ipv4Addr::LOCALHOST, local.port()));
+    let is_simulated = stream.kind == StreamKind::Tcp && call.system.network.is_simulated(call.job, loopback);
+    if !is_simulated && call.view().is_none() {
+        return Ok(Action::Pass);
+    }
     if stream.kind != StreamKind::Tcp {
         return Ok(Action::error(libc::EADDRNOTAVAIL));
     }

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::rc::Rc;
+use std::time::Duration;
 
 use rand::Rng;
 use rustix::event::PollFlags;
@@ -9,13 +10,15 @@ use rustix::net::sockopt::{Timeout, socket_timeout};
 
 use crate::interface::Leak;
 use crate::linux::calls::call::{Action, Call, IO_COST};
+use crate::linux::calls::{signal_descriptors, timers};
 use crate::linux::descriptor::{Descriptor, Stream, StreamKind};
 use crate::linux::system::{Interest, Interruption};
-use crate::linux::timers::TimerId;
 use crate::socket::Status;
 
 /// The kernel also returns fewer random bytes than were asked for, but only beyond 32 MiB.
 const MAX_RANDOM_BYTES: u64 = 32 << 20;
+/// Longer than a commit and its response take, and a kill after them.
+const SLOW_FILE_DELAY: Duration = Duration::from_millis(100);
 
 pub fn getrandom(call: &mut Call<'_>) -> io::Result<Action> {
     fill_randomly(call, call.arguments[0], call.arguments[1])
@@ -38,6 +41,13 @@ pub fn read(call: &mut Call<'_>) -> io::Result<Action> {
         Descriptor::Random => return Ok(call.leak(Leak::Unsupported("readv on a random device"))),
     };
     call.charge(IO_COST);
+    let fd = call.int(0);
+    if let Some(&mask) = call.own_process().signal_masks.get(&fd)
+        && let Some(action) = signal_descriptors::read(call, mask)?
+    {
+        return Ok(action);
+    }
+
     // A writer may be waiting for room.
     call.system.needs_poll = true;
     if let Some(socket) = stream.simulated.get() {
@@ -56,7 +66,16 @@ pub fn read(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 pub fn write(call: &mut Call<'_>) -> io::Result<Action> {
-    let Some(stream) = call.stream(call.int(0))? else { return Ok(Action::Pass) };
+    let stream = call.stream(call.int(0))?;
+    let is_file = stream.is_none() || matches!(call.int(0), libc::STDOUT_FILENO | libc::STDERR_FILENO);
+    let thread = call.system.thread(call.thread);
+    thread.pace.note_write();
+    let follows_handover = std::mem::replace(&mut thread.has_handed_over, !is_file);
+    if is_file && follows_handover && call.system.jobs[&call.job].has_slow_files {
+        return Ok(Action::Delay(SLOW_FILE_DELAY));
+    }
+
+    let Some(stream) = stream else { return Ok(Action::Pass) };
     call.charge(IO_COST);
     call.system.has_output = true;
     if stream.kind == StreamKind::Udp && call.view().is_some() {
@@ -144,10 +163,11 @@ pub fn close(call: &mut Call<'_>) -> io::Result<Action> {
         return Ok(Action::Pass);
     }
 
-    let known = Vec::from_iter(call.own_process().descriptors.range(closed).map(|(fd, _)| *fd));
+    let known = Vec::from_iter(call.own_process().descriptors.range(closed.clone()).map(|(fd, _)| *fd));
     for fd in known {
         if let Some(Descriptor::Stream(_)) = call.own_process().descriptors.remove(&fd) {
-            call.system.timers.0.remove(&(call.process, TimerId::Descriptor(fd)));
+            call.own_process().signal_masks.remove(&fd);
+            timers::close_descriptor(call, fd, &closed);
             call.system.has_output = true;
         }
     }

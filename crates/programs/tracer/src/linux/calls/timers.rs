@@ -1,13 +1,16 @@
 //! The calls that create and set timers. The kernel never sees these timers.
 
 use std::io;
+use std::ops::RangeInclusive;
+use std::os::fd::AsRawFd;
 use std::time::Duration;
 
 use nix::unistd::Pid;
 use rustix::event::PollFlags;
 
 use crate::linux::calls::call::{Action, Call, MICROSECOND, NANOSECOND};
-use crate::linux::scheduler::NEVER;
+use crate::linux::proc::{counter_id, open_descriptors};
+use crate::linux::scheduler::{NEVER, ProcessId};
 use crate::linux::sys::raw::SignalInfo;
 use crate::linux::timers::{Notification, Timer, TimerId};
 
@@ -60,7 +63,7 @@ pub fn timer_create(call: &mut Call<'_>) -> io::Result<Action> {
         let [value, signal_and_method, thread] = call.tracee.read_words(event)?;
         info = SignalInfo { signal: signal_and_method as i32, value, ..info };
         method = (signal_and_method >> 32) as i32;
-        tid = (method == libc::SIGEV_THREAD_ID).then(|| Pid::from_raw(thread as i32));
+        tid = (method == libc::SIGEV_THREAD_ID).then(|| Pid::from_raw(call.system.ids.resolve(thread as i32)));
     }
 
     let counts_cpu_time = matches!(call.int(0), ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID);
@@ -89,6 +92,35 @@ pub fn timerfd_create(call: &mut Call<'_>) -> io::Result<Action> {
         call.system.timers.0.insert((call.process, TimerId::Descriptor(fd as i32)), timer);
     }
     Ok(Action::Return(fd))
+}
+
+/// Finds the timer of a timerfd, also if `dup` or `fork` has made the descriptor.
+fn find_descriptor(call: &Call<'_>, fd: i32) -> Option<(ProcessId, TimerId)> {
+    let own = (call.process, TimerId::Descriptor(fd));
+    if call.system.timers.0.contains_key(&own) {
+        return Some(own);
+    }
+    let wanted = counter_id(call.tracee.tid, fd)?;
+    call.system.timers.0.iter().find(|(_, timer)| counter_id_of(timer) == Some(wanted)).map(|(key, _)| *key)
+}
+
+fn counter_id_of(timer: &Timer) -> Option<u32> {
+    let Notification::Counter(stream) = &timer.notification else { return None };
+    counter_id(Pid::this(), stream.copy.as_raw_fd())
+}
+
+/// Ends the timer of a descriptor among `closed`, unless the process keeps a duplicate.
+pub fn close_descriptor(call: &mut Call<'_>, fd: i32, closed: &RangeInclusive<i32>) {
+    let Some(timer) = call.system.timers.0.remove(&(call.process, TimerId::Descriptor(fd))) else { return };
+    let Some(id) = counter_id_of(&timer) else { return };
+
+    let tid = call.tracee.tid;
+    let mut kept = open_descriptors(tid).into_iter().filter(|other| !closed.contains(other));
+    if let Some(duplicate) = kept.find(|other| counter_id(tid, *other) == Some(id)) {
+        // Only the close of a known descriptor is noticed.
+        _ = call.stream(duplicate);
+        call.system.timers.0.insert((call.process, TimerId::Descriptor(duplicate)), timer);
+    }
 }
 
 /// `timer_gettime` and `timerfd_gettime`.
@@ -134,7 +166,10 @@ fn exchange(
     previous: u64,
     unit: Duration,
 ) -> io::Result<Action> {
-    let key = (call.process, id);
+    let key = match id {
+        TimerId::Descriptor(fd) => find_descriptor(call, fd).unwrap_or((call.process, id)),
+        _ => (call.process, id),
+    };
     let Some(timer) = call.system.timers.0.get(&key) else { return Ok(Action::error(libc::EINVAL)) };
     if previous != 0 {
         call.write_time(previous, timer.interval, unit)?;

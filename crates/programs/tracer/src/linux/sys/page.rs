@@ -5,7 +5,7 @@
 
 use std::fs::File;
 use std::io;
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
 use std::ptr::NonNull;
 use std::sync::atomic::Ordering::Relaxed;
@@ -36,6 +36,7 @@ const DATE_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
 std::arch::global_asm!(
     include_str!("vdso.s"),
     sched_yield = const libc::SYS_sched_yield,
+    clock_gettime = const libc::SYS_clock_gettime,
     read_cost = const READ_COST.as_nanos() as u32,
     date_clocks = const DATE_CLOCKS,
     trampoline = const TRAMPOLINE_OFFSET,
@@ -85,9 +86,9 @@ impl Page {
         unsafe { self.variables.as_ref() }
     }
 
-    /// The path by which a traced process opens the pages.
-    pub fn path(&self) -> String {
-        format!("/proc/{}/fd/{}", std::process::id(), self.file.as_raw_fd())
+    /// The file that a traced process maps.
+    pub fn file(&self) -> BorrowedFd<'_> {
+        self.file.as_fd()
     }
 
     /// The simulated time since the start.

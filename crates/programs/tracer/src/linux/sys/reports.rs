@@ -18,6 +18,8 @@ use rustix::process::{WaitOptions, wait, waitpid};
 pub enum Stop {
     /// At the start of a system call that the filter lists.
     Call,
+    /// At the end of a system call, if the tracer has asked for that.
+    Returning,
     /// Before the delivery of this signal.
     Signal(i32),
     /// It has created a thread or a process.
@@ -116,6 +118,7 @@ impl Reports {
             libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK => Stop::Cloned,
             libc::PTRACE_EVENT_VFORK => Stop::Vforked,
             libc::PTRACE_EVENT_EXEC => Stop::Executed,
+            _ if libc::WSTOPSIG(status) == libc::SIGTRAP | 0x80 => Stop::Returning,
             _ => Stop::Signal(libc::WSTOPSIG(status)),
         };
         Ok(Some((tid, stop)))

@@ -9,7 +9,7 @@ use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 
 use crate::linux::sys::page::{TRAMPOLINE_OFFSET, VDSO, VDSO_ADDRESS};
-use crate::linux::sys::raw::{replace_signal_mask, resume};
+use crate::linux::sys::raw::{SignalFields, replace_signal_mask, resume};
 use crate::linux::sys::reports::{Reports, Stop};
 
 /// As the number of a system call, this makes the kernel skip the call.
@@ -47,6 +47,27 @@ impl Tracee {
     /// When the thread continues, the kernel skips its call and returns this result.
     pub fn set_result(&self, result: i64) -> io::Result<()> {
         Ok(ptrace::setregs(self.tid, user_regs_struct { orig_rax: NO_CALL, rax: result as u64, ..self.registers })?)
+    }
+
+    /// When the thread continues, the kernel executes its call with these arguments.
+    pub fn set_arguments(&self, arguments: &[u64]) -> io::Result<()> {
+        Ok(ptrace::setregs(self.tid, self.with_arguments(arguments))?)
+    }
+
+    /// What the call returns, in a thread that is stopped at its end.
+    pub const fn result(&self) -> i64 {
+        self.registers.rax as i64
+    }
+
+    /// Sets the registers of a thread that is stopped at the end of a call.
+    pub fn set_return(&self, arguments: &[u64], result: i64) -> io::Result<()> {
+        Ok(ptrace::setregs(self.tid, user_regs_struct { rax: result as u64, ..self.with_arguments(arguments) })?)
+    }
+
+    pub fn read_signal_fields(&self, address: u64) -> io::Result<SignalFields> {
+        let mut fields = SignalFields::default().map(i32::to_ne_bytes);
+        self.read(address, fields.as_flattened_mut())?;
+        Ok(fields.map(i32::from_ne_bytes))
     }
 
     pub fn read(&self, address: u64, bytes: &mut [u8]) -> io::Result<()> {

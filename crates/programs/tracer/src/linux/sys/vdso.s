@@ -105,7 +105,16 @@ wavetank_vdso:
     ret
 
 .Lclock_gettime:
-    call .Lread_clock
+    # The tracer knows the CPU clocks. Their ids are 2, 3, and all negative numbers.
+    test edi, edi
+    js 2f
+    lea eax, [rdi - 2]
+    cmp eax, 1
+    ja 3f
+2:  mov eax, {clock_gettime}
+    syscall
+    ret
+3:  call .Lread_clock
     mov [rsi], rax
     mov [rsi + 8], rdx
     xor eax, eax
