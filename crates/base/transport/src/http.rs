@@ -80,7 +80,8 @@ pub async fn serve<F: Future<Output = ()> + Send + 'static>(
 
 /// Why a request is not taken. It is shown as the status of the response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-enum RequestError {
+#[non_exhaustive]
+pub enum RequestError {
     #[error("400 Bad Request")]
     Malformed,
     #[error("411 Length Required")]
@@ -121,22 +122,23 @@ fn body_size(request: &Request) -> Result<usize, RequestError> {
     if size > BODY_MAX { Err(RequestError::BodyTooLarge) } else { Ok(size) }
 }
 
+/// The request with which these bytes begin. `None` if more bytes are needed.
+pub fn parse_request(bytes: &[u8]) -> Result<Option<Request>, RequestError> {
+    let Some((request, head)) = parse(bytes)? else { return Ok(None) };
+    let Some(body) = bytes.get(head..head + body_size(&request)?) else { return Ok(None) };
+    Ok(Some(Request { body: body.to_vec(), ..request }))
+}
+
 impl Responder {
     async fn read(&mut self) -> Result<Request, RequestError> {
         let mut bytes = Vec::new();
-        let (mut request, head) = loop {
-            match parse(&bytes)? {
-                Some(parsed) => break parsed,
-                None => self.read_more(&mut bytes).await.ok_or(RequestError::Malformed)?,
+        loop {
+            if let Some(request) = parse_request(&bytes)? {
+                self.omits_body = request.method == "HEAD";
+                return Ok(request);
             }
-        };
-        self.omits_body = request.method == "HEAD";
-        let end = head + body_size(&request)?;
-        while bytes.len() < end {
             self.read_more(&mut bytes).await.ok_or(RequestError::Malformed)?;
         }
-        request.body = bytes[head..end].to_vec();
-        Ok(request)
     }
 
     /// `None` if the client has ended the connection.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chrono::NaiveDate;
+use chrono::{Datelike, NaiveDate};
 use scenario::units::ParseError;
 
 /// Why the value of an option cannot be read.
@@ -26,6 +26,8 @@ pub enum ValueError {
     Record,
     #[error("expected a date like 2027-01-30")]
     Day,
+    #[error("expected a date from 2000 to 2200")]
+    Year,
     #[error("expected A..B")]
     Window,
     #[error(transparent)]
@@ -155,6 +157,12 @@ pub fn day(text: &str) -> Result<NaiveDate, ValueError> {
 /// The keys of these `--set KEY=VALUE` options.
 pub fn keys_of_sets(sets: &[String]) -> impl Iterator<Item = &str> {
     sets.iter().filter_map(|set| Some(set.split_once('=')?.0.trim()))
+}
+
+/// A day that the clocks of programs can show. They count nanoseconds since 1970 in 64 bits.
+pub fn simulated_day(text: &str) -> Result<NaiveDate, ValueError> {
+    let day = day(text)?;
+    if (2000..=2200).contains(&day.year()) { Ok(day) } else { Err(ValueError::Year) }
 }
 
 #[cfg(test)]

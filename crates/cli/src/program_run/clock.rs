@@ -1,7 +1,9 @@
 //! Chooses between simulated time and the wall clock, and decides when the wall clock must repeat a run.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
+use chrono::{NaiveDate, NaiveTime};
 use gateway::SimulatedClock;
 use local_machine::interrupt;
 use report::{RunResult, Verdict};
@@ -30,26 +32,28 @@ pub fn reason_for_wall_clock(arguments: &TestArguments, scenario: &Scenario) -> 
         ClockOption::Auto if shares_state(scenario) => {
             Some("the runs share state, such as a database; see `state = \"per-run\"`".to_owned())
         }
-        ClockOption::Auto => obstacle_to_simulated_time(arguments, scenario),
+        ClockOption::Auto => obstacle_to_simulated_time(arguments),
     }
 }
 
 /// Why `--clock simulated` cannot work, if it was given.
-pub fn problem(arguments: &TestArguments, scenario: &Scenario) -> Option<String> {
+pub fn problem(arguments: &TestArguments) -> Option<String> {
     if arguments.commands.clock != ClockOption::Simulated {
         return None;
     }
-    Some(format!("--clock simulated: {}; use --clock wall", obstacle_to_simulated_time(arguments, scenario)?))
+    Some(format!("--clock simulated: {}; use --clock wall", obstacle_to_simulated_time(arguments)?))
 }
 
-fn obstacle_to_simulated_time(arguments: &TestArguments, scenario: &Scenario) -> Option<String> {
+fn obstacle_to_simulated_time(arguments: &TestArguments) -> Option<String> {
     if arguments.debug {
         return Some("a debugger cannot run under the tracer".to_owned());
     }
-    if scenario.programs.iter().flat_map(|program| program.externals()).any(|external| external.http.is_some()) {
-        return Some("simctl sends and serves HTTP requests in real time".to_owned());
-    }
     SYSTEM_OBSTACLE.clone()
+}
+
+/// The time from 1970 until a day begins.
+pub(super) fn midnight(day: NaiveDate) -> Duration {
+    Duration::from_secs(day.and_time(NaiveTime::MIN).and_utc().timestamp().max(0) as u64)
 }
 
 /// Why the result of a run in simulated time does not count, so that the run must be repeated on the wall clock.
@@ -70,7 +74,9 @@ pub(super) fn reason_to_repeat(
         _ if is_auto && has_kept_real_pace => Some(leaks),
         Verdict::Pass => None,
         // Simulated time may have kept the program from starting. For example, `sudo` does not work under the tracer.
-        _ if is_auto && is_silent => Some("the program sent no request in simulated time".to_owned()),
+        _ if is_auto && is_silent && clock.is_repeatable => {
+            Some("the program sent no request in simulated time".to_owned())
+        }
         _ if clock.is_repeatable => None,
         Verdict::Inconclusive => is_auto.then(|| format!("a run in simulated time had no verdict ({leaks})")),
         _ => {

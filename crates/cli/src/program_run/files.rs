@@ -1,8 +1,11 @@
 //! The folders in which the programs of one run keep their files.
 
+#![expect(clippy::disallowed_types, reason = "these are real folders, and the id must differ between runs")]
+
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Component, Path, PathBuf};
 
 use local_machine::folder;
@@ -15,7 +18,9 @@ const LINKS_MAX: usize = 2_000;
 
 /// The temporary folders of one run. They are deleted on drop, so [`Self::keep`] must copy what the report needs.
 pub struct RunFiles {
-    _root: TempDir,
+    root: TempDir,
+    /// Tells other runs that the root is in use. The lock ends with this process.
+    _lock: Option<File>,
     /// Unique to the run, and valid as the name of a database, schema or table.
     pub id: String,
     /// A folder that is empty at first.
@@ -28,18 +33,26 @@ pub struct RunFiles {
 impl RunFiles {
     /// Creates the folders outside the report, because a tool that collects reports may follow links. A path can change
     /// how a program behaves, so runs with the same `key` get the same paths unless those are in use.
-    #[expect(clippy::disallowed_types, reason = "the id must differ between runs")]
     pub fn new(working: Option<&Path>, key: u64) -> io::Result<Self> {
-        let constant = tempfile::Builder::new().prefix(&format!("wavetank-{key:016x}")).rand_bytes(0).tempdir();
-        // Even the length of a path can move a garbage collection.
-        let root = constant.or_else(|_| tempfile::Builder::new().prefix("wavetank-").rand_bytes(16).tempdir())?;
+        let name = format!("wavetank-{key:016x}");
+        let (root, lock) = match claim(&name) {
+            Some((root, lock)) => (root, Some(lock)),
+            // Even the length of a path can move a garbage collection.
+            None => (tempfile::Builder::new().prefix("wavetank-").rand_bytes(16).tempdir()?, None),
+        };
         let empty = root.path().join("files");
         std::fs::create_dir(&empty)?;
         let working = working.map(|working| link_all(working, root.path().join("root"))).transpose()?;
         // The id has a constant length, because its length shifts the memory addresses in the program's process.
         let date = std::time::SystemTime::UNIX_EPOCH.elapsed().map_err(io::Error::other)?;
         let id = format!("wavetank_{:016x}_{:07}", date.as_nanos() as u64, std::process::id());
-        Ok(Self { _root: root, id, empty, working })
+        Ok(Self { root, _lock: lock, id, empty, working })
+    }
+
+    /// Creates an empty folder for a supporting program. Databases are large, so [`Self::keep`] leaves it out.
+    pub fn create_data_folder(&self, program: &str) -> io::Result<PathBuf> {
+        let folder = self.root.path().join("data").join(program);
+        std::fs::create_dir_all(&folder).map(|()| folder)
     }
 
     /// Copies what the programs have created to `files` and `work` in the folder of a run.
@@ -53,6 +66,27 @@ impl RunFiles {
         }
         Ok(())
     }
+}
+
+/// Creates and locks the temporary folder with this name. It replaces one that a killed run has left behind. `None` if
+/// another run or another user has the folder.
+fn claim(name: &str) -> Option<(TempDir, File)> {
+    let path = std::env::temp_dir().join(name);
+    let lock = || File::open(&path).ok().filter(|folder| folder.try_lock().is_ok());
+
+    // A folder without `files` may belong to a run that is about to lock it.
+    if let Ok(found) = path.symlink_metadata()
+        && found.is_dir()
+        && found.uid() == rustix::process::geteuid().as_raw()
+        && path.join("files").exists()
+        && let Some(abandoned) = lock()
+        && abandoned.metadata().ok()?.ino() == path.symlink_metadata().ok()?.ino()
+    {
+        std::fs::remove_dir_all(&path).ok()?;
+    }
+
+    let root = tempfile::Builder::new().prefix(name).rand_bytes(0).tempdir().ok()?;
+    Some((root, lock()?))
 }
 
 /// Sets an environment variable of a program, and also replaces `placeholder` with the value in its other variables.
@@ -104,6 +138,19 @@ mod tests {
 
         drop(first);
         assert_eq!(RunFiles::new(None, key).unwrap().empty, path);
+    }
+
+    #[test]
+    fn the_folder_of_a_killed_run_is_replaced() {
+        let key = u64::from(std::process::id()) << 32;
+        let mut killed = RunFiles::new(None, key).unwrap();
+        let path = killed.empty.clone();
+        save(&path.join("db"), b"rows").unwrap();
+        killed.root.disable_cleanup(true);
+        drop(killed);
+
+        let next = RunFiles::new(None, key).unwrap();
+        assert!(next.empty == path && !path.join("db").exists());
     }
 
     #[test]

@@ -3,7 +3,7 @@
 mod attach;
 pub mod clock;
 mod files;
-mod http;
 pub mod one;
+mod ports;
 mod silence;
 pub mod state;

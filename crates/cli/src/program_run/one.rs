@@ -21,7 +21,7 @@ use protocol::run_time::SECOND;
 use report::layout::paragraph;
 use report::{Contention, Cost, ProgramClock, ProgramRow, Style, Verdict, duration};
 use scenario::reader::program::HAS_OWN_FOLDER;
-use scenario::{Program, Scenario};
+use scenario::{Life, Program, Scenario};
 use seed_search::run_summary::RunSummary;
 use seed_search::sweep::export::junit;
 use seed_search::sweep::record::{Record, title};
@@ -31,7 +31,7 @@ use sim::{Detail, Extras};
 
 use super::clock;
 use super::files::{self, RunFiles};
-use super::http::HttpDrivers;
+use super::ports::Ports;
 use super::silence::silence_notice;
 use super::state::shares_state;
 use crate::arguments::commands::ClockOption;
@@ -142,10 +142,13 @@ impl Test<'_> {
             self.scenario.programs.iter().any(|it| self.scenario.extras.get(&HAS_OWN_FOLDER, &it.name.value));
         let working = has_own_folder.then(std::env::current_dir).transpose()?;
         let files = RunFiles::new(working.as_deref(), self.key())?;
-        let mut drivers = HttpDrivers::new(&files.id);
-        let mut gateway = self.gateway(unfinished.as_deref(), &files, &mut drivers, port, link, terminal)?;
+        // Only runs that share nothing may have the same date and the same ids.
+        let day = (is_simulated && !shares_state(&self.scenario)).then(|| self.arguments.commands.day());
+        let run = if day.is_some() { self.key().to_string() } else { files.id.clone() };
+        let ports = Ports::new(&self.scenario, is_simulated, &run)?;
+        let mut gateway = self.gateway(unfinished.as_deref(), &files, ports, port, link, terminal)?;
         if is_simulated {
-            let mut clock = SimulatedClock::new(self.key(), shares_state(&self.scenario))?;
+            let mut clock = SimulatedClock::new(self.key(), day.map(clock::midnight))?;
             clock.must_skip_time = self.arguments.commands.clock == ClockOption::Auto;
             gateway.simulated = Some(clock);
         }
@@ -156,8 +159,15 @@ impl Test<'_> {
         let mut errors = Vec::new();
         let mut played = self.play(&mut gateway, unfinished.as_deref(), &mut errors, terminal)?;
         played.result.notes.clock = gateway.simulated.as_ref().map(|clock| ProgramClock::simulated(clock.leaks()));
+        played.result = played.result.revised(|mut parts| {
+            if let Some(places) = &mut parts.identity.command_places {
+                let date = day.map(|day| format!(" --date={day}")).unwrap_or_default();
+                places.insert_str(0, &(date + &self.arguments.repeated_options()));
+            }
+            parts
+        });
         let has_kept_real_pace = gateway.simulated.as_ref().is_some_and(SimulatedClock::has_kept_real_pace);
-        drop((gateway, drivers));
+        drop(gateway);
         Ok(Attempt { played, run_folder, files, cost: meter.cost(), errors, has_kept_real_pace })
     }
 
@@ -259,12 +269,6 @@ impl Test<'_> {
         terminal.clear();
 
         let mut played = played.map_err(io::Error::other)?;
-        played.result = played.result.revised(|mut parts| {
-            if let Some(places) = &mut parts.identity.command_places {
-                places.insert_str(0, &self.arguments.repeated_options());
-            }
-            parts
-        });
         if gateway.was_port_in_use {
             played.result.notes.contention = Some(Contention::PortInUse);
         }
@@ -276,7 +280,7 @@ impl Test<'_> {
         &self,
         folder: Option<&Path>,
         files: &RunFiles,
-        drivers: &mut HttpDrivers,
+        mut ports: Ports,
         port: &Port,
         link: Link,
         terminal: &mut Terminal,
@@ -295,6 +299,10 @@ impl Test<'_> {
             let mut env = env.clone();
             files::export(&mut env, files::VARIABLE, "{dir}", &files.empty.display().to_string());
             files::export(&mut env, "WAVETANK_RUN_ID", "{run}", &files.id);
+            if *life == Life::Supporting {
+                let data = files.create_data_folder(&name.value)?;
+                files::export(&mut env, "WAVETANK_DATA_DIR", "{data}", &data.display().to_string());
+            }
             let lists_rows = self.scenario.programs.iter().any(|it| it.is_listed_by(&name.value));
             // The `--prepare` and `--verify` steps must see the same files as the program.
             let has_own_folder = self.scenario.extras.get(&HAS_OWN_FOLDER, &name.value);
@@ -307,7 +315,7 @@ impl Test<'_> {
                 let file = folder.map(|folder| folder.join(format!("{host}.log")));
                 let log = Rc::new(RefCell::new(Log::new(&host, file.as_deref(), self.arguments.show_output)?));
                 let mut env = env.clone();
-                drivers.connect(program, &host, &mut env, port.commands())?;
+                ports.connect(program, &host, &mut env)?;
                 let command = command.clone();
                 let secret = port.token().to_owned();
                 let launch =
@@ -316,7 +324,7 @@ impl Test<'_> {
             }
         }
 
-        let mut gateway = Gateway::new(launches, secure);
+        let mut gateway = Gateway::new(launches, ports.services, secure);
         gateway.take_commands(link);
         gateway.limit_memory(self.arguments.commands.memory);
         Ok(gateway)

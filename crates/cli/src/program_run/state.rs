@@ -1,11 +1,11 @@
 //! Whether the runs of a scenario share state outside Kafka, such as a database.
 
-use scenario::Scenario;
+use scenario::{Life, Scenario};
 
 /// Whether parallel runs may disturb each other. A `--prepare` or `--verify` step suggests a shared database.
 pub fn shares_state(scenario: &Scenario) -> bool {
     let programs = &scenario.programs;
-    let has_steps = programs.iter().any(|it| !it.life.meets_faults());
+    let has_steps = programs.iter().any(|it| matches!(it.life, Life::AtStart | Life::AtEnd));
     shares_rows(scenario) || has_steps && !programs.iter().any(|it| it.has_state_per_run)
 }
 

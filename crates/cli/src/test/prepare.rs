@@ -33,7 +33,7 @@ pub fn prepare<'a>(
         folder::prepare(&arguments.out, &scenario.name, None).map_err(CommandError::in_folder(&arguments.out))?;
     }
     let test = Test { arguments, file, scenario, commands };
-    match test.listen_problem().or_else(|| clock::problem(arguments, &test.scenario)) {
+    match test.listen_problem().or_else(|| clock::problem(arguments)) {
         Some(problem) => Err(CommandError::usage(problem)),
         None => Ok(test),
     }

@@ -27,6 +27,25 @@ pub enum Transport {
     Simulated(Endpoint),
 }
 
+impl Transport {
+    pub fn reset_on_close(&self) {
+        match self {
+            // If this fails, the program gets FIN instead of RST.
+            Self::Tcp(socket) => drop(socket.set_linger(Some(Duration::ZERO))),
+            Self::Simulated(endpoint) => endpoint.reset_on_close(),
+        }
+    }
+}
+
+impl AsFd for Transport {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        match self {
+            Self::Tcp(socket) => socket.as_fd(),
+            Self::Simulated(endpoint) => endpoint.stream().as_fd(),
+        }
+    }
+}
+
 pub struct Connection {
     socket: Transport,
     host: Rc<str>,
@@ -82,11 +101,8 @@ impl Connection {
 
     /// Returns whether it can be dropped now.
     pub fn close(&mut self, reset: bool) -> bool {
-        match &self.socket {
-            _ if !reset => {}
-            // If this fails, the program gets FIN instead of RST.
-            Transport::Tcp(socket) => drop(socket.set_linger(Some(Duration::ZERO))),
-            Transport::Simulated(endpoint) => endpoint.reset_on_close(),
+        if reset {
+            self.socket.reset_on_close();
         }
         self.is_closing = true;
         reset || self.unsent.is_empty()
@@ -144,15 +160,12 @@ impl Connection {
     }
 }
 
-fn is_for_now(error: Errno) -> bool {
+pub fn is_for_now(error: Errno) -> bool {
     matches!(error, Errno::AGAIN | Errno::INTR)
 }
 
 impl AsFd for Connection {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        match &self.socket {
-            Transport::Tcp(socket) => socket.as_fd(),
-            Transport::Simulated(endpoint) => endpoint.stream().as_fd(),
-        }
+        self.socket.as_fd()
     }
 }

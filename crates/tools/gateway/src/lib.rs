@@ -5,7 +5,8 @@
 //! happens on the world's thread, which on the wall clock sleeps in a single `poll` until its next event is due. With a
 //! [`SimulatedClock`], it runs the programs instead, up to the time of that event.
 //!
-//! [`control`] is the port through which other processes, such as `simctl ctl`, send commands to the world.
+//! [`Services`] has the connections to databases and HTTP services. [`control`] is the port through which other
+//! processes, such as `simctl ctl`, send commands to the world.
 
 #![expect(clippy::disallowed_types, reason = "these are the clock, the sockets and the files outside a world")]
 #![cfg_attr(not(internal_docs), doc(hidden))]
@@ -14,7 +15,7 @@ mod connection;
 pub mod control;
 mod debugger;
 mod fixed;
-pub mod http;
+mod last_lines;
 mod limits;
 mod log;
 mod pacing;
@@ -22,6 +23,7 @@ mod passwords;
 mod port;
 mod process;
 mod secure;
+mod services;
 mod simulated_clock;
 mod simulated_ports;
 pub mod supervisor;
@@ -35,7 +37,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use collections::SortedMap;
 use local_machine::interrupt;
-use program_host::{Exit, Input, Output, Outside, PortState, Signal, Time};
+use program_host::{DependencyFault, Exit, Input, Output, Outside, PortState, Signal, Time};
 use runtime::Address;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tracer::SocketRequest;
@@ -49,6 +51,7 @@ use port::Port;
 pub use process::Launch;
 use process::{Mode, Process};
 pub use secure::Secure;
+pub use services::Services;
 pub use simulated_clock::SimulatedClock;
 use simulated_ports::Accepted;
 
@@ -69,6 +72,7 @@ enum Source {
     Connection(u64),
     /// The index of the process, and that of the descriptor within it.
     Process(usize, usize),
+    Service(services::Source),
     Control,
 }
 
@@ -87,6 +91,7 @@ pub struct Gateway {
     connections: SortedMap<u64, Connection>,
     last_connection: u64,
     processes: Vec<Process>,
+    services: Services,
     control: Option<Link>,
     secure: Option<Secure>,
     /// What has come and was not taken yet.
@@ -110,13 +115,14 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    pub fn new(launches: SortedMap<String, Launch>, secure: Option<Secure>) -> Self {
+    pub fn new(launches: SortedMap<String, Launch>, services: Services, secure: Option<Secure>) -> Self {
         Self {
             launches,
             ports: SortedMap::new(),
             connections: SortedMap::new(),
             last_connection: 0,
             processes: Vec::new(),
+            services,
             control: None,
             secure,
             inputs: VecDeque::new(),
@@ -165,7 +171,7 @@ impl Gateway {
             && self.last_connection == 0
             && let Some(process) = self.processes.iter().find(|process| process.is(&watch.host, 1))
         {
-            drop(watch.last_lines.send(process.last_lines().iter().rev().cloned().collect()));
+            drop(watch.last_lines.send(process.last_lines()));
         }
     }
 
@@ -226,7 +232,7 @@ impl Gateway {
     fn simulate_addresses(&mut self, host: &str) {
         let Some(clock) = &mut self.simulated else { return };
         for job in self.processes.iter().filter(|process| process.host() == host).filter_map(Process::job) {
-            for address in clock.ports.addresses_of(host) {
+            for address in clock.ports.addresses_of(host).chain(self.services.addresses_of(host)) {
                 clock.tracer.simulate_address(job, address);
             }
         }
@@ -273,6 +279,9 @@ impl Gateway {
                     wanted.push(Interest { source: Source::Connection(*id), descriptor: connection.as_fd(), flags });
                 }
             }
+            self.services.list_interests(|source, descriptor, flags| {
+                wanted.push(Interest { source: Source::Service(source), descriptor, flags });
+            });
             if let Some(link) = &self.control {
                 wanted.push(Interest { source: Source::Control, descriptor: link.as_fd(), flags: PollFlags::IN });
             }
@@ -310,12 +319,23 @@ impl Gateway {
     fn accept_simulated(&mut self, inputs: &mut Vec<Input>) {
         let Some(clock) = &mut self.simulated else { return };
         let now = clock.tracer.now();
+        let host_of = |job| self.processes.iter().find(|process| process.job() == Some(job)).map(Process::host);
         for request in clock.tracer.take_socket_requests() {
-            if let SocketRequest::Connect(attempt) = request
-                && let Some(process) = self.processes.iter().find(|process| process.job() == Some(attempt.job))
-                && !self.has_given_up
-            {
-                clock.ports.add_attempt(process.host(), attempt, now);
+            match request {
+                _ if self.has_given_up => {}
+                SocketRequest::Connect(attempt) => {
+                    if let Some(host) = host_of(attempt.job)
+                        && let Some(attempt) = self.services.answer(host, attempt, inputs)
+                    {
+                        clock.ports.add_attempt(host, attempt, now);
+                    }
+                }
+                SocketRequest::Listen(listener) => {
+                    if let Some(host) = host_of(listener.job) {
+                        self.services.add_listener(host, listener, inputs);
+                    }
+                }
+                _ => {}
             }
         }
 
@@ -329,7 +349,7 @@ impl Gateway {
     }
 
     fn add_connection(&mut self, host: String, server: String, socket: Transport) -> Result<Input, GatewayError> {
-        if self.connections.len() >= CONNECTIONS_MAX {
+        if self.connections.len() + self.services.count_connections() >= CONNECTIONS_MAX {
             return Err(GatewayError::TooManyConnections { host });
         }
         self.last_connection += 1;
@@ -357,6 +377,9 @@ impl Gateway {
     fn look(&mut self, timeout: Duration) -> io::Result<bool> {
         let mut inputs = Vec::new();
         self.accept_simulated(&mut inputs);
+        self.services.advance(self.clock(), &mut inputs);
+        // What has come already must not wait.
+        let timeout = if inputs.is_empty() { timeout } else { Duration::ZERO };
         let sources = self.ready(timeout)?;
         let was_ready = !sources.is_empty();
         for source in sources {
@@ -366,6 +389,11 @@ impl Gateway {
                     Err(error) => self.give_up(&error),
                 },
                 Source::Connection(id) => self.serve(id, &mut inputs),
+                Source::Service(source) => {
+                    if let Err(error) = self.services.serve(source, self.clock(), &mut inputs) {
+                        self.give_up(&GatewayError::Poll(error));
+                    }
+                }
                 Source::Control => {
                     if let Some(link) = &mut self.control {
                         link.read(&mut inputs);
@@ -375,8 +403,10 @@ impl Gateway {
             }
         }
         if let Some(clock) = &mut self.simulated {
-            for input in &inputs {
-                clock.inspect(input);
+            clock.inspect(&inputs);
+            for job in clock.tracer.take_busy_jobs() {
+                let process = self.processes.iter().find(|process| process.job() == Some(job));
+                inputs.extend(process.map(|process| Input::Busy { host: process.host().to_owned() }));
             }
             for (job, exit) in clock.take_exits() {
                 if let Some(process) = self.processes.iter_mut().find(|process| process.job() == Some(job)) {
@@ -430,6 +460,20 @@ impl Gateway {
                 self.push(Input::Exited { host, start, exit, last_lines: String::new() });
             }
         }
+    }
+
+    fn set_dependency_fault(&mut self, host: &str, fault: Option<DependencyFault>) {
+        let mut inputs = Vec::new();
+        self.services.set_fault(host, fault, &mut inputs);
+        for input in inputs {
+            self.push(input);
+        }
+
+        let Some(clock) = &mut self.simulated else { return };
+        for job in self.processes.iter().filter(|process| process.host() == host).filter_map(Process::job) {
+            clock.tracer.set_slow_files(job, fault == Some(DependencyFault::SlowFiles));
+        }
+        clock.tracer.note_input();
     }
 
     fn signal(&mut self, host: &str, start: u32, signal: Signal) {
@@ -492,6 +536,7 @@ impl Outside for Gateway {
                     secure.expired.clone_from(&hosts);
                 }
             }
+            Output::Dependencies { host, fault } => self.set_dependency_fault(&host, fault),
             Output::Close { connection, reset } => self.close(connection, reset),
             Output::Reply { id, text, .. } => {
                 let simulated = self.simulated.iter().flat_map(|clock| clock.ports.hosts());

@@ -37,7 +37,7 @@ impl Gateway {
                 Ok(false) => {}
                 Ok(true) => self.read_all(),
                 Err(error) => {
-                    clock.abandon();
+                    clock.abandon(&error);
                     self.give_up(&GatewayError::Trace(error));
                 }
             }

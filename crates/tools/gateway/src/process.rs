@@ -15,6 +15,7 @@ use scenario::Says;
 use tracer::{Job, Tracer};
 
 use crate::debugger::{self, Prompt};
+use crate::last_lines::LastLines;
 use crate::log::Log;
 use crate::simulated_clock::SimulatedClock;
 use crate::supervisor::{self, Supervisor};
@@ -23,9 +24,6 @@ use crate::supervisor::{self, Supervisor};
 const LINE_MAX: usize = 16 << 10;
 /// A pipe holds no more than so many reads take.
 const PIPE_READS: usize = 65;
-/// So many lines, each with so many characters, are kept for the message about the end of a process.
-const LAST_LINES: usize = 5;
-const LAST_LINE_CHARS: usize = 300;
 
 /// How the processes of an instance are started.
 pub struct Launch {
@@ -91,8 +89,7 @@ pub struct Process {
     input: Option<PipeWriter>,
     /// `None` after its end.
     streams: [Option<Stream>; 2],
-    /// The latest first.
-    last_lines: Vec<String>,
+    last_lines: LastLines,
     has_ended: bool,
 }
 
@@ -134,7 +131,7 @@ impl Process {
             parent,
             input,
             streams,
-            last_lines: Vec::new(),
+            last_lines: LastLines::default(),
             has_ended: false,
         })
     }
@@ -159,9 +156,8 @@ impl Process {
         self.has_ended
     }
 
-    /// The latest first.
-    pub fn last_lines(&self) -> &[String] {
-        &self.last_lines
+    pub fn last_lines(&self) -> Vec<String> {
+        self.last_lines.to_vec()
     }
 
     /// Blocks while a debugger waits for a command. Returns whether it has waited.
@@ -217,8 +213,7 @@ impl Process {
             }
         }
         self.log.borrow_mut().add(format!("[simctl] process {} {exit}\n", self.start).as_bytes());
-        self.last_lines.reverse();
-        let last_lines = self.last_lines.join("\n");
+        let last_lines = self.last_lines().join("\n");
         inputs.push(Input::Exited { host: self.host.clone(), start: self.start, exit, last_lines });
         self.has_ended = true;
     }
@@ -266,13 +261,7 @@ impl Process {
     /// Takes whole lines.
     fn remember(&mut self, lines: &[u8]) {
         self.log.borrow_mut().add(lines);
-        let lines = String::from_utf8_lossy(lines);
-        let shown = |line: &str| line.chars().take(LAST_LINE_CHARS).collect::<String>().replace(char::is_control, " ");
-        // Java and Node print the frames of a stack behind the error, which they would push out.
-        let is_frame = |line: &str| line.starts_with([' ', '\t']) && line.trim_start().starts_with("at ");
-        let latest = lines.lines().rev().filter(|line| !line.trim().is_empty() && !is_frame(line)).take(LAST_LINES);
-        self.last_lines.splice(..0, latest.map(shown));
-        self.last_lines.truncate(LAST_LINES);
+        self.last_lines.add(&String::from_utf8_lossy(lines));
     }
 }
 

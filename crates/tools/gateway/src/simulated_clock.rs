@@ -10,9 +10,8 @@ use tracer::{Job, JobExit, Tracer};
 
 use crate::simulated_ports::SimulatedPorts;
 
-/// The date at the start is 2026-01-01, plus a time of day that depends on the seed.
-const FIRST_DATE: Duration = Duration::from_secs(1_767_225_600);
-const DAY: Duration = Duration::from_secs(86_400);
+/// The seed chooses the time of day within this range after midnight, because periodic work depends on it.
+const START_RANGE: Duration = Duration::from_secs(600);
 /// Sockets are read after the programs have written, and also at this interval, which ends back pressure.
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// With less time at real pace, the program only made a lookup, for example of a name.
@@ -26,7 +25,7 @@ pub struct SimulatedClock {
     next_look: Duration,
     pub(crate) ports: SimulatedPorts,
     /// Those that the tracer does not see.
-    leaks: SortedSet<&'static str>,
+    leaks: SortedSet<String>,
     /// Whether the run ends as soon as [`Self::has_kept_real_pace`].
     pub must_skip_time: bool,
 }
@@ -37,14 +36,15 @@ impl SimulatedClock {
         Tracer::probe()
     }
 
-    /// With `has_real_date`, the run begins now instead of at a date that follows from the seed.
-    pub fn new(seed: u64, has_real_date: bool) -> io::Result<Self> {
-        let mut date = FIRST_DATE + Duration::from_millis(seed % DAY.as_millis() as u64);
+    /// The run begins soon after `midnight`, a time since 1970. Without that it begins now, and is not repeatable.
+    pub fn new(seed: u64, midnight: Option<Duration>) -> io::Result<Self> {
         let mut leaks = SortedSet::new();
-        if has_real_date {
-            date = SystemTime::UNIX_EPOCH.elapsed().map_err(io::Error::other)?;
-            leaks.insert("runs share their state, so each needs a date and record ids of its own");
-        }
+        let date = if let Some(midnight) = midnight {
+            midnight + Duration::from_millis(seed % START_RANGE.as_millis() as u64)
+        } else {
+            leaks.insert("runs share their state, so each needs a date and record ids of its own".to_owned());
+            SystemTime::UNIX_EPOCH.elapsed().map_err(io::Error::other)?
+        };
 
         let tracer = Tracer::new(seed, date)?;
         Ok(Self {
@@ -60,7 +60,7 @@ impl SimulatedClock {
 
     /// The outside influences that were seen.
     pub fn leaks(&self) -> Vec<String> {
-        let mut leaks = Vec::from_iter(self.leaks.iter().map(ToString::to_string));
+        let mut leaks = Vec::from_iter(self.leaks.iter().cloned());
         for (leak, count) in self.tracer.leaks() {
             leaks.push(if *count == 1 { leak.to_string() } else { format!("{leak} ({count} times)") });
         }
@@ -73,15 +73,15 @@ impl SimulatedClock {
     }
 
     /// Looks for leaks in what enters the world.
-    pub(crate) fn inspect(&mut self, input: &Input) {
-        if matches!(input, Input::Command { .. }) {
-            self.leaks.insert("the control port got a request");
+    pub(crate) fn inspect(&mut self, inputs: &[Input]) {
+        if inputs.iter().any(|input| matches!(input, Input::Command { .. })) {
+            self.leaks.insert("the control port got a request".to_owned());
         }
     }
 
     /// Kills the programs after an error of the tracer.
-    pub(crate) fn abandon(&mut self) {
-        self.leaks.insert("the tracer failed");
+    pub(crate) fn abandon(&mut self, error: &io::Error) {
+        self.leaks.insert(format!("simctl could not trace the program: {error}"));
         self.next_look = Duration::ZERO;
         self.tracer.kill_all();
     }

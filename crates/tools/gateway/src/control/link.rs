@@ -26,7 +26,6 @@ struct Command {
 /// The end in the gateway. Its descriptor is readable when there are commands.
 pub struct Link {
     commands: mpsc::Receiver<Command>,
-    reported: mpsc::Receiver<Input>,
     wake: UnixStream,
     last_id: u64,
     waiting: SortedMap<u64, oneshot::Sender<Reply>>,
@@ -36,7 +35,6 @@ pub struct Link {
 #[derive(Clone)]
 pub struct CommandSender {
     commands: mpsc::Sender<Command>,
-    reported: mpsc::Sender<Input>,
     wake: Arc<UnixStream>,
 }
 
@@ -45,16 +43,14 @@ pub fn pair() -> io::Result<(Link, CommandSender)> {
     wake_reader.set_nonblocking(true)?;
     wake_writer.set_nonblocking(true)?;
     let (sender, commands) = mpsc::channel();
-    let (reporter, reported) = mpsc::channel();
-    let link = Link { commands, reported, wake: wake_reader, last_id: 0, waiting: SortedMap::new() };
-    Ok((link, CommandSender { commands: sender, reported: reporter, wake: Arc::new(wake_writer) }))
+    let link = Link { commands, wake: wake_reader, last_id: 0, waiting: SortedMap::new() };
+    Ok((link, CommandSender { commands: sender, wake: Arc::new(wake_writer) }))
 }
 
 impl Link {
     /// Appends the commands that have come.
     pub fn read(&mut self, inputs: &mut Vec<Input>) {
         drop(self.wake.read(&mut [0; 256]));
-        inputs.extend(self.reported.try_iter());
         for Command { text, reply_to } in self.commands.try_iter() {
             self.last_id += 1;
             self.waiting.insert(self.last_id, reply_to);
@@ -77,12 +73,6 @@ impl AsFd for Link {
 }
 
 impl CommandSender {
-    /// Passes on an input that needs no reply.
-    pub(crate) fn report(&self, input: Input) {
-        drop(self.reported.send(input));
-        drop((&*self.wake).write(&[0]));
-    }
-
     /// The response to a request. A client host in it gets its real addresses.
     pub async fn ask(&self, request: &Request) -> Result<Value, Error> {
         let (reply_to, reply) = oneshot::channel();
