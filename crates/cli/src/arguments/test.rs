@@ -46,6 +46,9 @@ pub struct TestArguments {
     /// Only the fault cases with these prefixes: lost-leader, Produce
     #[arg(long = "case", value_name = "NAME", value_delimiter = ',', conflicts_with_all = ["seeds", "repeat"])]
     pub cases: Vec<String>,
+    /// Start no further fault case after the first finding
+    #[arg(long, conflicts_with_all = ["seeds", "repeat"])]
+    pub fail_fast: bool,
     /// The number of parallel runs; by default up to 8 per core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,

@@ -48,6 +48,9 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> Result<u8, Co
             "--budget and --case select automatic fault cases, but this file has its own timeline",
         ));
     }
+    if arguments.fail_fast {
+        return Err(CommandError::usage("--fail-fast stops automatic fault cases, but this file has its own timeline"));
+    }
     if is_one_run {
         return Ok(test.run(terminal)?.print(arguments, terminal));
     }

@@ -9,7 +9,7 @@ use local_machine::{folder, interrupt};
 use report::document::{Block, Document, Priority};
 use report::screen::{add_failure, begin_document};
 use report::{Style, Verdict, columns, command_options, command_places, shell_word};
-use scenario::{Case, Life, RequestFault};
+use scenario::{Case, Incident, Life, RequestFault};
 use seed_search::program_findings::ProgramViolation;
 use seed_search::sweep::export::junit_with_skipped;
 use seed_search::sweep::record::Record;
@@ -128,7 +128,8 @@ fn decide_verdict(arguments: &TestArguments, calm: &Calm, queue: &Queue, finding
 /// For example `12 cases in 4 runs: 11 passed, 1 failed`.
 fn totals(queue: &Queue, code: u8) -> String {
     let allowed = queue.entries.iter().filter(|it| it.outcome == Outcome::Passed && it.has_allowed_violation).count();
-    let not_tried = if code == INTERRUPTED { "not tried" } else { "not tried (--budget, --jobs)" };
+    let is_stopped = code == INTERRUPTED || queue.has_found_enough();
+    let not_tried = if is_stopped { "not tried" } else { "not tried (--budget, --jobs)" };
     let mut sums = Vec::new();
     for (number, what) in [
         (queue.count(Outcome::Passed) - allowed, "passed"),
@@ -309,6 +310,13 @@ fn calm_warnings(calm: &Calm) -> impl Iterator<Item = &String> {
 fn notes(calm: &Calm, queue: &Queue) -> Vec<String> {
     let calm_run = Run { name: "calm".to_owned(), record: calm.record.clone() };
     let mut lines = observations::allowed_and_counted(&Vec::from_iter([&calm_run].into_iter().chain(&queue.runs)));
+    let has_copied_aborted =
+        |it: &Entry| it.case == Case::Incident(Incident::AbortedInputs) && it.has_allowed_violation;
+    if queue.entries.iter().any(has_copied_aborted) {
+        let advice = "the program copied aborted inputs; if its inputs are written in transactions, set \
+                      `isolation.level=read_committed`";
+        lines.insert(0, advice.to_owned());
+    }
     let restarted: Vec<String> = queue.entries.iter().filter(|it| it.was_restarted).map(Entry::name).collect();
     if !restarted.is_empty() {
         lines.push(format!("the program hung until it was restarted, after {}", restarted.join(", ")));

@@ -157,13 +157,15 @@ pub struct Queue {
     pub at_once: usize,
     /// Whether each case gets its own run while there is room, so that timing does not decide which cases meet.
     pub prefers_single_cases: bool,
+    /// Whether no run starts once a case has failed.
+    pub fails_fast: bool,
     /// Notes for the user about the cases that were not selected.
     pub notes: Vec<String>,
 }
 
 impl Queue {
     pub const fn new(entries: Vec<Entry>, at_once: usize) -> Self {
-        Self { entries, runs: Vec::new(), at_once, prefers_single_cases: false, notes: Vec::new() }
+        Self { entries, runs: Vec::new(), at_once, prefers_single_cases: false, fails_fast: false, notes: Vec::new() }
     }
 
     pub fn run_of(&self, entry: &Entry) -> Option<&Run> {
@@ -180,7 +182,7 @@ impl Queue {
     /// Chooses the cases of the next run while `active` runs are in progress. A case that must be repeated comes first,
     /// and runs alone. Untried cases are chosen only if `takes_new` is set.
     pub fn next(&mut self, active: usize, takes_new: bool) -> Option<CaseBatch> {
-        if active >= self.at_once {
+        if active >= self.at_once || self.has_found_enough() {
             return None;
         }
 
@@ -214,6 +216,10 @@ impl Queue {
             self.entries[*index].is_waiting = false;
         }
         Some(CaseBatch { entries, active: active + 1, at_once: self.at_once })
+    }
+
+    pub fn has_found_enough(&self) -> bool {
+        self.fails_fast && self.count(Outcome::Failed) > 0
     }
 
     /// The number of cases with this outcome.

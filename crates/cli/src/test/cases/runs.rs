@@ -3,13 +3,14 @@
 use std::io;
 use std::time::Duration;
 
-use collections::StableSort;
+use collections::{SortedSet, StableSort};
 use local_machine::interrupt;
 use local_machine::job_limit::JobLimit;
 use local_machine::machine::Stopwatch;
 use local_machine::pool::{self, Jobs};
 use program_cases::{Needs, needs};
 use protocol::run_time::nanos;
+use report::columns;
 use scenario::{Allow, Case, Cases, Guarantee, Scenario, Work};
 use seed_search::child::{ChildRun, Report, limit_with_programs};
 use seed_search::sweep::record;
@@ -30,6 +31,8 @@ const BUDGET_SHARE_FOR_NEW_CASES: f64 = 0.7;
 const BATCH_TIME: Duration = Duration::from_secs(30);
 /// Without a time limit, a run has this long to begin its cases.
 const UNLIMITED_BATCH_TIME: Duration = Duration::from_secs(600);
+/// The width of the line that announces a finding.
+const MAX_COLUMNS: usize = 100;
 
 struct Runs<'a> {
     arguments: &'a TestArguments,
@@ -40,6 +43,8 @@ struct Runs<'a> {
     /// The time budget for all cases. `None` if all cases are to be tried.
     time: Option<Duration>,
     started: usize,
+    /// The rules whose violation has been printed.
+    announced: SortedSet<String>,
     terminal: &'a mut Terminal,
 }
 
@@ -79,7 +84,18 @@ pub fn try_all(
 
     let mut queue = Queue::new(cases, room.most);
     queue.prefers_single_cases = time.is_none();
-    let mut runs = Runs { arguments, calm, queue, room, clock: Stopwatch::start(), time, started: 0, terminal };
+    queue.fails_fast = arguments.fail_fast;
+    let mut runs = Runs {
+        arguments,
+        calm,
+        queue,
+        room,
+        clock: Stopwatch::start(),
+        time,
+        started: 0,
+        announced: SortedSet::new(),
+        terminal,
+    };
     pool::work_off(&mut runs, &|Job { batch, name, child }| {
         Ok(record::run(&child, false)?.map(|done| (batch, Run { name, record: done.record })))
     })?;
@@ -131,6 +147,13 @@ impl Jobs for Runs<'_> {
                     || self.arguments.verbose && entry.outcome != Outcome::NotTried
                 {
                     self.terminal.print_result(&conclusion::line(&self.queue, entry));
+                } else if entry.outcome == Outcome::Failed {
+                    for violation in self.queue.run_of(entry).into_iter().flat_map(Run::failures) {
+                        if self.announced.insert(violation.rule.clone()) {
+                            let line = format!("found {} in {}: {}", violation.check, entry.name(), violation.claim);
+                            self.terminal.error(columns::truncate(&line, MAX_COLUMNS));
+                        }
+                    }
                 }
             }
         }

@@ -46,7 +46,7 @@ def write() -> None:
     """Sends each record to one broker after the other until it is acknowledged, without idempotence."""
     brokers = itertools.cycle(BROKERS)
     broker = next(brokers)
-    prefix = os.getpid() if "with-pid" in sys.argv else int.from_bytes(os.urandom(6), "big")
+    prefix = os.getpid() + int.from_bytes(os.urandom(6), "big")
     for number in itertools.count():
         body = produce(f"{prefix}-{number}".encode())
         while True:
@@ -82,6 +82,10 @@ def write_securely() -> None:
 def main() -> None:
     if sys.argv[1] == "secure":
         write_securely()
+    if "with-leak" in sys.argv:
+        with socket.socket(type=socket.SOCK_DGRAM) as datagrams:
+            datagrams.bind(("127.0.0.1", 0))
+            datagrams.sendto(b"", datagrams.getsockname())
     if sys.argv[1] == "database":
         with socket.create_connection(("127.0.0.1", int(sys.argv[2]))):
             write()

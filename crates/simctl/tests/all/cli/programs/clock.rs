@@ -30,11 +30,11 @@ fn a_seed_repeats_a_run_with_a_kill_a_pause_and_a_silent_broker() {
 #[test]
 fn a_failure_of_a_run_that_is_not_repeatable_needs_the_wall_clock() {
     let workdir = workdir("", LOST);
-    let printed = workdir.run("test s.toml --clock simulated -- python3 client.py write with-pid", 1, "wall clock");
+    let printed = workdir.run("test s.toml --clock simulated -- python3 client.py write with-leak", 1, "wall clock");
     assert!(printed.contains("--clock=simulated -- COMMAND"), "{printed}");
     let clock = &latest(&workdir)["usage"]["clock"];
     let reason = clock["reasons"][0].as_str().unwrap();
-    assert!(clock["simulated"] == false && reason.contains("retry-duplicate failed") && reason.contains("process id"));
+    assert!(clock["simulated"] == false && reason.contains("retry-duplicate failed") && reason.contains("UDP"));
 }
 
 #[test]
@@ -69,4 +69,22 @@ fn a_repeatable_failure_shrinks_to_a_file_with_the_same_trace() {
     let workdir = workdir("", &format!(r#"{LOST}, {{ at = "1s", pause = "app-1", for = "100ms" }}"#));
     workdir.run("shrink s.toml --seed 1 -o small.toml -- python3 client.py write", 0, "twice with the same trace");
     assert_eq!(workdir.read("small.toml").matches("{ at = ").count(), 1);
+}
+
+#[test]
+fn the_date_is_tomorrow_unless_the_repro_command_names_it() {
+    let workdir = workdir("", LOST);
+    // The file is as old as a certificate that was issued just now.
+    let checks =
+        "date -u +%F; age=$(($(date +%s) - $(date -r dated.sh +%s))); echo is new: $((0 < age && age < 87000))";
+    workdir.write("dated.sh", &format!("{checks}; exec python3 client.py write"));
+    let log = || workdir.read("results/runs/latest/app-1.log");
+
+    let printed = workdir.run("test s.toml -- sh dated.sh", 1, "retry-duplicate");
+    assert!(log().contains("is new: 1"), "{}", log());
+    assert!(printed.contains(&format!(" --date={} -- COMMAND", log().lines().nth(1).unwrap())), "{printed}");
+
+    workdir.run("test s.toml --date=2020-02-29 -- sh dated.sh", 1, "--date=2020-02-29 -- COMMAND");
+    assert!(log().contains("2020-02-29\n"), "{}", log());
+    workdir.run("test s.toml --date=1970-01-01 -- sh dated.sh", 2, "from 2000 to 2200");
 }

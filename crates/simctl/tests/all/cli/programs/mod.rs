@@ -5,6 +5,8 @@
 mod bad_input;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod clock;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod services;
 
 use crate::cli::screens::assert_in_order;
 use crate::cli::support::{Workdir, folder, require};

@@ -1,0 +1,101 @@
+//! Services with a supporting program, HTTP calls or HTTP inputs.
+
+use serde_json::Value;
+
+use crate::cli::support::Workdir;
+
+const CALLS: &str = r#"effects = { topic = "orders", match = "number:1", http = "/" }"#;
+const ROWS: &str = r#"effects = { topic = "orders", match = "number:1", rows = "rows" }, env = { DB_PORT = "{port:db}" }, state = "per-run""#;
+const DATABASE: &str = "--program db=sh<db.sh --program rows=sh<rows.sh";
+
+/// A folder with `service.py`, and with `s.toml`, in which `app` has these keys and gets orders.
+fn workdir(program: &str, faults: &str) -> Workdir {
+    let workdir = super::workdir(program, faults);
+    workdir.write("service.py", include_str!("service.py"));
+    workdir.write("db.sh", "exec python3 service.py database");
+    workdir.write("rows.sh", "exec python3 service.py rows");
+
+    let mut scenario = workdir.read("s.toml");
+    if program.contains("effects") {
+        scenario += "load.shop = { produce = 'orders', rate = '5/s', value = 'order {id};' }\n";
+    }
+    if program.contains("{port:db}") {
+        scenario += "program.db.supporting = true\n";
+    }
+    workdir.write("s.toml", &scenario);
+    workdir
+}
+
+/// Lets `simctl test` choose the faults.
+fn remove_timeline(workdir: &Workdir) {
+    let scenario = workdir.read("s.toml");
+    let lines = scenario.lines().filter(|line| !line.starts_with("timeline"));
+    workdir.write("s.toml", &Vec::from_iter(lines).join("\n"));
+}
+
+fn latest_trace(workdir: &Workdir) -> Value {
+    workdir.json("results/runs/latest/result.json")["trace_hash"].clone()
+}
+
+#[test]
+fn a_call_that_is_given_up_is_found_at_once_and_ends_the_test_if_asked() {
+    let workdir = workdir(&format!(r#"{CALLS}, patience = "5s""#), "");
+    remove_timeline(&workdir);
+    let cases = "dependency-resets,dependency-errors,dependency-stalls";
+    let test = format!("test s.toml --case {cases} --fail-fast --jobs 1 -- python3 service.py charges");
+    workdir.run(&test, 0, "3 passed");
+
+    let mut simctl = crate::program::with_default_output();
+    let output = simctl.current_dir(workdir.path("")).args(test.split(' ')).arg("drops").output().unwrap();
+    let progress = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        output.status.code() == Some(1) && progress.contains("found input-lost in dependency-resets"),
+        "{output:?}"
+    );
+    assert_eq!(workdir.json("results/runs/cases.json")["cases"][2]["outcome"], "not-tried");
+}
+
+#[test]
+fn a_row_that_is_given_up_while_the_database_is_down_is_lost() {
+    let workdir = workdir(&format!(r#"{ROWS}, patience = "5s""#), "");
+    remove_timeline(&workdir);
+    let test = format!("test s.toml --case dependency-restarts {DATABASE} -- python3 service.py books");
+    workdir.run(&format!("{test} drops"), 1, "have no row");
+    workdir.run(&test, 0, "1 passed");
+}
+
+#[test]
+fn a_run_with_a_database_repeats_and_waits_for_late_rows() {
+    let workdir = workdir(ROWS, r#"{ at = "1s", kill = "db-1", restart_after = "1s" }"#);
+    let test = format!("test s.toml {DATABASE} -- python3 service.py books late");
+    workdir.run(&test, 0, "simulated and repeatable");
+    let first = latest_trace(&workdir);
+    workdir.run(&test, 0, "input-lost");
+    assert_eq!(latest_trace(&workdir), first);
+    workdir.run("replay results/runs/latest", 0, "which did not run");
+}
+
+#[test]
+fn a_database_works_on_the_wall_clock_and_must_listen() {
+    let workdir = workdir(ROWS, "");
+    workdir.run(&format!("test s.toml --clock wall {DATABASE} -- python3 service.py books"), 0, "input-lost");
+
+    workdir.write("db.sh", "sleep 600");
+    workdir.run(
+        &format!("test s.toml --clock simulated {DATABASE} -- python3 service.py books"),
+        4,
+        "db-1 did not listen",
+    );
+    let test = format!("test s.toml --set program.db.supporting=false {DATABASE} -- python3 service.py books");
+    workdir.run(&test, 2, "no program `db` with `supporting = true`");
+}
+
+#[test]
+fn an_http_service_gets_its_inputs_in_simulated_time() {
+    let workdir = workdir(r#"inputs = { http = "/", topic = "orders", match = "json:/id" }, patience = "2s""#, "");
+    workdir.run("test s.toml -- python3 service.py web drops", 1, "HTTP requests, the first is");
+    workdir.run("test s.toml -- python3 service.py web", 0, "simulated and repeatable");
+    let first = latest_trace(&workdir);
+    workdir.run("test s.toml -- python3 service.py web", 0, "input-lost");
+    assert_eq!(latest_trace(&workdir), first);
+}
