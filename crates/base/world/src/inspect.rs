@@ -143,6 +143,14 @@ impl World {
         self.files_where(host, device, |_| true)
     }
 
+    /// The paths of the directories on a disk, sorted, and without its root.
+    pub fn directories(&self, host: HostId, device: &str) -> Vec<String> {
+        self.with(|inner| {
+            let device = inner.host(host).devices.get(device);
+            device.into_iter().flat_map(|it| it.names.directories()).map(str::to_owned).collect()
+        })
+    }
+
     /// Like [`World::files`], for the paths that `wanted` accepts.
     pub fn files_where(&self, host: HostId, device: &str, wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Chunks> {
         self.with(|inner| inner.host(host).devices.get(device).map(|it| it.contents(wanted)).unwrap_or_default())

@@ -60,6 +60,24 @@ impl RunEnd {
         self.crashes.log_facts.of_mut(partition).elections = elections;
     }
 
+    /// Records that such an election may have lost markers or states of transactions that were written after this
+    /// time. Nobody has seen whose they were, so this concerns every transactional id.
+    pub fn exempt_transactions_after(&mut self, lost_from_ns: u64) {
+        // The marker of a transaction may be written after its client has begun the next one.
+        const EARLIER_TRANSACTIONS: usize = 2;
+
+        let mut earlier = collections::SortedMap::<_, usize>::new();
+        for transaction in self.history.transactions.iter().rev() {
+            let count = earlier.entry(&transaction.id).or_default();
+            *count += usize::from(transaction.began_ns <= lost_from_ns);
+            if *count <= EARLIER_TRANSACTIONS {
+                let upset = history::Upset::new(transaction.producer, transaction.began_ns, history::UpsetBy::Loss);
+                self.crashes.log_facts.upsets.push(upset);
+            }
+        }
+        self.crashes.log_facts.upsets.reverse();
+    }
+
     /// The input of the black-box checks, without the facts about groups.
     pub fn black_box(&self) -> Run<'_> {
         let mut run = Run::default();

@@ -22,9 +22,12 @@ pub struct ClusterOptions {
     /// The Kafka driver file for an OpenMessaging workload
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub driver: Option<PathBuf>,
-    /// Run another broker on the nodes: apache-kafka, or a broker file
+    /// Run another broker on the nodes: apache-kafka, a Kafka folder or a broker file
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub broker: Option<PathBuf>,
+    /// The broker to which a `roll` with `to = "next"` moves those nodes
+    #[arg(long, value_name = "FILE", value_parser = typed())]
+    pub next_broker: Option<PathBuf>,
     /// Skip the faults that the broker or the target does not support
     #[arg(long)]
     pub skip_faults: bool,
@@ -44,13 +47,15 @@ impl ClusterOptions {
             format!("hardware.profile={}", quoted(&value))
         });
         let driver = self.driver.as_deref().map(|path| format!("driver={}", absolute(path)));
-        let broker = self.broker.as_deref().map(|path| {
-            let value = if path == Path::new(APACHE_KAFKA) { APACHE_KAFKA.to_owned() } else { absolute(path) };
-            format!("cluster.broker={}", quoted(&value))
-        });
+        let broker = self.broker.as_deref().map(|path| format!("cluster.broker={}", broker_value(path)));
+        let next = self.next_broker.as_deref().map(|path| format!("cluster.next_broker={}", broker_value(path)));
         let skip_faults = self.skip_faults.then(|| "cluster.skip_faults=true".to_owned());
-        [config, brokers, profile, driver, broker, skip_faults].into_iter().flatten().collect()
+        [config, brokers, profile, driver, broker, next, skip_faults].into_iter().flatten().collect()
     }
+}
+
+fn broker_value(path: &Path) -> String {
+    quoted(&if path == Path::new(APACHE_KAFKA) { APACHE_KAFKA.to_owned() } else { absolute(path) })
 }
 
 /// Makes a path from the command line absolute, because a scenario resolves relative paths against its own folder.

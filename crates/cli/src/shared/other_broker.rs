@@ -6,10 +6,10 @@ use crate::shared::error::CommandError;
 
 /// Fails at once if a broker cannot run here, rather than in the process of each seed.
 pub fn check_installed(readings: &[Reading]) -> Result<(), CommandError> {
-    let mut names = Vec::from_iter(readings.iter().filter_map(|reading| reading.scenario.traced_broker()));
-    names.dedup();
-    for name in names {
-        sim::check_broker(&name)?;
+    let mut scenarios = Vec::from_iter(readings.iter().map(|reading| &reading.scenario));
+    scenarios.dedup_by_key(|scenario| (scenario.traced_broker(), scenario.next_broker()));
+    for scenario in scenarios {
+        sim::check_brokers(scenario)?;
     }
     Ok(())
 }

@@ -5,9 +5,10 @@ use std::path::Path;
 use scenario::Scenario;
 use tracer::Tracer;
 
-use crate::broker_file::{APACHE_KAFKA, BrokerFile};
+use crate::broker_file::BrokerFile;
 use crate::error::TracedError;
 use crate::kafka::Installation;
+use crate::properties;
 
 #[derive(Clone, Debug)]
 pub struct Broker {
@@ -15,6 +16,8 @@ pub struct Broker {
     /// Only for the built-in broker file.
     pub(crate) kafka: Option<Installation>,
     pub(crate) archive: Option<Archive>,
+    /// The broker to which a `roll` can move the nodes.
+    pub(crate) next: Option<Box<Broker>>,
 }
 
 /// Java's archive of Kafka's classes, which saves a third of each start.
@@ -26,20 +29,34 @@ pub(crate) struct Archive {
 }
 
 impl Broker {
-    /// Reads a broker file, and checks that everything it needs is installed.
-    pub fn find(name: &str) -> Result<Self, TracedError> {
-        let file = BrokerFile::read(Path::new(name))?;
-        let kafka = if name == APACHE_KAFKA { Some(Installation::find()?) } else { None };
+    /// Reads the broker files of a scenario, and checks that everything they need is installed. `None` if its nodes
+    /// run Wavetank's broker.
+    pub fn of(scenario: &Scenario) -> Result<Option<Self>, TracedError> {
+        let Some(name) = scenario.traced_broker() else { return Ok(None) };
+        let mut broker = Self::find(&name)?;
+        if let Some(next) = scenario.next_broker() {
+            broker.next = Some(Box::new(Self::find(&next)?));
+        }
         Tracer::probe().map_err(TracedError::NoTracer)?;
-        Ok(Self { file, kafka, archive: None })
+        Ok(Some(broker))
     }
 
-    /// Its name, with its version if that is known.
+    fn find(name: &str) -> Result<Self, TracedError> {
+        let file = BrokerFile::read(Path::new(name))?;
+        let kafka = file.kafka_home.as_deref().map(Installation::find).transpose()?;
+        Ok(Self { file, kafka, archive: None, next: None })
+    }
+
+    /// Its name, with its version if that is known, and that of the next broker.
     pub fn name(&self) -> String {
-        match &self.kafka {
-            Some(kafka) => format!("{} {}", self.file.name, kafka.version),
-            None => self.file.name.clone(),
+        let mut name = self.file.name.clone();
+        if let Some(kafka) = &self.kafka {
+            name += &format!(" {}", kafka.version);
         }
+        if let Some(next) = &self.next {
+            name += &format!(", then {}", next.name());
+        }
+        name
     }
 
     pub fn kafka_version(&self) -> Option<String> {
@@ -50,8 +67,13 @@ impl Broker {
         Some(self.kafka.as_ref()?.java_version.clone())
     }
 
-    /// See [`BrokerFile::remove_unused_properties`].
-    pub fn remove_unused_properties(&self, plan: &mut Scenario) -> Option<&'static str> {
-        self.file.remove_unused_properties(plan)
+    /// Adapts the properties of a plan to the broker. Returns a note for each difference.
+    pub fn fit_properties(&self, plan: &mut Scenario) -> Vec<String> {
+        let mut notes = Vec::from_iter(self.file.remove_unused_properties(plan).map(str::to_owned));
+        if self.kafka.is_some() {
+            notes.extend(properties::raise_segment_sizes(plan));
+            notes.extend(properties::name_ignored(plan));
+        }
+        notes
     }
 }

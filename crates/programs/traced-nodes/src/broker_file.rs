@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use history::hosts::{is_broker, node_id};
 use runtime::Address;
 use scenario::node::{self, CONTROLLER_PORT, PORT};
-use scenario::{Problems, Scenario, Source, Timers, closest, code};
+use scenario::{Implementation, Problems, Scenario, Source, Timers, closest, code};
 use toml::de::DeTable;
 
 use crate::command_file::{self, CommandFileError, TIMEOUT};
@@ -18,6 +18,8 @@ const KEYS: [&str; 6] = ["name", "start", "format", "properties", "timeout", "st
 /// The name of the built-in broker file.
 pub const APACHE_KAFKA: &str = "apache-kafka";
 const APACHE_KAFKA_TEXT: &str = include_str!("../../../../examples/brokers/apache-kafka.toml");
+/// Where `scripts/tools/apache-kafka install` puts the jars.
+const DEFAULT_KAFKA_HOME: &str = "target/apache-kafka";
 
 /// The entries of a node's folder: its data, its configuration, and a file that shows that `format` has succeeded.
 pub const DATA_FOLDER: &str = history::hosts::DEVICE;
@@ -62,6 +64,8 @@ pub struct BrokerFile {
     pub timeout: Duration,
     /// How long a simulated node takes to start, on average.
     pub(crate) startup: Duration,
+    /// The `KAFKA_HOME` of the built-in file.
+    pub kafka_home: Option<PathBuf>,
 }
 
 /// The values of the [`VARIABLES`] for one node, by their whole names.
@@ -127,7 +131,10 @@ impl Variables {
         variables.set("PROPERTIES_FILE", home.join(PROPERTIES_FILE).display());
         variables.set("NODE_PROPERTIES", node_lines.join("\n"));
         variables.set("SCENARIO_PROPERTIES", scenario_lines.join("\n"));
-        variables.set("MIXED", if plan.faults.iter().any(|fault| fault.details.to.is_some()) { "true" } else { "" });
+        let rolls_to = |to| plan.faults.iter().any(|fault| fault.details.to == Some(to));
+        let is_mixed =
+            rolls_to(Implementation::This) || rolls_to(Implementation::Other) && plan.next_broker().is_none();
+        variables.set("MIXED", if is_mixed { "true" } else { "" });
         variables
     }
 
@@ -138,13 +145,20 @@ impl Variables {
 }
 
 impl BrokerFile {
-    /// Reads a file, or the built-in one if the path is its name.
+    /// Reads a file. The name of the built-in one, and the folder of a Kafka release, stand for the built-in one.
     pub fn read(path: &Path) -> Result<Self, CommandFileError> {
-        if path == Path::new(APACHE_KAFKA) {
-            let text = APACHE_KAFKA_TEXT.to_owned();
-            return Self::parse(&Source { path: APACHE_KAFKA.to_owned(), sets_from: text.len(), text });
-        }
-        Self::parse(&command_file::read(path)?)
+        let kafka_home = if path == Path::new(APACHE_KAFKA) {
+            let home = std::env::var_os("KAFKA_HOME").filter(|home| !home.is_empty());
+            home.unwrap_or_else(|| DEFAULT_KAFKA_HOME.into()).into()
+        } else if path.is_dir() {
+            path.to_owned()
+        } else {
+            return Self::parse(&command_file::read(path)?);
+        };
+
+        let text = APACHE_KAFKA_TEXT.to_owned();
+        let file = Self::parse(&Source { path: APACHE_KAFKA.to_owned(), sets_from: text.len(), text })?;
+        Ok(Self { kafka_home: Some(kafka_home), ..file })
     }
 
     fn parse(source: &Source) -> Result<Self, CommandFileError> {
@@ -154,8 +168,15 @@ impl BrokerFile {
     fn of(table: &DeTable<'_>, path: &str, problems: &mut Problems) -> Self {
         let name = format!("the broker of {path}");
         let template = TEMPLATE.to_owned();
-        let mut file =
-            Self { name, start: String::new(), format: None, template, timeout: TIMEOUT, startup: Duration::ZERO };
+        let mut file = Self {
+            name,
+            start: String::new(),
+            format: None,
+            template,
+            timeout: TIMEOUT,
+            startup: Duration::ZERO,
+            kafka_home: None,
+        };
         for (key, value) in table {
             let mut wrong = |why: String| _ = problems.error(code::UNKNOWN_KEY, key.span(), why);
             let text = value.get_ref().as_str().map(str::to_owned);

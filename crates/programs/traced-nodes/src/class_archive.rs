@@ -29,11 +29,22 @@ pub struct WarmUp<'a> {
 }
 
 impl Broker {
-    /// Gives Kafka its class archive. If there is none yet, `run` must run the warm-up. Returns the archive's folder if
-    /// that is temporary, because the user has no cache.
+    /// Gives each Kafka its class archive. If there is none yet, `run` must run the warm-up. Returns the folders of the
+    /// archives that are temporary, because the user has no cache.
     pub fn prepare<E: From<TracedError>>(
         &mut self,
-        run: impl FnOnce(WarmUp<'_>) -> Result<(), E>,
+        run: &dyn Fn(WarmUp<'_>) -> Result<(), E>,
+    ) -> Result<Vec<TempDir>, E> {
+        let mut temporary = Vec::from_iter(self.prepare_own(run)?);
+        if let Some(next) = &mut self.next {
+            temporary.extend(next.prepare_own(run)?);
+        }
+        Ok(temporary)
+    }
+
+    fn prepare_own<E: From<TracedError>>(
+        &mut self,
+        run: &dyn Fn(WarmUp<'_>) -> Result<(), E>,
     ) -> Result<Option<TempDir>, E> {
         let Some(kafka) = &self.kafka else { return Ok(None) };
         let name = format!("kafka-{}-{:016x}", kafka.version, self.digest(kafka).map_err(TracedError::ClassArchive)?);

@@ -29,7 +29,7 @@ pub enum TracedError {
         libs.display()
     )]
     NoKafka { libs: PathBuf },
-    #[error("`apache-kafka` needs release 3.9 or later, but KAFKA_HOME has {0}\n  Older ones need a broker file.")]
+    #[error("`apache-kafka` needs release 3.9 or later, but this is {0}\n  Older ones need a broker file.")]
     OldKafka(String),
     #[error("failed to build Java's class archive: {0}")]
     ClassArchive(io::Error),

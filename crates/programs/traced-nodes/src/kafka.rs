@@ -7,8 +7,6 @@ use std::process::{Command, Stdio};
 
 use crate::error::TracedError;
 
-/// Where `scripts/tools/apache-kafka install` puts the jars.
-const DEFAULT_HOME: &str = "target/apache-kafka";
 const OLDEST_RELEASE: [u32; 2] = [3, 9];
 /// Kafka 4 needs it. Kafka 3.9 does not, but the class archive does.
 const OLDEST_JAVA: u32 = 17;
@@ -23,9 +21,8 @@ pub(crate) struct Installation {
 }
 
 impl Installation {
-    pub fn find() -> Result<Self, TracedError> {
-        let home = env::var_os("KAFKA_HOME").filter(|home| !home.is_empty()).unwrap_or_else(|| DEFAULT_HOME.into());
-        let libs = Path::new(&home).join("libs");
+    pub fn find(home: &Path) -> Result<Self, TracedError> {
+        let libs = home.join("libs");
         let Some(version) = find_version(&libs) else { return Err(TracedError::NoKafka { libs }) };
         if numbers_of(&version)[..] < OLDEST_RELEASE[..] {
             return Err(TracedError::OldKafka(version));

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use runtime::Address;
-use scenario::Scenario;
 use scenario::hardware::disk_of;
+use scenario::{Scenario, traced};
 use tempfile::TempDir;
 use tracer::{Machine, Mount};
 
@@ -48,6 +48,7 @@ impl RunFolder {
 
         fs::write(path.join("hosts"), addresses.hosts_file())?;
         fs::write(path.join("nsswitch.conf"), "hosts: files\npasswd: files\ngroup: files\n")?;
+        fs::write(path.join("mounts"), "disk / ext4 rw 0 0\n")?;
         Ok(Self { path, _folder: folder, _lock: lock })
     }
 
@@ -92,9 +93,15 @@ impl Launch {
         machine.sync_time = disk_of(plan, host).sync;
         machine.mounts.push(Mount::new("/etc/hosts", folder.path.join("hosts")));
         machine.mounts.push(Mount::new("/etc/nsswitch.conf", folder.path.join("nsswitch.conf")));
+        // Java needs it to report the space of a log directory.
+        machine.mounts.push(Mount::new("/proc/mounts", folder.path.join("mounts")));
 
         let mut command = Command::new("/bin/sh");
         let mut file = broker.file.clone();
+        if traced::has_disk_faults(plan) {
+            // The simulated disk must also forget what a killed `format` has left.
+            file.format = file.format.map(|format| format!("rm -rf \"$WAVETANK_DATA\"/*\n{format}"));
+        }
         if let (Some(kafka), Some(archive)) = (&broker.kafka, &broker.archive) {
             fs::create_dir_all(real_home.join("kafka"))?;
             machine.mounts.push(Mount::new(Path::new(KAFKA_HOME).join("libs"), &kafka.libs));

@@ -5,7 +5,8 @@
 //! process through the simulated network. Whenever no task is ready, the [`Runner`] runs the processes up to the
 //! world's next event. Start reading at `runner.rs`.
 //!
-//! A node's files are real, in a temporary folder.
+//! A node's files are real, in a temporary folder. If a plan has faults of disks, `disk.rs` also keeps them on the
+//! disk of the node's host.
 
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "real programs need real files")]
 #![cfg_attr(not(internal_docs), doc(hidden))]
@@ -15,13 +16,16 @@ mod broker;
 pub mod broker_file;
 mod class_archive;
 pub mod command_file;
+mod disk;
 mod error;
 mod framing;
 mod kafka;
 mod launch;
 mod nodes;
 mod output;
+mod properties;
 mod relay;
+mod restore;
 mod runner;
 mod wakers;
 

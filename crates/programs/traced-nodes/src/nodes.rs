@@ -1,5 +1,6 @@
 //! The world's side of the nodes: a task on each host that follows the life of its process.
 
+use std::io;
 use std::pin::pin;
 use std::process::ExitStatus;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,16 +11,20 @@ use collections::SortedMap;
 use futures_util::future::{Either, select};
 use rand::RngExt;
 use runtime::{Env, Observation, lock};
+use scenario::Implementation;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tracer::SocketRequest;
+use tracer::{DiskAnswer, DiskRequest, DiskTicket, SocketRequest};
 
+use crate::broker_file::BrokerFile;
+use crate::disk::{DiskFolder, Mirror};
 use crate::output::Warning;
 use crate::relay::Relays;
 
 /// What the task of a host learns.
 pub(crate) enum ProcessEvent {
     Socket(SocketRequest),
+    Disk(DiskRequest),
     Exited(ExitStatus),
 }
 
@@ -29,6 +34,9 @@ pub(crate) enum Command {
     Terminate { host: String },
     Kill { host: String },
     Wipe { host: String },
+    Replace { host: String, to: Implementation },
+    AnswerDisk { ticket: DiskTicket, answer: io::Result<DiskAnswer> },
+    CopyCorruption { host: String, path: String },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,6 +64,8 @@ pub(crate) struct State {
 pub struct Nodes {
     pub(crate) state: Arc<Mutex<State>>,
     pub(crate) relays: Arc<Relays>,
+    /// By host. It is empty unless the disks are simulated.
+    pub(crate) disks: Arc<SortedMap<String, DiskFolder>>,
     failures: Arc<Notify>,
     startup: Duration,
     timeout: Duration,
@@ -74,8 +84,15 @@ impl Drop for KillOnDrop {
 }
 
 impl Nodes {
-    pub(crate) fn new(relays: Relays, startup: Duration, timeout: Duration) -> Self {
-        Self { state: Arc::default(), relays: Arc::new(relays), failures: Arc::default(), startup, timeout }
+    pub(crate) fn new(relays: Relays, disks: SortedMap<String, DiskFolder>, file: &BrokerFile) -> Self {
+        Self {
+            state: Arc::default(),
+            relays: Arc::new(relays),
+            disks: Arc::new(disks),
+            failures: Arc::default(),
+            startup: file.startup,
+            timeout: file.timeout,
+        }
     }
 
     /// How long a node may take to start, and to stop.
@@ -100,6 +117,23 @@ impl Nodes {
     /// Deletes the data of a node whose process has ended.
     pub fn wipe(&self, host: &str) {
         self.command(Command::Wipe { host: host.to_owned() });
+    }
+
+    /// The next processes of the host run this broker.
+    pub fn replace(&self, host: &str, to: Implementation) {
+        self.command(Command::Replace { host: host.to_owned(), to });
+    }
+
+    /// The host has lost its power, and with it what was only in mapped memory.
+    pub fn note_power_loss(&self, host: &str) {
+        if let Some(folder) = self.disks.get(host) {
+            lock(&folder.mapped).clear();
+        }
+    }
+
+    /// A fault has changed bytes of this file on the host's disk.
+    pub fn note_corruption(&self, host: &str, path: &str) {
+        self.command(Command::CopyCorruption { host: host.to_owned(), path: path.to_owned() });
     }
 
     pub fn has_ended(&self, host: &str) -> bool {
@@ -148,7 +182,7 @@ impl Nodes {
         let (sender, events) = unbounded_channel();
         self.command(Command::Start { host: host.to_owned(), events: sender });
         let _kill = KillOnDrop { nodes: self.clone(), host: host.to_owned() };
-        match select(pin!(self.serve(env, events)), pin!(stop.notified())).await {
+        match select(pin!(self.serve(host, env, events)), pin!(stop.notified())).await {
             Either::Left((status, _)) => {
                 let why = status.map_or("it could not be run".to_owned(), |status| format!("it ended with {status}"));
                 env.observe(Observation::Fatal { why });
@@ -162,8 +196,15 @@ impl Nodes {
         }
     }
 
-    /// Starts a relay for each socket, until the process has ended.
-    async fn serve(&self, env: &Env, mut events: UnboundedReceiver<ProcessEvent>) -> Option<ExitStatus> {
+    /// Serves the sockets and the disk of a process, until it has ended.
+    async fn serve(&self, host: &str, env: &Env, mut events: UnboundedReceiver<ProcessEvent>) -> Option<ExitStatus> {
+        let (disk, requests) = unbounded_channel();
+        if let Some(folder) = self.disks.get(host) {
+            let nodes = self.clone();
+            let reply = Arc::new(move |ticket, answer| nodes.command(Command::AnswerDisk { ticket, answer }));
+            env.spawn_detached("disk", Mirror::new(env, folder.clone(), reply).serve(requests));
+        }
+
         loop {
             let relays = Arc::clone(&self.relays);
             match events.recv().await? {
@@ -175,6 +216,7 @@ impl Nodes {
                     env.spawn_detached("relay", relays.connect(env.clone(), attempt));
                 }
                 ProcessEvent::Socket(_) => {}
+                ProcessEvent::Disk(request) => drop(disk.send(request)),
             }
         }
     }

@@ -7,22 +7,24 @@ use std::io::{self, PipeReader, Read};
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 
-use collections::SortedMap;
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use runtime::lock;
-use scenario::Scenario;
+use scenario::{Implementation, Scenario, traced};
 use tokio::sync::mpsc::UnboundedSender;
 use tracer::{ClockError, Job, Leak, Signal, Tracer};
 use world::{ClockSetting, HostId, World};
 
 use crate::addresses::Addresses;
 use crate::broker::Broker;
-use crate::broker_file::wipe;
+use crate::broker_file::{DATA_FOLDER, wipe};
+use crate::disk::DiskFolder;
 use crate::error::TracedError;
 use crate::launch::{Launch, RunFolder};
 use crate::nodes::{Command, Nodes, ProcessEvent};
 use crate::output::Output;
 use crate::relay::Relays;
+use crate::restore::{copy_corruption, restore_files};
 use crate::wakers::Wakers;
 
 struct Process {
@@ -59,6 +61,8 @@ pub struct Runner<'a> {
     tracer: Tracer,
     /// By host.
     processes: SortedMap<String, Process>,
+    /// The hosts that run the next broker.
+    replaced: SortedSet<String>,
     pending: Pending,
     output: Output,
     first_failed: Option<String>,
@@ -73,12 +77,21 @@ impl<'a> Runner<'a> {
         let addresses = Addresses([plan.cluster.hosts(), clients].concat());
         let folder = RunFolder::create(&addresses)?;
         let relays = Relays { addresses, wakers: Wakers::default(), checksum: 0.into(), responses: 0.into() };
+        let mut disks = SortedMap::new();
+        if traced::has_disk_faults(plan) {
+            for host in plan.cluster.hosts() {
+                let path = folder.of_node(&host).join(DATA_FOLDER);
+                disks.insert(host, DiskFolder { path, mapped: Default::default() });
+            }
+        }
+
         Ok(Self {
             broker,
             plan,
-            nodes: Nodes::new(relays, broker.file.startup, broker.file.timeout),
+            nodes: Nodes::new(relays, disks, &broker.file),
             tracer: Tracer::new(seed, World::START_DATE).map_err(TracedError::NoTracer)?,
             processes: SortedMap::new(),
+            replaced: SortedSet::new(),
             pending: Pending::default(),
             output: Output::default(),
             first_failed: None,
@@ -157,18 +170,7 @@ impl<'a> Runner<'a> {
 
     fn carry_out(&mut self, command: Command, world: &World) -> io::Result<()> {
         match command {
-            Command::Start { host, events } if self.error.is_none() => {
-                let addresses = &self.nodes.relays.addresses;
-                let Launch { machine, mut command } =
-                    Launch::prepare(self.broker, self.plan, &self.folder, addresses, &host)?;
-                let (output, writer) = io::pipe()?;
-                rustix::io::ioctl_fionbio(&output, true)?;
-                let (job, _) = self.tracer.spawn_on(machine, command.stdout(writer.try_clone()?).stderr(writer))?;
-
-                let id = world.host(&host).expect("the host of a node");
-                let process = Process { job, id, events, output, is_paused: false, clock: ClockSetting::default() };
-                self.processes.insert(host, process);
-            }
+            Command::Start { host, events } if self.error.is_none() => self.start(host, events, world)?,
             Command::Start { .. } => {}
             Command::Terminate { host } => {
                 if let Some(process) = self.processes.get(&host) {
@@ -181,7 +183,36 @@ impl<'a> Runner<'a> {
                 }
             }
             Command::Wipe { host } => wipe(&self.folder.of_node(&host))?,
+            Command::Replace { host, to: Implementation::Next } => _ = self.replaced.insert(host),
+            Command::Replace { host, .. } => _ = self.replaced.remove(&host),
+            Command::AnswerDisk { ticket, answer } => self.tracer.answer_disk_request(ticket, answer?),
+            Command::CopyCorruption { host, path } => {
+                if let Some((id, folder)) = world.host(&host).zip(self.nodes.disks.get(&host)) {
+                    copy_corruption(world, id, folder, &path)?;
+                }
+            }
         }
+        Ok(())
+    }
+
+    fn start(&mut self, host: String, events: UnboundedSender<ProcessEvent>, world: &World) -> io::Result<()> {
+        let id = world.host(&host).expect("the host of a node");
+        let broker = match &self.broker.next {
+            Some(next) if self.replaced.contains(&host) => next,
+            _ => self.broker,
+        };
+        let Launch { mut machine, mut command } =
+            Launch::prepare(broker, self.plan, &self.folder, &self.nodes.relays.addresses, &host)?;
+        if let Some(folder) = self.nodes.disks.get(&host) {
+            restore_files(world, id, folder)?;
+            machine.disk = Some(folder.path.clone());
+        }
+
+        let (output, writer) = io::pipe()?;
+        rustix::io::ioctl_fionbio(&output, true)?;
+        let (job, _) = self.tracer.spawn_on(machine, command.stdout(writer.try_clone()?).stderr(writer))?;
+        let process = Process { job, id, events, output, is_paused: false, clock: ClockSetting::default() };
+        self.processes.insert(host, process);
         Ok(())
     }
 
@@ -210,6 +241,7 @@ impl<'a> Runner<'a> {
         let now = self.now();
         let exits = self.tracer.take_exits();
         let mut requests = self.tracer.take_socket_requests();
+        let mut disk_requests = self.tracer.take_disk_requests();
         for (host, process) in &mut self.processes {
             let mut printed = Vec::new();
             // The pipe does not block, so this ends with an error while it is open.
@@ -221,6 +253,9 @@ impl<'a> Runner<'a> {
 
             for request in requests.extract_if(.., |request| request.job() == process.job) {
                 self.pending.events.push((process.events.clone(), ProcessEvent::Socket(request)));
+            }
+            for request in disk_requests.extract_if(.., |request| request.job == process.job) {
+                self.pending.events.push((process.events.clone(), ProcessEvent::Disk(request)));
             }
             if let Some(exit) = exits.iter().find(|exit| exit.job == process.job) {
                 self.first_failed.get_or_insert_with(|| host.clone());

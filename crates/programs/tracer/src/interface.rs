@@ -42,11 +42,13 @@ pub struct Machine {
     pub mounts: Vec<Mount>,
     /// How long `fsync` takes. The real disk is never synchronized.
     pub sync_time: Duration,
+    /// The canonical path of a real folder whose changes need the caller's answer. `sync_time` does not apply to it.
+    pub disk: Option<PathBuf>,
 }
 
 impl Machine {
     pub const fn new(name: String, address: Ipv4Addr) -> Self {
-        Self { name, address, mounts: Vec::new(), sync_time: Duration::ZERO }
+        Self { name, address, mounts: Vec::new(), sync_time: Duration::ZERO, disk: None }
     }
 }
 

@@ -10,7 +10,7 @@
 //! counted as a [`Leak`].
 //!
 //! The caller can carry a program's TCP connections through a simulated network; see [`SocketRequest`]. A job on a
-//! [`Machine`] has no other network.
+//! [`Machine`] has no other network, and may have a simulated disk; see [`DiskRequest`].
 //!
 //! This needs Linux on x86-64, but no privileges. Elsewhere [`Tracer::new`] returns an error. Start reading at
 //! `linux/tracer.rs`, and then at the table of system calls in `linux/calls/mod.rs`.
@@ -20,6 +20,7 @@
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
+mod disk;
 mod interface;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
@@ -27,6 +28,7 @@ mod socket;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 mod unsupported;
 
+pub use disk::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket};
 pub use interface::{ClockError, Job, JobExit, Leak, Machine, Mount, Signal};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub use linux::Tracer;

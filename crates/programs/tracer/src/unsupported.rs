@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use collections::SortedMap;
 
+use crate::disk::{DiskAnswer, DiskRequest, DiskTicket};
 use crate::interface::{ClockError, Job, JobExit, Leak, Machine, Signal};
 use crate::socket::SocketRequest;
 
@@ -39,6 +40,14 @@ impl Tracer {
     }
 
     pub fn take_socket_requests(&mut self) -> Vec<SocketRequest> {
+        match *self {}
+    }
+
+    pub fn take_disk_requests(&mut self) -> Vec<DiskRequest> {
+        match *self {}
+    }
+
+    pub fn answer_disk_request(&mut self, _ticket: DiskTicket, _answer: DiskAnswer) {
         match *self {}
     }
 

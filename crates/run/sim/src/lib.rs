@@ -105,8 +105,8 @@ pub fn run(
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    if let Some(name) = scenario.traced_broker() {
-        return run_traced(scenario, &name, options, extras, progress);
+    if let Some(broker) = Broker::of(scenario)? {
+        return run_traced(scenario, broker, options, extras, progress);
     }
 
     let Extras { detail, causes, keeps_history, transcript, is_interrupted, .. } = extras;
@@ -166,15 +166,15 @@ pub fn run(
     }
 }
 
-/// Checks that this computer has what the broker file with this name needs.
-pub fn check_broker(name: &str) -> Result<(), RunError> {
-    Ok(Broker::find(name).map(drop)?)
+/// Checks that this computer has what the scenario's broker files need.
+pub fn check_brokers(scenario: &Scenario) -> Result<(), RunError> {
+    Ok(Broker::of(scenario).map(drop)?)
 }
 
 /// Runs a scenario whose nodes are the program of a broker file.
 fn run_traced(
     scenario: &Scenario,
-    name: &str,
+    mut broker: Broker,
     options: &Options,
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
@@ -189,8 +189,7 @@ fn run_traced(
         return Err(RunError::NeedsOwnBroker("a reduced run"));
     }
 
-    let mut broker = Broker::find(name)?;
-    let _temporary_cache = broker.prepare(|warm_up| {
+    let _temporary_cache = broker.prepare(&|warm_up| {
         let options = Options { seed: 1, trace: None, record: None, ..options.clone() };
         let reading = scenario::read("warm-up", warm_up.scenario.as_bytes(), &[]).expect("a valid scenario");
         run_world(&reading.scenario, &options, Extras::default(), Some(warm_up.broker), &|_| false, &mut |_| {})

@@ -162,6 +162,7 @@ impl<'a> Processes<'a> {
         local_machine::folder::save(&home.join(PROPERTIES_FILE), broker.properties(&variables).as_bytes())?;
         let mut command = Command::new("sh");
         command.args(broker.shell_arguments(&home, broker.prepare_data(&home)?));
+        command.envs(broker.kafka_home.iter().map(|home| ("KAFKA_HOME", home)));
         Process::start_guarded(command.envs(&variables.0).stdout(log.try_clone()?).stderr(log))
     }
 

@@ -202,6 +202,11 @@ impl Names {
         })
     }
 
+    /// Every directory but the root.
+    pub fn directories(&self) -> impl Iterator<Item = &str> {
+        self.now.iter().filter(|(_, node)| **node == Node::Dir).map(|(path, _)| path.as_str())
+    }
+
     /// Everything below a directory.
     fn below(&self, dir: &str) -> impl Iterator<Item = (&str, Node)> {
         let prefix = if dir.is_empty() { String::new() } else { format!("{dir}/") };

@@ -120,6 +120,9 @@ pub fn conditions(scenario: &Scenario) -> String {
 
 /// The compatibility mode and the timeouts, for the default output.
 pub fn describe_mode(mode: &SimulationMode, timers: &str) -> String {
+    if let Some(traced) = &mode.traced {
+        return format!("{} with {timers} timeouts, checked from outside; latencies include no computing", traced.name);
+    }
     let is_kafka = mode.conduct == Conduct::Kafka.word();
     let behaviour = if is_kafka { "Kafka compatibility mode" } else { "Wavetank's broker behaviour" };
     format!("{behaviour}, {timers} timeouts")
@@ -127,6 +130,10 @@ pub fn describe_mode(mode: &SimulationMode, timers: &str) -> String {
 
 /// The short form of [`conditions`], for the default output.
 pub fn describe_model(scenario: &Scenario) -> String {
+    if scenario.traced_broker().is_some() {
+        return conditions(scenario);
+    }
+
     let costs = &scenario.hardware.costs;
     let mut text = format!("hardware {}", costs.title());
     if let Some(mode) = SimulationMode::of(scenario) {

@@ -55,10 +55,17 @@ fn attach(system: &mut System, process: ProcessId, pid: Pid, has_machine: bool) 
 /// Returns the address of the filter's `sock_fprog`.
 fn write_filter(tracee: &Tracee, has_machine: bool) -> io::Result<u64> {
     let mut rules = BTreeMap::from_iter(traced_calls(has_machine).map(|number| (number, Vec::new())));
+    let only_if = |argument, comparison, value| {
+        let condition = SeccompCondition::new(argument, SeccompCmpArgLen::Dword, comparison, value);
+        condition.and_then(|condition| SeccompRule::new(vec![condition])).map_err(io::Error::other)
+    };
     // `fcntl` is frequent, and only this command has the id of a process.
-    let sets_owner = SeccompCondition::new(1, SeccompCmpArgLen::Dword, SeccompCmpOp::Eq, libc::F_SETOWN as u64);
-    let rule = sets_owner.and_then(|condition| SeccompRule::new(vec![condition])).map_err(io::Error::other)?;
-    rules.insert(libc::SYS_fcntl, vec![rule]);
+    rules.insert(libc::SYS_fcntl, vec![only_if(1, SeccompCmpOp::Eq, libc::F_SETOWN as u64)?]);
+    if has_machine {
+        // The number of private mappings depends on addresses, so they must not end a turn.
+        let shared = libc::MAP_SHARED as u64;
+        rules.insert(libc::SYS_mmap, vec![only_if(3, SeccompCmpOp::MaskedEq(shared), shared)?]);
+    }
 
     let filter = SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TargetArch::x86_64);
     let program = filter.and_then(BpfProgram::try_from).map_err(io::Error::other)?;

@@ -29,6 +29,10 @@ pub enum Blocker {
         offset: u64,
     },
     Descriptors,
+    /// The caller's answer to a request for a simulated disk.
+    DiskAnswer,
+    /// Another thread is changing the names on that disk.
+    DiskNames,
     ChildExit,
     /// The child of `vfork` still uses the thread's memory.
     Vfork(ProcessId),

@@ -12,6 +12,7 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::event::PollFlags;
 
+use crate::disk::{DiskAnswer, DiskRequest};
 use crate::interface::{Job, JobExit, Leak};
 use crate::linux::busy::Pace;
 use crate::linux::clock::JobClock;
@@ -44,15 +45,21 @@ pub enum Interruption {
     Mask(u64),
     /// Also those of this set, for which the call waits.
     Awaited(u64),
+    /// None, as in a wait for a disk.
+    Never,
 }
 
 impl Interruption {
     pub fn is_due(self, tid: Pid) -> bool {
+        if let Self::Never = self {
+            return false;
+        }
         let Signals { pending, blocked, effective } = Signals::of(tid);
         let wanted = match self {
             Self::Unblocked => effective & !blocked,
             Self::Mask(mask) => effective & !mask,
             Self::Awaited(set) => effective & !blocked | set,
+            Self::Never => 0,
         };
         pending & wanted != 0
     }
@@ -110,6 +117,15 @@ pub struct JobState {
     pub view: Option<View>,
 }
 
+/// The calls that wait for simulated disks.
+#[derive(Default)]
+pub struct Disks {
+    pub requests: Vec<DiskRequest>,
+    pub answers: SortedMap<ThreadId, DiskAnswer>,
+    /// The threads whose change of names is under way, with their jobs.
+    pub changing_names: SortedMap<ThreadId, Job>,
+}
+
 pub struct System {
     pub page: Page,
     pub reports: Reports,
@@ -117,6 +133,7 @@ pub struct System {
     pub scheduler: Scheduler,
     pub readiness: Readiness,
     pub timers: Timers,
+    pub disks: Disks,
     pub network: Network,
     pub ids: Ids,
     pub jobs: SortedMap<Job, JobState>,
@@ -150,6 +167,7 @@ impl System {
             mailbox: Mailbox::new()?,
             scheduler: Scheduler::new(entropy.next_u64()),
             readiness: Readiness::new()?,
+            disks: Disks::default(),
             timers: Timers::default(),
             network: Network::default(),
             ids: Ids::new(seed),
@@ -276,9 +294,18 @@ impl System {
             self.reports.forget(thread.tid);
         }
         self.scheduler.remove(id);
+        self.end_disk_request(id);
         self.signalled.remove(&id);
         // The kernel has cleared the futex on which `pthread_join` waits, but its wake-up misses emulated waits.
         self.scheduler.wake_where(|blocker| matches!(blocker, Blocker::SharedFutex { .. }));
+    }
+
+    /// Returns the answer that the thread has got.
+    pub fn end_disk_request(&mut self, thread: ThreadId) -> Option<DiskAnswer> {
+        if self.disks.changing_names.remove(&thread).is_some() {
+            self.scheduler.wake_blocked_by(usize::MAX, Blocker::DiskNames);
+        }
+        self.disks.answers.remove(&thread)
     }
 
     /// Forgets what a process loses when it executes a new program in this thread.

@@ -9,6 +9,7 @@ use collections::SortedMap;
 use nix::sys::signal::{Signal as Posix, killpg};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+use crate::disk::{DiskAnswer, DiskRequest, DiskTicket};
 use crate::interface::{ClockError, Job, JobExit, Leak, Machine, Signal};
 use crate::linux::affinity::Affinity;
 use crate::linux::calls::signal_descriptors;
@@ -97,6 +98,20 @@ impl Tracer {
     /// What programs have asked of the simulated network since the last call.
     pub fn take_socket_requests(&mut self) -> Vec<SocketRequest> {
         std::mem::take(&mut self.system.network.requests)
+    }
+
+    /// What programs have asked of their simulated disks since the last call. Each request needs one answer.
+    pub fn take_disk_requests(&mut self) -> Vec<DiskRequest> {
+        std::mem::take(&mut self.system.disks.requests)
+    }
+
+    /// Does nothing if the thread has ended.
+    pub fn answer_disk_request(&mut self, ticket: DiskTicket, answer: DiskAnswer) {
+        let thread = ThreadId(ticket.0);
+        if self.system.threads.contains_key(&thread) {
+            self.system.disks.answers.insert(thread, answer);
+            self.system.scheduler.wake(thread);
+        }
     }
 
     /// Waits that have begun keep their deadlines.

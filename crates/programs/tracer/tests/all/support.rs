@@ -9,7 +9,7 @@ use tracer::{Job, Leak, Machine, Mount, Tracer};
 /// 2026-01-01.
 pub const DATE: Duration = Duration::from_secs(1_767_225_600);
 
-fn with_prelude(script: &str) -> String {
+pub fn with_prelude(script: &str) -> String {
     let prelude = "import os, select, signal, socket, sys, threading, time
 START = time.monotonic()
 def log(*words): print(int(time.monotonic() - START), *words)";
@@ -29,7 +29,7 @@ impl Lab {
         Self::start_on(None, seed, words)
     }
 
-    fn start_on(machine: Option<Machine>, seed: u64, words: &[&str]) -> Self {
+    pub fn start_on(machine: Option<Machine>, seed: u64, words: &[&str]) -> Self {
         let mut tracer = Tracer::new(seed, DATE).unwrap();
         let mut command = Command::new(words[0]);
         command.args(&words[1..]).env("PYTHONUNBUFFERED", "1").stdin(Stdio::null()).stdout(Stdio::piped());
@@ -67,12 +67,17 @@ impl Lab {
     pub fn run_until(&mut self, second: u64) {
         let limit = Duration::from_secs(second);
         while self.status.is_none() && self.tracer.now() < limit {
-            self.tracer.run_until(limit).unwrap();
-            // The pipe does not block, so this ends with an error while it is open.
-            _ = self.stdout.read_to_string(&mut self.output);
-            self.tracer.note_input();
-            self.status = self.tracer.take_exits().pop().map(|exit| exit.status);
+            self.step(limit);
         }
+    }
+
+    /// Runs until this time, or until the job has produced output.
+    pub fn step(&mut self, limit: Duration) {
+        self.tracer.run_until(limit).unwrap();
+        // The pipe does not block, so this ends with an error while it is open.
+        _ = self.stdout.read_to_string(&mut self.output);
+        self.tracer.note_input();
+        self.status = self.tracer.take_exits().pop().map(|exit| exit.status);
     }
 
     /// Runs the job to its successful end, and returns its output.

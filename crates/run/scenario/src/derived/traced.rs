@@ -3,31 +3,33 @@
 //! Nobody sees into such a node. Only its messages, its exit and what it prints are known.
 
 use crate::derived::hardware::disk_of;
-use crate::fault::{Action, FaultKind, FaultLine, TriggerEvent};
+use crate::fault::{Action, FaultKind, FaultLine, Implementation, TriggerEvent};
 use crate::model::Scenario;
 use crate::model::costs::Costs;
 use crate::model::shape::FuzzerKind;
-use crate::parse::reader::cluster::{BROKER, SKIPS_FAULTS};
+use crate::parse::reader::cluster::{BROKER, NEXT_BROKER, SKIPS_FAULTS};
 use crate::syntax::reach::ReachKind;
 
 /// Why a fault cannot apply to traced nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnsupportedFault {
-    #[error("its files are on the real disk, which cannot fail")]
-    Disk,
+    #[error("its reads are not simulated")]
+    Reads,
+    #[error("all its log directories are on one simulated disk")]
+    Directories,
     #[error("the steps inside it are not visible")]
     Steps,
     #[error("two of its processes cannot share a node id")]
     Twin,
     #[error("it has a fixed set of voters")]
     Voters,
-    #[error("it starts with its own feature levels")]
-    Upgrade,
     #[error("it runs without [security]")]
     Security,
-    #[error("a run has only one broker program")]
-    Replacement,
+    #[error("it can be mixed with Wavetank's nodes only with --on local")]
+    Mixed,
+    #[error("the run has no --next-broker")]
+    NoNextBroker,
     #[error("its messages do not show the event `{0}` when it happens")]
     Event(&'static str),
 }
@@ -40,29 +42,39 @@ pub const fn is_visible(kind: ReachKind) -> bool {
 fn check_kind(kind: FaultKind) -> Result<(), UnsupportedFault> {
     use FaultKind as Kind;
     match kind {
-        Kind::PowerOff | Kind::SlowDisk | Kind::StallDisk | Kind::DiskFull | Kind::FailDisk | Kind::BadStart => {
-            Err(UnsupportedFault::Disk)
-        }
-        Kind::ReadError | Kind::WriteError | Kind::FsyncError | Kind::FsyncLie | Kind::ShortWrite => {
-            Err(UnsupportedFault::Disk)
-        }
-        Kind::LostRename | Kind::BitRot | Kind::MisdirectedWrite | Kind::ZeroTail => Err(UnsupportedFault::Disk),
+        Kind::ReadError => Err(UnsupportedFault::Reads),
+        Kind::FailDisk | Kind::BadStart => Err(UnsupportedFault::Directories),
         Kind::CrashAt => Err(UnsupportedFault::Steps),
         Kind::Twin => Err(UnsupportedFault::Twin),
         Kind::AddVoter | Kind::RemoveVoter | Kind::ReplaceVoter => Err(UnsupportedFault::Voters),
-        Kind::Upgrade => Err(UnsupportedFault::Upgrade),
         Kind::ExpireCertificate | Kind::ChangePassword | Kind::Revoke => Err(UnsupportedFault::Security),
         _ => Ok(()),
     }
 }
 
-pub fn check_fault(line: &FaultLine) -> Result<(), UnsupportedFault> {
+/// Whether a seed may choose this fault. The fault budget expects a broker to repair corruption as Wavetank's does, and
+/// a random upgrade expects the feature levels with which Wavetank's starts.
+fn may_be_random(kind: FaultKind) -> bool {
+    use FaultKind as Kind;
+    let corrupts =
+        matches!(kind, Kind::FsyncLie | Kind::LostRename | Kind::BitRot | Kind::MisdirectedWrite | Kind::ZeroTail);
+    check_kind(kind).is_ok() && !corrupts && kind != Kind::Upgrade
+}
+
+/// Whether the nodes need simulated disks, which make a run slower.
+pub fn has_disk_faults(plan: &Scenario) -> bool {
+    plan.faults.iter().any(|line| matches!(line.action, Action::Disk(_)) || line.action.kind() == FaultKind::PowerOff)
+}
+
+pub fn check_fault(line: &FaultLine, has_next_broker: bool) -> Result<(), UnsupportedFault> {
     check_kind(line.action.kind())?;
     if line.details.dir.is_some() || matches!(line.action, Action::Directory(_)) {
-        return Err(UnsupportedFault::Disk);
+        return Err(UnsupportedFault::Directories);
     }
-    if line.details.to.is_some() {
-        return Err(UnsupportedFault::Replacement);
+    match line.details.to {
+        Some(Implementation::This) => return Err(UnsupportedFault::Mixed),
+        Some(_) if !has_next_broker => return Err(UnsupportedFault::NoNextBroker),
+        _ => {}
     }
     match line.on.as_ref().map(|trigger| &trigger.event.value) {
         Some(TriggerEvent::Reached(event)) if !is_visible(event.kind) => {
@@ -76,6 +88,12 @@ impl Scenario {
     /// The broker file of the nodes, unless they run Wavetank's broker inside the world.
     pub fn traced_broker(&self) -> Option<String> {
         let broker = self.extras.get(&BROKER, "");
+        (!broker.is_empty()).then_some(broker)
+    }
+
+    /// The broker file to which a `roll` can move traced nodes.
+    pub fn next_broker(&self) -> Option<String> {
+        let broker = self.extras.get(&NEXT_BROKER, "");
         (!broker.is_empty()).then_some(broker)
     }
 
@@ -95,7 +113,7 @@ impl Scenario {
             self.loads.retain(|load| load.fuzzer() != Some(FuzzerKind::Access));
         }
         if let Some(chaos) = &mut self.chaos {
-            chaos.menu.retain(|(kind, _)| check_kind(*kind).is_ok());
+            chaos.menu.retain(|(kind, _)| may_be_random(*kind));
         }
         // That end freezes hosts by the state of their logs.
         self.core_first = false;
@@ -104,7 +122,8 @@ impl Scenario {
 
 /// Removes the faults that cannot apply, and returns their labels.
 pub fn remove_unsupported_faults(plan: &mut Scenario) -> Vec<String> {
-    plan.faults.extract_if(.., |line| check_fault(line).is_err()).map(|line| line.label).collect()
+    let has_next_broker = plan.next_broker().is_some();
+    plan.faults.extract_if(.., |line| check_fault(line, has_next_broker).is_err()).map(|line| line.label).collect()
 }
 
 /// Removes the processors, drive queues and network cards. The work of a traced node has no price, so they would show

@@ -97,7 +97,7 @@ impl Interruption {
     }
 }
 
-/// One of the two brokers of a mixed cluster.
+/// One of the brokers of a mixed cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Implementation {
@@ -105,15 +105,19 @@ pub enum Implementation {
     This,
     /// The broker of `--broker`.
     Other,
+    /// The broker of `--next-broker`.
+    Next,
 }
 
 impl Implementation {
-    const WORDS: &[(&str, Self)] = &[(Self::This.word(), Self::This), (Self::Other.word(), Self::Other)];
+    const WORDS: &[(&str, Self)] =
+        &[(Self::This.word(), Self::This), (Self::Other.word(), Self::Other), (Self::Next.word(), Self::Next)];
 
     const fn word(self) -> &'static str {
         match self {
             Self::This => "this",
             Self::Other => "other",
+            Self::Next => "next",
         }
     }
 }

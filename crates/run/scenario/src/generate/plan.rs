@@ -83,7 +83,7 @@ impl Scenario {
         }
         if is_traced {
             let is_stated = |line: &FaultLine| self.faults.iter().any(|stated| stated.label == line.label);
-            plan.scenario.faults.retain(|line| is_stated(line) || traced::check_fault(line).is_ok());
+            plan.scenario.faults.retain(|line| is_stated(line) || traced::check_fault(line, false).is_ok());
         }
         plan
     }

@@ -10,11 +10,17 @@ impl Lint<'_> {
     pub(super) fn check_traced(&mut self) {
         let scenario = self.scenario;
         if scenario.traced_broker().is_none() {
+            if scenario.next_broker().is_some() {
+                let problem = self.find("next_broker");
+                self.problems
+                    .error(code::NOT_TOGETHER, problem, "`next_broker` needs `broker`")
+                    .note("--broker names the broker with which the nodes start");
+            }
             return;
         }
 
         for line in &scenario.faults {
-            if let Err(why) = check_fault(line)
+            if let Err(why) = check_fault(line, scenario.next_broker().is_some())
                 && !scenario.skips_unsupported_faults()
             {
                 let title = format!("this `{}` cannot apply to another broker: {why}", line.action.word());

@@ -261,6 +261,12 @@ impl<'a> Fields<'a> {
         text(&entry.node, key, problems)
     }
 
+    /// The place of a key's value, if that is a whole number although it should be a text.
+    pub(crate) fn misplaced_integer(&mut self, key: &'static str) -> Option<std::ops::Range<usize>> {
+        let entry = self.expecting(key, Expected::Text)?;
+        matches!(entry.node.value, TomlValue::Integer(_)).then(|| entry.node.span.clone())
+    }
+
     /// The text of a key, parsed by `read`. An error is reported at its exact place.
     pub fn read<T>(
         &mut self,

@@ -73,6 +73,7 @@ impl<'a> Stage<'a> {
         let watched = || lock(&watch);
         watched().processes.registrations.set_timeouts(scenario);
         watched().cluster.places_groups_by_hash = traced.is_some();
+        watched().processes.are_traced = traced.is_some();
         if traced.is_none() {
             watched().surveyor = Surveyor::new(scenario);
             watched().sampler = BrokerSampler::new(scenario);

@@ -170,10 +170,15 @@ impl Driver<'_> {
             ProcessAction::Pause(_) => self.ids(hosts).into_iter().map(ProcessFault::Pause).collect(),
             ProcessAction::Kill(_) => self.ids(hosts).into_iter().map(ProcessFault::Kill).collect(),
             ProcessAction::PowerOff { lose, torn_write, .. } => {
+                if let Some(traced) = &self.cluster.traced {
+                    for host in hosts {
+                        traced.note_power_loss(host);
+                    }
+                }
                 vec![ProcessFault::PowerOff { hosts: self.ids(hosts), lose: *lose, torn_write: *torn_write }]
             }
             ProcessAction::Roll { pause, .. } => {
-                self.roll(index, hosts, Duration::from_nanos(*pause));
+                self.roll(index, hosts, Duration::from_nanos(*pause), line.details.to);
                 vec![ProcessFault::Roll(self.ids(hosts))]
             }
             ProcessAction::CrashAt { effect, side, nth, .. } => {

@@ -13,9 +13,15 @@ use crate::timeline::state::{ArmedCrash, Roll, RollStep, Twin};
 
 impl Driver<'_> {
     /// Begins a rolling restart.
-    pub(super) fn roll(&mut self, index: usize, hosts: &[String], pause: Duration) {
+    pub(super) fn roll(
+        &mut self,
+        index: usize,
+        hosts: &[String],
+        pause: Duration,
+        to: Option<scenario::Implementation>,
+    ) {
         let step = RollStep::Resting(self.world.now());
-        self.processes.rolls.push(Roll { index, rest: hosts.iter().cloned().collect(), pause, step });
+        self.processes.rolls.push(Roll { index, rest: hosts.iter().cloned().collect(), pause, to, step });
     }
 
     /// Lets a host crash at an effect.
@@ -142,6 +148,9 @@ impl Driver<'_> {
                     self.update_resting();
                     roll.step = RollStep::Leaving(member);
                     return true;
+                }
+                if let Some((traced, to)) = self.cluster.traced.as_ref().zip(roll.to) {
+                    traced.nodes.replace(&host, to);
                 }
                 self.cluster.ask_to_stop(&host);
                 self.stopping.push((host.clone(), roll.index));

@@ -79,6 +79,8 @@ pub(super) struct Roll {
     pub(super) rest: VecDeque<String>,
     /// The time between a host that serves again and the next one.
     pub(super) pause: Duration,
+    /// The broker with which traced nodes start again.
+    pub(super) to: Option<scenario::Implementation>,
     pub(super) step: RollStep,
 }
 

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use history::hosts::host_of;
+use history::hosts::{host_of, node_id};
 use report::TracedBroker;
 use runtime::{Env, Observation, lock};
-use scenario::{Reach, ReachKind, Scenario, traced};
+use scenario::{FaultKind, Reach, ReachKind, Scenario, traced};
 use tokio::sync::Notify;
 use traced_nodes::{Broker, Nodes};
 use world::World;
@@ -22,8 +22,11 @@ pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
     described.kafka_version = broker.kafka_version();
     described.java_version = broker.java_version();
     described.skipped_faults = traced::remove_unsupported_faults(plan);
-    described.omissions.extend(broker.remove_unused_properties(plan).map(str::to_owned));
+    described.omissions = broker.fit_properties(plan);
     traced::remove_machines(plan);
+    if plan.faults.iter().any(|line| matches!(line.action.kind(), FaultKind::SlowDisk | FaultKind::StallDisk)) {
+        described.omissions.push("faults do not delay reads, as if all files were in the page cache".to_owned());
+    }
 
     // Rebalances are found afterwards, in the history.
     let is_hidden = |goal: &mut Reach| !traced::is_visible(goal.kind) && goal.kind != ReachKind::Rebalancing;
@@ -65,9 +68,17 @@ impl TracedCluster {
     /// Takes an event of a host.
     pub fn observe_event(&self, host: &str, event: &world::Event) {
         lock(&self.wire).observe_event(host, &event.what);
-        if event.what == Observation::DiskReplaced {
-            self.nodes.wipe(host);
+        match &event.what {
+            Observation::DiskReplaced => self.nodes.wipe(host),
+            Observation::DiskFault { path, error: false, .. } => self.nodes.note_corruption(host, path),
+            _ => {}
         }
+    }
+
+    /// No event tells of this if the host has no process.
+    pub fn note_power_loss(&self, host: &str) {
+        lock(&self.wire).replicas.damage_disk(node_id(host));
+        self.nodes.note_power_loss(host);
     }
 
     /// Reports the events that the messages show, from now on. A subscriber of facts must not call the world itself.

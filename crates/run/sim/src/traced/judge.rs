@@ -7,6 +7,7 @@ use history_checks::Findings;
 use load::record::{CheckedResponses, Recorder};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use report::RunFindings;
 use report::measure::Logs;
 use runtime::observation::QuorumRole;
@@ -53,13 +54,20 @@ impl TracedCluster {
 
     fn add_log_facts(&self, end: &mut RunEnd) -> SeenLogs {
         let mut logs = SeenLogs::default();
+        let mut transactions_intact_until = Time::NEVER;
         for ((id, index), seen) in std::mem::take(&mut lock(&self.wire).replicas.partitions) {
             let partition = TopicPartition::new(end.topics.checker_name(&seen.topic, id), index);
-            if !seen.lossy_elections.is_empty() {
+            if let Some(intact_until) = seen.intact_until {
+                if [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&&*seen.topic) || end.setup.is_transacted(&partition) {
+                    transactions_intact_until = transactions_intact_until.min(intact_until);
+                }
                 end.set_lossy_elections(&partition, seen.lossy_elections);
             }
             logs.starts.insert(partition.clone(), seen.starts);
             logs.new_epochs.insert(partition, seen.new_epochs);
+        }
+        if transactions_intact_until < Time::NEVER {
+            end.exempt_transactions_after(transactions_intact_until.0);
         }
         logs
     }

@@ -11,13 +11,13 @@ use protocol::messages::{MetadataRequest, MetadataResponse};
 use protocol::run_time::Time;
 use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, TopicPartition, Uuid};
 use runtime::observation::QuorumRole;
-use runtime::{Env, Observation, lock};
+use runtime::{Address, Env, Observation, lock};
 use scenario::Scenario;
+use scenario::node::PORT;
 use tokio::sync::Notify;
 
 use super::replicas::PartitionId;
 use super::wire::{Source, Wire};
-use crate::brokers;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_millis(700);
@@ -44,7 +44,8 @@ struct Poller {
 }
 
 pub(super) fn start(env: &Env, scenario: &Scenario, wire: &Arc<Mutex<Wire>>, has_events: &Arc<Notify>) {
-    let mut config = load::config::config(scenario, "observer", brokers::bootstrap(scenario));
+    let bootstrap = scenario.bootstrap_brokers().into_iter().map(|host| Address::new(host, PORT)).collect();
+    let mut config = load::config::config(scenario, "observer", bootstrap);
     config.request_timeout = TIMEOUT;
     config.connection_setup_timeout = TIMEOUT;
     config.default_api_timeout = TIMEOUT;

@@ -26,6 +26,10 @@ pub(super) struct SeenPartition {
     committed: Option<Offset>,
     /// Up to where each replica is known to have the committed log.
     confirmed: SortedMap<NodeId, Offset>,
+    /// When each replica was last known to have all committed records.
+    complete_at: SortedMap<NodeId, Time>,
+    /// No lossy election has taken a record that was committed before this time.
+    pub intact_until: Option<Time>,
     /// The offset of each follower's last fetch.
     fetched: SortedMap<NodeId, Offset>,
     /// The replicas that may have lost records from their disks, and have not caught up since.
@@ -47,6 +51,8 @@ pub(super) struct Replicas {
     pub ids: SortedMap<Str, Uuid>,
     /// The topics that allow unclean elections.
     pub unclean_topics: SortedSet<String>,
+    /// Whether the fault budget lets faults take the last copy of a record.
+    pub may_lose_from_disks: bool,
     pub progress: Vec<Progress>,
 }
 
@@ -66,7 +72,7 @@ impl Replicas {
             {
                 seen.new_epochs.push(now.0);
                 let is_unclean = !seen.candidates.contains(leader) && self.unclean_topics.contains(&*seen.topic);
-                if is_unclean || seen.damaged.contains(leader) {
+                if is_unclean || self.may_lose_from_disks && seen.damaged.contains(leader) {
                     let election = LossyElection::new(
                         *leader_epoch,
                         Offset::ZERO..seen.committed.unwrap_or(Offset::ZERO),
@@ -85,6 +91,7 @@ impl Replicas {
     pub fn damage_disk(&mut self, node: NodeId) {
         for seen in self.partitions.values_mut() {
             seen.confirmed.remove(&node);
+            seen.complete_at.remove(&node);
             seen.fetched.remove(&node);
             seen.damaged.insert(node);
         }
@@ -95,6 +102,7 @@ impl Replicas {
         let Some(seen) = self.partitions.get_mut(&id) else { return };
         if seen.leader.is_some_and(|(leader, _)| leader == node) {
             seen.committed = seen.committed.max(Some(end));
+            seen.complete_at.insert(node, now);
             if seen.confirmed.get(&node) < Some(&end) {
                 seen.confirmed.insert(node, end);
                 self.progress.push(Progress { node, partition: TopicPartition::new(seen.topic.clone(), id.1), end });
@@ -108,10 +116,11 @@ impl Replicas {
     }
 
     /// The leader has accepted a follower's fetch from this offset.
-    pub fn confirm(&mut self, id: PartitionId, follower: NodeId, end: Offset) {
+    pub fn confirm(&mut self, id: PartitionId, follower: NodeId, end: Offset, now: Time) {
         let Some(seen) = self.partitions.get_mut(&id) else { return };
         if Some(end) >= seen.committed {
             seen.damaged.remove(&follower);
+            seen.complete_at.insert(follower, now);
         }
         if seen.deposed == Some(follower) {
             seen.deposed = None;
@@ -149,6 +158,8 @@ impl SeenPartition {
         let kept = self.confirmed.get(&leader).copied().unwrap_or(Offset::ZERO).min(election.offsets.end);
         election.offsets.start = kept;
         self.lossy_elections.push(election);
+        let complete_at = self.complete_at.get(&leader).copied().unwrap_or(Time::ZERO);
+        self.intact_until = Some(self.intact_until.map_or(complete_at, |earlier| earlier.min(complete_at)));
 
         self.committed = Some(kept);
         for end in self.confirmed.values_mut() {
@@ -188,12 +199,24 @@ mod tests {
         let mut replicas = Replicas::default();
         replicas.unclean_topics.extend(allows_unclean.then(|| "orders".to_owned()));
         elect(&mut replicas, 0, &[1, 2]);
-        replicas.confirm(ID, NodeId(2), Offset(5));
+        replicas.confirm(ID, NodeId(2), Offset(5), Time(0));
         elect(&mut replicas, 0, isr_before);
         replicas.commit(ID, NodeId(1), Offset(9), Time(0));
         elect(&mut replicas, 1, &[2]);
         replicas.commit(ID, NodeId(1), Offset(11), Time(2));
         replicas.partitions[&ID].lossy_elections.first().map(|election| election.offsets.clone())
+    }
+
+    #[test]
+    fn a_damaged_leader_may_lose_records_only_if_the_budget_allows_it() {
+        for may_lose_from_disks in [false, true] {
+            let mut replicas = Replicas { may_lose_from_disks, ..Replicas::default() };
+            elect(&mut replicas, 0, &[1]);
+            replicas.commit(ID, NodeId(1), Offset(9), Time(0));
+            replicas.damage_disk(NodeId(1));
+            elect(&mut replicas, 1, &[1]);
+            assert_eq!(replicas.partitions[&ID].lossy_elections.len(), usize::from(may_lose_from_disks));
+        }
     }
 
     #[test]

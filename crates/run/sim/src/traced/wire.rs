@@ -40,7 +40,11 @@ impl Wire {
         if scenario.faults.iter().any(|line| line.details.unclean) {
             unclean_topics.extend(scenario.topics.iter().map(|topic| topic.name.value.clone()));
         }
-        let replicas = Replicas { unclean_topics, ..Replicas::default() };
+        let replicas = Replicas {
+            unclean_topics,
+            may_lose_from_disks: scenario.expect.keep == history::Keep::Nothing,
+            ..Replicas::default()
+        };
         Self {
             source: Source::Unknown,
             replicas,
@@ -52,7 +56,7 @@ impl Wire {
 
     pub fn observe_event(&mut self, host: &str, what: &Observation) {
         match what {
-            Observation::DiskReplaced => self.replicas.damage_disk(node_id(host)),
+            Observation::DiskReplaced | Observation::DiskFault { .. } => self.replicas.damage_disk(node_id(host)),
             Observation::ProcessStarted => {
                 self.roles.remove(&node_id(host));
                 self.running.remove(&node_id(host));
@@ -201,7 +205,7 @@ impl Wire {
                 if let Some(id) = self.id_of(&topic.topic, topic.topic_id, asked.partition)
                     && !refused.contains(&id)
                 {
-                    self.replicas.confirm(id, follower, Offset(asked.fetch_offset));
+                    self.replicas.confirm(id, follower, Offset(asked.fetch_offset), now);
                 }
             }
         }

@@ -55,6 +55,8 @@ pub struct Processes {
     pub registrations: Registrations,
     /// Whether a running broker may end because its disk is full, as Kafka's does.
     pub ends_when_full: bool,
+    /// Whether the nodes are traced programs, whose exits name no cause.
+    pub(crate) are_traced: bool,
     /// Nodes with a directory of another node or cluster, which must refuse to start.
     pub(crate) misconfigured: SortedSet<NodeId>,
     /// Whether the next replacement leaves damaged disks in place, or may bring them back.
@@ -192,6 +194,9 @@ impl Processes {
     /// Whether the world did to the disk what the process gives as its reason.
     fn disk_explains(&self, event: &Stamped, why: &str) -> bool {
         let Some(life) = self.lives.get(&event.host) else { return false };
+        if self.are_traced {
+            return life.failing || life.full || self.has_damage(event.node);
+        }
         if life.lacks_log || self.misconfigured.contains(&event.node) && !life.started {
             return true;
         }

@@ -70,3 +70,53 @@ fn what_cannot_apply_or_start_is_refused_by_name() {
     workdir.run("run t.toml --seed 1..3 --skip-faults --broker missing.toml", 2, "failed to read");
     workdir.run("size t.toml --skip-faults --broker broker.toml", 2, "no capacity");
 }
+
+#[test]
+fn a_power_loss_takes_what_was_not_synchronized() {
+    let scenario = SCENARIO.replace("kill = \"leader(orders/0)\"", "power_off = 'b2', lose = 'unsynced'");
+    // The first start synchronizes "a" in three ways, and then writes "b". The next one prints what it finds.
+    let script = r#"
+import mmap, os
+os.chdir(os.environ["WAVETANK_DATA"])
+is_first = not os.path.exists("synced")
+if not is_first:
+    print("found", *(f"{name}={open(name).read().strip(chr(0))}" for name in ["synced", "mapped", "renamed"]))
+else:
+    synced, mapped, moved = (os.open(name, os.O_CREAT | os.O_RDWR) for name in ["synced", "mapped", "moved"])
+    os.ftruncate(mapped, 1 << 20)
+    memory = mmap.mmap(mapped, 0)
+    for fd in [synced, moved]:
+        os.write(fd, b"a")
+        os.fsync(fd)
+    memory[:1] = b"a"
+    memory.flush()
+    os.rename("moved", "renamed")
+    os.fsync(os.open(".", os.O_RDONLY))
+    os.write(synced, b"b")
+    memory[1:2] = b"b"
+"#;
+    for (fault, found) in [("power_off", "synced=a mapped=a renamed=a"), ("kill", "synced=ab mapped=ab renamed=a")] {
+        let mut scenario = scenario.replace("expect.reach", "# ");
+        if fault == "kill" {
+            let slow = "}, { at = 'work', slow_disk = 'b1', fsync = '5ms', for = '5s' }]\n#";
+            scenario = scenario.replace("power_off = 'b2', lose = 'unsynced'", "kill = 'b2'").replace("}]\n#", slow);
+        }
+        let workdir = prepare(&scenario, "python3 files.py");
+        workdir.write("files.py", script);
+        workdir.run(RUN, 0, "PASS");
+        let log = workdir.read("results/runs/latest/nodes.log");
+        assert!(log.contains(&format!("b2 found {found}")), "{log}");
+    }
+}
+
+#[test]
+fn a_roll_moves_the_nodes_to_the_next_broker() {
+    let roll = SCENARIO.replace(r#"kill = "leader(orders/0)", restart_after = "3s""#, "roll = 'b2', to = 'next'");
+    let workdir = prepare(&roll.replace("expect.reach", "# "), "echo first program");
+    workdir.write("next.toml", &workdir.read("broker.toml").replace("first program", "next program"));
+    workdir.run(RUN, 2, "the run has no --next-broker");
+    workdir.run(&format!("{RUN} --next-broker next.toml"), 0, "PASS");
+
+    let log = workdir.read("results/runs/latest/nodes.log");
+    assert_eq!([log.matches("first program").count(), log.matches("b2 next program").count()], [3, 1], "{log}");
+}

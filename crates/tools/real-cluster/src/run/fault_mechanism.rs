@@ -66,6 +66,8 @@ pub enum UnsupportedFault {
     NoHook { word: &'static str },
     #[error("`to` needs --on local, and --broker for the other broker")]
     NoOtherBroker,
+    #[error("a roll to the next broker runs only in the simulation")]
+    NextBroker,
     #[error("sharded runs support only faults from --hooks")]
     InShard,
     #[error("it needs {api} {least}, which the cluster does not support")]
@@ -158,6 +160,7 @@ impl Abilities {
                 let (api, least) = request_of(&action.order, fault.details.unclean);
                 return self.administrator_with(api, least);
             }
+            _ if fault.details.to == Some(scenario::Implementation::Next) => return Err(UnsupportedFault::NextBroker),
             _ if fault.details.to.is_some() && !self.has_other_broker => return Err(UnsupportedFault::NoOtherBroker),
             _ if fault.details.to.is_none() && fault.details != Details::default() => {
                 return Err(UnsupportedFault::ByContent);

@@ -32,11 +32,11 @@ pub struct PathArgument {
     is_deleted: bool,
 }
 
-const fn plain(index: usize) -> PathArgument {
+pub const fn plain(index: usize) -> PathArgument {
     PathArgument { index, has_directory: false, is_deleted: false }
 }
 
-const fn at(index: usize) -> PathArgument {
+pub const fn at(index: usize) -> PathArgument {
     PathArgument { index, has_directory: true, is_deleted: false }
 }
 
@@ -116,13 +116,20 @@ impl NamedFile {
         Ok(Self { location: view(call).locate(&given, pid), given, directory })
     }
 
-    fn stat(&self, call: &Call<'_>, mut flags: AtFlags) -> rustix::io::Result<Stat> {
+    /// Where a relative path begins.
+    fn start(&self, call: &Call<'_>) -> PathBuf {
         let tid = call.tracee.tid;
-        let mut path = match (&self.location, self.directory) {
-            (Location::Hidden, _) => return Err(rustix::io::Errno::NOENT),
-            (Location::Mounted(real), _) => return statat(CWD, real, flags),
-            (Location::Unchanged, libc::AT_FDCWD) => PathBuf::from(format!("/proc/{tid}/cwd")),
-            (Location::Unchanged, fd) => PathBuf::from(format!("/proc/{tid}/fd/{fd}")),
+        match self.directory {
+            libc::AT_FDCWD => PathBuf::from(format!("/proc/{tid}/cwd")),
+            fd => PathBuf::from(format!("/proc/{tid}/fd/{fd}")),
+        }
+    }
+
+    fn stat(&self, call: &Call<'_>, mut flags: AtFlags) -> rustix::io::Result<Stat> {
+        let mut path = match &self.location {
+            Location::Hidden => return Err(rustix::io::Errno::NOENT),
+            Location::Mounted(real) => return statat(CWD, real, flags),
+            Location::Unchanged => self.start(call),
         };
         if self.given.as_os_str().is_empty() {
             flags.remove(AtFlags::SYMLINK_NOFOLLOW);
@@ -131,6 +138,18 @@ impl NamedFile {
         }
         statat(CWD, &path, flags)
     }
+}
+
+/// The real path that an argument names, with a canonical directory. `None` if that directory does not exist.
+pub fn resolve(call: &mut Call<'_>, argument: PathArgument) -> io::Result<Option<PathBuf>> {
+    let file = NamedFile::read(call, argument)?;
+    let path = match file.location {
+        Location::Hidden => return Ok(None),
+        Location::Mounted(real) => real,
+        Location::Unchanged => file.start(call).join(&file.given),
+    };
+    let Some((directory, name)) = path.parent().zip(path.file_name()) else { return Ok(None) };
+    Ok(directory.canonicalize().ok().map(|directory| directory.join(name)))
 }
 
 /// Makes the call with the real paths.

@@ -5,6 +5,7 @@
 mod address;
 pub mod call;
 mod clocks;
+mod disk;
 mod files;
 mod futexes;
 pub mod ids;
@@ -150,6 +151,7 @@ pub fn traced_calls(has_machine: bool) -> impl Iterator<Item = i64> {
     if has_machine {
         numbers.extend(MACHINE_HANDLERS.iter().map(|(number, _)| *number));
         numbers.extend(files::PATH_CALLS.iter().map(|(number, _)| *number));
+        numbers.extend(disk::FURTHER_CALLS);
     } else {
         numbers.extend(REAL_COMPUTER_HANDLERS.iter().map(|(number, _)| *number));
     }
@@ -161,6 +163,9 @@ fn find<T: Copy>(table: &[(i64, T)], number: i64) -> Option<T> {
 }
 
 fn dispatch(call: &mut Call<'_>) -> io::Result<Action> {
+    if let Some(action) = disk::intercept(call)? {
+        return Ok(action);
+    }
     if let Some(handler) = find(HANDLERS, call.number) {
         return handler(call);
     }

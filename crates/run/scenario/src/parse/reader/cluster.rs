@@ -64,11 +64,24 @@ keys! {
     /// Facts about the real cluster that this scenario lacks. They are shown with each answer. `simctl init --from`
     /// writes this key.
     "ignored" as IGNORED_FACTS<Phrases>: phrases(), unset("none");
-    /// [Another broker](docs/guides/apache-kafka.md) for the nodes: `"apache-kafka"`, or the path of a broker file,
-    /// whose commands are run. `--broker` sets this key.
-    "broker" as BROKER<String>: string(), unset("Wavetank's");
+    /// [Another broker](docs/guides/apache-kafka.md) for the nodes: `"apache-kafka"`, the folder of a Kafka release,
+    /// or a broker file, whose commands are run. `--broker` sets this key.
+    "broker" as BROKER<String>: broker_name(), unset("Wavetank's");
+    /// The broker to which a `roll` with `to = "next"` moves such nodes. `--next-broker` sets this key.
+    "next_broker" as NEXT_BROKER<String>: string(), unset("none");
     /// Leaves out the faults that cannot apply to that broker. `--skip-faults` sets this key.
     "skip_faults" as SKIPS_FAULTS<bool>: boolean(), default(false);
+}
+
+fn broker_name() -> Format<String> {
+    let read = |fields: &mut Fields<'_>, key, cx: &mut Context<'_>| {
+        if let Some(span) = fields.misplaced_integer(key) {
+            cx.problems.error(code::WRONG_TYPE, span, "`broker` names a program").note("did you mean `brokers`?");
+            return None;
+        }
+        Some(fields.text(key, cx.problems)?.value.to_owned())
+    };
+    Format { read: Box::new(read), ..string() }
 }
 
 keys! {

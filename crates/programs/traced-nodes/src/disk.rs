@@ -1,0 +1,189 @@
+//! Repeats each change of a node's real files on the disk of its simulated host, which gives the answer.
+//!
+//! So the world's faults and its model of a power loss apply, and `restore.rs` brings their effects to the real files.
+//!
+//! Writes to a mapped file are not calls. They reach the disk when the file is synchronized, and until then a power
+//! loss takes all of them. A real file system may do the same.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use collections::SortedMap;
+use protocol::Bytes;
+use runtime::{Disk, DiskOp, DiskOutput, Env, OpenFile, OpenMode, lock};
+use rustix::fs::{SeekFrom, seek};
+use tokio::sync::mpsc::UnboundedReceiver;
+use tracer::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket};
+
+use crate::broker_file::DATA_FOLDER;
+
+/// The paths of a node's files that were mapped since its last power loss. They outlive its processes.
+pub(crate) type MappedFiles = Arc<Mutex<SortedMap<String, ()>>>;
+
+/// Takes the answer to a request. An error means that the disk and the real files differ.
+pub(crate) type Reply = Arc<dyn Fn(DiskTicket, io::Result<DiskAnswer>) + Send + Sync>;
+
+/// The real folder of a node's disk.
+#[derive(Clone)]
+pub(crate) struct DiskFolder {
+    pub path: PathBuf,
+    pub mapped: MappedFiles,
+}
+
+/// The disk of one process.
+pub(crate) struct Mirror {
+    env: Env,
+    disk: Disk,
+    folder: DiskFolder,
+    open_files: SortedMap<String, OpenFile>,
+    reply: Reply,
+}
+
+impl Mirror {
+    pub fn new(env: &Env, folder: DiskFolder, reply: Reply) -> Self {
+        Self { env: env.clone(), disk: env.disk(DATA_FOLDER), folder, open_files: SortedMap::new(), reply }
+    }
+
+    pub async fn serve(mut self, mut requests: UnboundedReceiver<DiskRequest>) {
+        while let Some(DiskRequest { ticket, operation, .. }) = requests.recv().await {
+            let changes_names = operation.changes_names();
+            match self.begin(ticket, operation).await {
+                Ok(None) => {}
+                Ok(Some(answer)) => (self.reply)(ticket, Ok(answer)),
+                // No fault has caused this error, so the kernel will reject the call too.
+                Err(error) if changes_names && error.raw_os_error().is_none() => {
+                    (self.reply)(ticket, Ok(DiskAnswer::Done));
+                }
+                Err(error) => (self.reply)(ticket, answer_of(error)),
+            }
+        }
+    }
+
+    /// Returns `None` if the operation goes on in a task of its own, so that a slow fsync delays no other thread.
+    async fn begin(&mut self, ticket: DiskTicket, operation: DiskOperation) -> io::Result<Option<DiskAnswer>> {
+        let mut steps = Vec::new();
+        match operation {
+            DiskOperation::CreateFile(path) => {
+                let file = self.disk.open(&path, OpenMode::Create).await?;
+                self.open_files.insert(path, file);
+            }
+            DiskOperation::RemoveFile(path) => {
+                self.disk.remove(&path).await?;
+                self.open_files.remove(&path);
+                lock(&self.folder.mapped).remove(&path);
+            }
+            DiskOperation::CreateDirectory(path) => self.disk.create_dir(&path).await?,
+            DiskOperation::RemoveDirectory(path) => self.disk.remove_dir(&path).await?,
+            DiskOperation::Rename { from, to } => {
+                self.disk.rename(&from, &to).await?;
+                rename_keys(&mut self.open_files, &from, &to);
+                rename_keys(&mut lock(&self.folder.mapped), &from, &to);
+            }
+            DiskOperation::Map(path) => _ = lock(&self.folder.mapped).insert(path, ()),
+
+            DiskOperation::Write { path, at, bytes, is_synchronous } => {
+                let file = self.open(&path).await?;
+                steps.push(DiskOp::WriteAt { file: file.clone(), at, data: Bytes::from(bytes).into() });
+                steps.extend(is_synchronous.then_some(DiskOp::Sync { file }));
+            }
+            DiskOperation::SetLength { path, length } => {
+                steps.push(DiskOp::SetLen { file: self.open(&path).await?, len: length });
+            }
+            DiskOperation::SyncFile(path) => {
+                let file = self.open(&path).await?;
+                if lock(&self.folder.mapped).contains_key(&path) {
+                    // A real error would look like one of a fault.
+                    let content = read_used_part(&self.folder.path.join(&path)).map_err(io::Error::other)?;
+                    if !content.is_empty() {
+                        self.disk.write_at(&file, 0, Bytes::from(content).into()).await?;
+                    }
+                }
+                steps.push(DiskOp::Sync { file });
+            }
+            DiskOperation::SyncDirectory(path) => steps.push(DiskOp::SyncDir { path }),
+        }
+        if steps.is_empty() {
+            return Ok(Some(DiskAnswer::Done));
+        }
+
+        let disk = self.disk.clone();
+        let reply = Arc::clone(&self.reply);
+        self.env.spawn_detached("disk", async move { reply(ticket, run_steps(&disk, steps).await.or_else(answer_of)) });
+        Ok(None)
+    }
+
+    async fn open(&mut self, path: &str) -> io::Result<OpenFile> {
+        if let Some(file) = self.open_files.get(path) {
+            return Ok(file.clone());
+        }
+        let file = self.disk.open(path, OpenMode::Existing).await?;
+        self.open_files.insert(path.to_owned(), file.clone());
+        Ok(file)
+    }
+}
+
+async fn run_steps(disk: &Disk, steps: Vec<DiskOp>) -> io::Result<DiskAnswer> {
+    let mut answer = DiskAnswer::Done;
+    for step in steps {
+        if let DiskOutput::Short { len, .. } = disk.run(step).await? {
+            answer = DiskAnswer::Short(len as usize);
+        }
+    }
+    Ok(answer)
+}
+
+/// Only the errors of faults have a number.
+fn answer_of(error: io::Error) -> io::Result<DiskAnswer> {
+    match error.raw_os_error() {
+        Some(errno) => Ok(DiskAnswer::Failed(errno)),
+        None => Err(io::Error::other(format!("the simulated disk differs from the real files: {error}"))),
+    }
+}
+
+/// Follows the rename of a file or a directory.
+fn rename_keys<T>(by_path: &mut SortedMap<String, T>, from: &str, to: &str) {
+    if from == to {
+        return;
+    }
+    by_path.remove(to);
+    let similar = by_path.range(from.to_owned()..).map(|(path, _)| path).take_while(|path| path.starts_with(from));
+    let moved = Vec::from_iter(similar.filter(|path| Path::new(path).starts_with(from)).cloned());
+    for path in moved {
+        if let Some(value) = by_path.remove(&path) {
+            by_path.insert(format!("{to}{}", &path[from.len()..]), value);
+        }
+    }
+}
+
+/// A file up to its last byte that is not zero. Kafka's indexes are megabytes long, and mostly a hole.
+fn read_used_part(path: &Path) -> io::Result<Vec<u8>> {
+    let file = File::open(path)?;
+    let mut end = 0;
+    while let Ok(data) = seek(&file, SeekFrom::Data(end)) {
+        end = seek(&file, SeekFrom::Hole(data))?;
+    }
+
+    let mut content = vec![0; end as usize];
+    file.read_exact_at(&mut content, 0)?;
+    content.truncate(content.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1));
+    content.shrink_to_fit();
+    Ok(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rename_moves_what_is_below_it_and_replaces_its_target() {
+        let paths = ["a-1/x", "a-1.tmp", "a-10/x", "b"];
+        let mut numbers = SortedMap::from_iter(paths.map(str::to_owned).into_iter().zip(0..));
+        rename_keys(&mut numbers, "a-1", "c");
+        rename_keys(&mut numbers, "a-1.tmp", "b");
+        let left = Vec::from_iter(numbers.iter().map(|(path, number)| (path.as_str(), *number)));
+        assert_eq!(left, [("a-10/x", 2), ("b", 1), ("c/x", 0)]);
+    }
+}

@@ -1,0 +1,54 @@
+//! The properties that Wavetank's broker takes in a simulation, and Apache Kafka does not.
+
+use std::collections::BTreeMap;
+
+use collections::SortedSet;
+use scenario::Scenario;
+
+const MIN_SEGMENT_BYTES: u64 = 1 << 20;
+const MIN_METADATA_SEGMENT_BYTES: u64 = 8 << 20;
+
+fn all_configs(plan: &mut Scenario) -> impl Iterator<Item = &mut BTreeMap<String, String>> {
+    let of_topics = plan.topics.iter_mut().map(|topic| &mut topic.config);
+    plan.cluster.host_config.values_mut().chain([&mut plan.cluster.config]).chain(of_topics)
+}
+
+/// Scenarios use tiny segments to make logs roll often. Kafka refuses to start with them.
+pub(crate) fn raise_segment_sizes(plan: &mut Scenario) -> Option<String> {
+    let mut raised = SortedSet::new();
+    for (name, value) in all_configs(plan).flatten().filter(|(name, _)| name.ends_with("segment.bytes")) {
+        let least = if name.starts_with("metadata.") { MIN_METADATA_SEGMENT_BYTES } else { MIN_SEGMENT_BYTES };
+        if value.parse().is_ok_and(|bytes: u64| bytes < least) {
+            *value = least.to_string();
+            raised.insert(format!("{name}={least}"));
+        }
+    }
+    (!raised.is_empty()).then(|| format!("raised to Kafka's minimum: {}", Vec::from_iter(raised).join(", ")))
+}
+
+pub(crate) fn name_ignored(plan: &mut Scenario) -> Option<String> {
+    let names = all_configs(plan).flatten().map(|(name, _)| name.as_str());
+    let ignored = SortedSet::from_iter(names.filter(|name| name.starts_with("wavetank.")));
+    (!ignored.is_empty()).then(|| format!("Kafka ignores {}", Vec::from_iter(ignored).join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_kafka_refuses_or_ignores_is_named() {
+        let mut plan = scenario::read("t", include_bytes!("warm_up.toml"), &[]).unwrap().scenario;
+        assert_eq!((raise_segment_sizes(&mut plan), name_ignored(&mut plan)), (None, None));
+
+        for (name, value) in [("log.segment.bytes", "2000000"), ("metadata.log.segment.bytes", "2000000")] {
+            plan.cluster.config.insert(name.to_owned(), value.to_owned());
+        }
+        plan.cluster.config.insert("wavetank.shards".to_owned(), "2".to_owned());
+        plan.topics[0].config.insert("segment.bytes".to_owned(), "2048".to_owned());
+        let note = raise_segment_sizes(&mut plan).unwrap();
+        assert!(note.ends_with(": metadata.log.segment.bytes=8388608, segment.bytes=1048576"), "{note}");
+        assert_eq!(plan.topics[0].config["segment.bytes"], "1048576");
+        assert_eq!(name_ignored(&mut plan).unwrap(), "Kafka ignores wavetank.shards");
+    }
+}
