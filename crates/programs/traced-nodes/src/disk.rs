@@ -92,18 +92,9 @@ impl Mirror {
             DiskOperation::SetLength { path, length } => {
                 steps.push(DiskOp::SetLen { file: self.open(&path).await?, len: length });
             }
-            DiskOperation::SyncFile(path) => {
-                let file = self.open(&path).await?;
-                if lock(&self.folder.mapped).contains_key(&path) {
-                    // A real error would look like one of a fault.
-                    let content = read_used_part(&self.folder.path.join(&path)).map_err(io::Error::other)?;
-                    if !content.is_empty() {
-                        self.disk.write_at(&file, 0, Bytes::from(content).into()).await?;
-                    }
-                }
-                steps.push(DiskOp::Sync { file });
-            }
+            DiskOperation::SyncFile(path) => steps.push(self.prepare_sync(&path).await?),
             DiskOperation::SyncDirectory(path) => steps.push(DiskOp::SyncDir { path }),
+            DiskOperation::SyncAll => steps = self.prepare_sync_of_all().await?,
         }
         if steps.is_empty() {
             return Ok(Some(DiskAnswer::Done));
@@ -113,6 +104,36 @@ impl Mirror {
         let reply = Arc::clone(&self.reply);
         self.env.spawn_detached("disk", async move { reply(ticket, run_steps(&disk, steps).await.or_else(answer_of)) });
         Ok(None)
+    }
+
+    /// Writes the content of a mapped file, and returns the fsync.
+    async fn prepare_sync(&mut self, path: &str) -> io::Result<DiskOp> {
+        let file = self.open(path).await?;
+        if lock(&self.folder.mapped).contains_key(path) {
+            // A real error would look like one of a fault.
+            let content = read_used_part(&self.folder.path.join(path)).map_err(io::Error::other)?;
+            if !content.is_empty() {
+                self.disk.write_at(&file, 0, Bytes::from(content).into()).await?;
+            }
+        }
+        Ok(DiskOp::Sync { file })
+    }
+
+    async fn prepare_sync_of_all(&mut self) -> io::Result<Vec<DiskOp>> {
+        let mut syncs = Vec::new();
+        let mut directories = vec![String::new()];
+        while let Some(directory) = directories.pop() {
+            for entry in self.disk.list(&directory).await? {
+                let path = if directory.is_empty() { entry.name } else { format!("{directory}/{}", entry.name) };
+                if entry.is_dir {
+                    directories.push(path);
+                } else {
+                    syncs.push(self.prepare_sync(&path).await?);
+                }
+            }
+            syncs.push(DiskOp::SyncDir { path: directory });
+        }
+        Ok(syncs)
     }
 
     async fn open(&mut self, path: &str) -> io::Result<OpenFile> {

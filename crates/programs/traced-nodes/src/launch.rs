@@ -99,8 +99,9 @@ impl Launch {
         let mut command = Command::new("/bin/sh");
         let mut file = broker.file.clone();
         if traced::has_disk_faults(plan) {
-            // The simulated disk must also forget what a killed `format` has left.
-            file.format = file.format.map(|format| format!("rm -rf \"$WAVETANK_DATA\"/*\n{format}"));
+            // The simulated disk must also forget what a killed `format` has left. Kafka's `format` does not fsync its
+            // bootstrap checkpoint, but a real cluster is formatted long before it loses power.
+            file.format = file.format.map(|format| format!("rm -rf \"$WAVETANK_DATA\"/* && (\n{format}\n) && sync"));
         }
         if let (Some(kafka), Some(archive)) = (&broker.kafka, &broker.archive) {
             fs::create_dir_all(real_home.join("kafka"))?;

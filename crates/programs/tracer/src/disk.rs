@@ -32,6 +32,7 @@ pub enum DiskOperation {
     Map(String),
     SyncFile(String),
     SyncDirectory(String),
+    SyncAll,
 }
 
 impl DiskOperation {

@@ -110,6 +110,16 @@ else:
 }
 
 #[test]
+fn a_power_loss_keeps_what_format_has_written() {
+    let scenario = SCENARIO.replace("kill = \"leader(orders/0)\"", "power_off = 'b2', lose = 'unsynced'");
+    let workdir = prepare(&scenario.replace("expect.reach", "# "), r#"cat "$WAVETANK_DATA/bootstrap""#);
+    let format = r#"format = 'echo is formatted > "$WAVETANK_DATA/bootstrap"'"#;
+    workdir.write("broker.toml", &format!("{format}\n{}", workdir.read("broker.toml")));
+    workdir.run(RUN, 0, "PASS");
+    assert_eq!(workdir.read("results/runs/latest/nodes.log").matches("b2 is formatted").count(), 2);
+}
+
+#[test]
 fn a_roll_moves_the_nodes_to_the_next_broker() {
     let roll = SCENARIO.replace(r#"kill = "leader(orders/0)", restart_after = "3s""#, "roll = 'b2', to = 'next'");
     let workdir = prepare(&roll.replace("expect.reach", "# "), "echo first program");

@@ -6,7 +6,6 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use crate::disk::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket};
-use crate::interface::Leak;
 use crate::linux::calls::call::{Action, Call};
 use crate::linux::calls::files::{PathArgument, at, plain, resolve};
 use crate::linux::scheduler::{Blocker, NEVER};
@@ -23,6 +22,9 @@ pub const FURTHER_CALLS: [i64; 8] = [
     libc::SYS_sync,
     libc::SYS_syncfs,
 ];
+
+/// The real disk is never synchronized.
+const SYNC_CALLS: [i64; 5] = [libc::SYS_fsync, libc::SYS_fdatasync, libc::SYS_msync, libc::SYS_sync, libc::SYS_syncfs];
 
 /// A longer write ends the run, instead of filling the memory.
 const MAX_WRITE_BYTES: usize = 256 << 20;
@@ -68,9 +70,7 @@ fn finish(call: &mut Call<'_>, root: &Path) -> io::Result<Option<Action>> {
     match call.system.end_disk_request(call.thread) {
         Some(DiskAnswer::Failed(errno)) => Ok(Some(Action::error(errno))),
         Some(DiskAnswer::Short(count)) => write_part(call, root, count),
-        _ if matches!(call.number, libc::SYS_fsync | libc::SYS_fdatasync | libc::SYS_msync) => {
-            Ok(Some(Action::Return(0)))
-        }
+        _ if SYNC_CALLS.contains(&call.number) => Ok(Some(Action::Return(0))),
         _ => Ok(None),
     }
 }
@@ -109,6 +109,7 @@ impl Reader<'_, '_> {
             libc::SYS_msync if self.call.int(2) & libc::MS_SYNC != 0 => {
                 self.path_of_mapping(arguments[0])?.map(DiskOperation::SyncFile)
             }
+            libc::SYS_sync | libc::SYS_syncfs => Some(DiskOperation::SyncAll),
             libc::SYS_mmap => self.path_of_descriptor(4)?.map(DiskOperation::Map),
             libc::SYS_ftruncate => self.path_of_descriptor(0)?.and_then(|path| self.set_length(path, arguments[1])),
             libc::SYS_truncate => self.path(plain(0))?.and_then(|path| self.set_length(path, arguments[1])),
@@ -132,10 +133,6 @@ impl Reader<'_, '_> {
             libc::SYS_fallocate => return Ok(refuse(self.path_of_descriptor(0)?, libc::EOPNOTSUPP)),
             libc::SYS_sendfile => return Ok(refuse(self.path_of_descriptor(0)?, libc::EINVAL)),
             libc::SYS_copy_file_range => return Ok(refuse(self.path_of_descriptor(2)?, libc::EXDEV)),
-            libc::SYS_sync | libc::SYS_syncfs => {
-                self.call.system.count_leak(Leak::Unsupported("a sync of the whole disk"));
-                None
-            }
             _ => None,
         };
         Ok(operation.map(Meaning::Operation))
