@@ -28,7 +28,9 @@ pub(crate) fn raise_segment_sizes(plan: &mut Scenario) -> Option<String> {
 
 pub(crate) fn name_ignored(plan: &mut Scenario) -> Option<String> {
     let names = all_configs(plan).flatten().map(|(name, _)| name.as_str());
-    let ignored = SortedSet::from_iter(names.filter(|name| name.starts_with("wavetank.")));
+    // The compatibility mode also applies to the clients.
+    let ignored =
+        SortedSet::from_iter(names.filter(|name| name.starts_with("wavetank.") && *name != "wavetank.conduct"));
     (!ignored.is_empty()).then(|| format!("Kafka ignores {}", Vec::from_iter(ignored).join(", ")))
 }
 
