@@ -19,6 +19,7 @@ use crate::shared::error::CommandError;
 use crate::shared::estimate;
 use crate::shared::load::load_any;
 use crate::shared::nightly::read_known;
+use crate::shared::other_broker;
 use crate::shared::reading::{Findings, read_all};
 use crate::shared::terminal::Terminal;
 
@@ -82,6 +83,7 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> Result<u8, 
     }
 
     let readings = read_all(load_any, &files, &arguments.sets, terminal)?;
+    warn_of_missing_brokers(&readings, terminal);
     for (file, Reading { scenario, .. }) in files.iter().zip(&readings) {
         terminal.print(&format!("ok  {}  {}\n    {}", file.display(), outline(scenario), cost(scenario)))?;
     }
@@ -107,7 +109,15 @@ fn check_briefly(files: &[PathBuf], sets: &[String], terminal: &mut Terminal) ->
         all => terminal.print(&format!("ok  {} scenarios are valid{warnings}; add -v to list them", all.len()))?,
     }
     findings.print_first(WARNING_LINES, terminal);
+    warn_of_missing_brokers(&findings.readings, terminal);
     Ok(0)
+}
+
+/// This is no error, because the scenarios may run on another computer.
+fn warn_of_missing_brokers(readings: &[Reading], terminal: &mut Terminal) {
+    if let Err(error) = other_broker::check_installed(readings) {
+        terminal.error(&format!("warning: a run cannot start here: {error}"));
+    }
 }
 
 fn outline(scenario: &Scenario) -> String {

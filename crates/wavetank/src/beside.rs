@@ -17,6 +17,11 @@ impl Files for Beside<'_> {
         Ok((path.display().to_string(), bytes))
     }
 
+    fn locate(&self, name: &str) -> Option<String> {
+        let found = [self.0.with_file_name(name), name.into()].into_iter().find(|path| path.exists())?;
+        Some(std::path::absolute(found).ok()?.display().to_string())
+    }
+
     fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting> {
         let mut found = server::problems::Problems::default();
         let mut properties = server::properties::read(&source.path, &source.text, 0, &mut found);

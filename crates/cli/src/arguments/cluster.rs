@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use scenario::quoted;
-use sim::APACHE_KAFKA;
+use scenario::traced::APACHE_KAFKA;
 use user_files::paths::typed;
 
 #[derive(Args, Clone, Debug, Default)]

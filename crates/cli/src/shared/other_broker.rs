@@ -5,7 +5,7 @@ use scenario::{Reading, Scenario};
 use crate::shared::error::CommandError;
 
 /// Fails at once if a broker cannot run here, rather than in the process of each seed.
-pub fn check_installed(readings: &[Reading]) -> Result<(), CommandError> {
+pub fn check_installed(readings: &[Reading]) -> Result<(), sim::RunError> {
     let mut scenarios = Vec::from_iter(readings.iter().map(|reading| &reading.scenario));
     scenarios.dedup_by_key(|scenario| (scenario.traced_broker(), scenario.next_broker()));
     for scenario in scenarios {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use history::hosts::{is_broker, node_id};
 use runtime::Address;
 use scenario::node::{self, CONTROLLER_PORT, PORT};
+use scenario::traced::APACHE_KAFKA;
 use scenario::{Implementation, Problems, Scenario, Source, Timers, closest, code};
 use toml::de::DeTable;
 
@@ -15,8 +16,6 @@ use crate::command_file::{self, CommandFileError, TIMEOUT};
 
 const KEYS: [&str; 6] = ["name", "start", "format", "properties", "timeout", "startup"];
 
-/// The name of the built-in broker file.
-pub const APACHE_KAFKA: &str = "apache-kafka";
 const APACHE_KAFKA_TEXT: &str = include_str!("../../../../examples/brokers/apache-kafka.toml");
 /// Where `scripts/tools/apache-kafka install` puts the jars.
 const DEFAULT_KAFKA_HOME: &str = "target/apache-kafka";
@@ -101,8 +100,11 @@ impl Variables {
     /// Those of a node whose files are in the folder `home`.
     pub fn of_node(plan: &Scenario, host: &str, home: &Path, endpoints: Endpoints<'_>) -> Self {
         let data = home.join(DATA_FOLDER).display().to_string();
-        let all = node_properties(plan, host, &data, endpoints);
-        let of_scenario = node::properties(plan, host);
+        let mut all = node_properties(plan, host, &data, endpoints);
+        let mut of_scenario = node::properties(plan, host);
+        let of_machine = node::machine_properties(plan, host);
+        all.extend(of_machine.clone());
+        of_scenario.extend(of_machine);
         let mut scenario_lines = Vec::new();
         let mut node_lines = Vec::new();
         for (name, value) in &all {
@@ -152,6 +154,8 @@ impl BrokerFile {
             home.unwrap_or_else(|| DEFAULT_KAFKA_HOME.into()).into()
         } else if path.is_dir() {
             path.to_owned()
+        } else if !path.exists() {
+            return Err(CommandFileError::NoBroker { path: path.display().to_string() });
         } else {
             return Self::parse(&command_file::read(path)?);
         };

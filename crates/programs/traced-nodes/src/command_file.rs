@@ -20,6 +20,8 @@ const SIZE_MAX: u64 = 1 << 20;
 pub enum CommandFileError {
     #[error("failed to read {path}: {error}")]
     Read { path: String, error: io::Error },
+    #[error("failed to read {path}: it does not exist\n  A broker is `apache-kafka`, a Kafka folder or a broker file.")]
+    NoBroker { path: String },
     #[error("{path} is larger than 1MiB, the limit for a command file")]
     TooLarge { path: String },
     #[error("{path}: {error}")]

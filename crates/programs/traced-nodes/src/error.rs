@@ -24,8 +24,8 @@ pub enum TracedError {
     OldJava { kafka: String, java: String },
     #[error(
         "found no Apache Kafka in {}\n  \
-         Unpack a release from 3.9 on, and set KAFKA_HOME to the folder that has `libs`. In a clone of Wavetank, \
-         `scripts/tools/apache-kafka install` fetches one.",
+         Unpack a release from 3.9 on, and name the folder that has `libs` in KAFKA_HOME or in --broker. In a clone of \
+         Wavetank, `scripts/tools/apache-kafka install` fetches one.",
         libs.display()
     )]
     NoKafka { libs: PathBuf },

@@ -69,6 +69,11 @@ impl Output {
                 self.reported.insert(kind, line.at);
                 self.warnings.push(Warning { at: line.at, host: line.host.clone(), text });
             }
+        } else if self.continues_warning(&line)
+            && let Some(warning) = self.warnings.last_mut()
+        {
+            // Java prints the exception after the message, and that often has the only reason.
+            warning.text = format!("{}: {}", warning.text, line.text).chars().take(MAX_WARNING_CHARS).collect();
         }
 
         self.bytes += line.text.len();
@@ -78,6 +83,13 @@ impl Output {
         {
             self.bytes -= oldest.text.len();
         }
+    }
+
+    /// Whether this line was printed together with the last warning, and is no frame of a stack trace.
+    fn continues_warning(&self, line: &Line) -> bool {
+        let Some((previous, warning)) = self.lines.back().zip(self.warnings.last()) else { return false };
+        let is_same_output = (&previous.host, previous.at) == (&line.host, line.at);
+        is_same_output && previous.text.ends_with(&warning.text) && !line.text.starts_with(' ')
     }
 
     /// The lines of all nodes in the order of their times.
@@ -115,5 +127,12 @@ mod tests {
         assert_eq!(texts, ["WARN node 0 is gone ", "WARN node 10 is gone "]);
         assert_eq!(output.log().lines().count(), 36);
         assert!(!output.last_lines("b1").contains("Main.run"));
+    }
+
+    #[test]
+    fn an_error_includes_its_exception() {
+        let mut output = Output::default();
+        output.add(Time::ZERO, "b1", b"ERROR Exiting\nIllegalState: level 30\n\tat Main.run\nother\n");
+        assert_eq!(output.warnings[0].text, "ERROR Exiting: IllegalState: level 30");
     }
 }

@@ -68,7 +68,6 @@ pub use outcome::{Finished, Options, Recorded, RunError, Trace};
 pub use scenario::node::{CONTROLLER_PORT, PORT, node_properties};
 pub use start::{UnknownHost, check_trace};
 pub use traced_nodes::TracedError;
-pub use traced_nodes::broker_file::APACHE_KAFKA;
 pub use watch::TraceOf;
 pub use world::{CHECKPOINT_EVERY, SentFrame};
 

@@ -138,6 +138,15 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     properties
 }
 
+/// A host's sizes of thread pools and socket buffers. The world applies them to Wavetank's broker, so [`properties`]
+/// lacks them.
+pub fn machine_properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
+    let mut properties = scenario.cluster.config.clone();
+    properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
+    properties.retain(|name, _| OF_SOCKETS.contains(&name.as_str()) || OF_THREADS.contains(&name.as_str()));
+    properties
+}
+
 /// Whether the directories of a broker are simulated as separate disks.
 ///
 /// A single data directory shares its disk with `metadata.log.dir` unless a fault needs to tell them apart. Separating

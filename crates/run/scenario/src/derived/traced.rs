@@ -4,6 +4,7 @@
 
 use crate::derived::hardware::disk_of;
 use crate::fault::{Action, FaultKind, FaultLine, Implementation, TriggerEvent};
+pub use crate::model::APACHE_KAFKA;
 use crate::model::Scenario;
 use crate::model::costs::Costs;
 use crate::model::shape::FuzzerKind;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::derived::traced::check_fault;
+use crate::derived::traced::{UnsupportedFault, check_fault};
 use crate::lint::context::Lint;
 use crate::syntax::diagnostic::code;
 
@@ -24,12 +24,23 @@ impl Lint<'_> {
                 && !scenario.skips_unsupported_faults()
             {
                 let title = format!("this `{}` cannot apply to another broker: {why}", line.action.word());
-                self.problems.error(code::NOT_TOGETHER, line.span.clone(), title).note("--skip-faults leaves it out");
+                let advice = match why {
+                    UnsupportedFault::NoNextBroker => "--next-broker names the release to which the nodes move",
+                    _ => "--skip-faults leaves it out",
+                };
+                self.problems.error(code::NOT_TOGETHER, line.span.clone(), title).note(advice);
             }
         }
 
         if !scenario.needs_cluster() {
             self.refuse_with_broker("an echo load", self.find("echo"), "it uses no broker");
+        }
+        if !scenario.programs.is_empty() {
+            self.refuse_with_broker(
+                "a program",
+                self.find("program"),
+                "its checks need the events of Wavetank's broker",
+            );
         }
         if scenario.security.is_some() {
             self.refuse_with_broker("[security]", self.find("security"), "simulated TLS has no real handshake");

@@ -46,6 +46,9 @@ use queue::Queue;
 use shape::FuzzerKind;
 use swarm::SwarmLine;
 
+/// The name of the built-in broker file.
+pub const APACHE_KAFKA: &str = "apache-kafka";
+
 /// A valid scenario file.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Scenario {

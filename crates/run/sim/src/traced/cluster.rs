@@ -23,6 +23,10 @@ pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
     described.java_version = broker.java_version();
     described.skipped_faults = traced::remove_unsupported_faults(plan);
     described.omissions = broker.fit_properties(plan);
+    if !plan.hardware.costs.are_none() {
+        let profile = plan.hardware.costs.title();
+        described.omissions.push(format!("of the hardware {profile}, only the links and the time of an fsync apply"));
+    }
     traced::remove_machines(plan);
     if plan.faults.iter().any(|line| matches!(line.action.kind(), FaultKind::SlowDisk | FaultKind::StallDisk)) {
         described.omissions.push("faults do not delay reads, as if all files were in the page cache".to_owned());

@@ -130,3 +130,16 @@ fn a_roll_moves_the_nodes_to_the_next_broker() {
     let log = workdir.read("results/runs/latest/nodes.log");
     assert_eq!([log.matches("first program").count(), log.matches("b2 next program").count()], [3, 1], "{log}");
 }
+
+#[test]
+fn a_broker_file_is_found_beside_its_scenario_and_gets_the_thread_pools() {
+    let workdir = Workdir::new();
+    let cluster = "cluster = { broker = 'mine.toml', config = { 'num.io.threads' = 9 }, ";
+    std::fs::create_dir(workdir.path("sub")).unwrap();
+    workdir.write("sub/t.toml", &SCENARIO.replace("cluster = { ", cluster));
+    workdir.run("check sub/t.toml", 0, "a run cannot start here");
+
+    workdir.write("sub/mine.toml", r#"start = 'grep threads "$WAVETANK_PROPERTIES_FILE"'"#);
+    workdir.run("run sub/t.toml --seed 1", 6, "num.io.threads=9");
+    workdir.run("test --broker sub/mine.toml -- true", 2, "a program cannot run with another broker");
+}

@@ -10,6 +10,11 @@ pub trait Files {
     /// The path and the bytes of a file. `Err` says why it cannot be read.
     fn read(&self, name: &str) -> Result<(String, Vec<u8>), String>;
 
+    /// The absolute path of a file or folder that is not read. `None` if there is none.
+    fn locate(&self, _name: &str) -> Option<String> {
+        None
+    }
+
     /// The properties in a node's configuration file, as a real node reads them. A value with a placeholder that cannot
     /// be resolved stays as it is written, and has a problem `code::UNRESOLVED` at its place.
     fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting>;

@@ -19,6 +19,7 @@ use std::ops::Range;
 pub use files::{Files, Setting};
 
 use crate::derived::omissions::Remarks;
+use crate::model::APACHE_KAFKA;
 use crate::model::costs::IDEAL;
 use crate::parse::key::context::Context;
 use crate::parse::key::kafka::Of;
@@ -83,6 +84,14 @@ pub(crate) fn include(
     if let Some(hardware) = table(root, "hardware") {
         includer.profile(hardware)?;
         preset(hardware);
+    }
+    for key in ["broker", "next_broker"] {
+        if let Some((name, _)) = table(root, "cluster").and_then(|cluster| text(cluster, key))
+            && name != APACHE_KAFKA
+            && let Some(path) = files.and_then(|files| files.locate(name))
+        {
+            *name = path;
+        }
     }
     let length = length_of_phases(root);
     let mut remarks = Remarks::default();
