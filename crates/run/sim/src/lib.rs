@@ -188,7 +188,7 @@ fn run_traced(
         return Err(RunError::NeedsOwnBroker("a reduced run"));
     }
 
-    let _temporary_cache = broker.prepare(&|warm_up| {
+    let _temporary_cache = broker.prepare(&format!("{:?}", options.build), &|warm_up| {
         let options = Options { seed: 1, trace: None, record: None, ..options.clone() };
         let reading = scenario::read("warm-up", warm_up.scenario.as_bytes(), &[]).expect("a valid scenario");
         run_world(&reading.scenario, &options, Extras::default(), Some(warm_up.broker), &|_| false, &mut |_| {})
