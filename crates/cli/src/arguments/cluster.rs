@@ -22,10 +22,10 @@ pub struct ClusterOptions {
     /// The Kafka driver file for an OpenMessaging workload
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub driver: Option<PathBuf>,
-    /// Run another broker on the nodes: apache-kafka, a Kafka folder or a broker file
+    /// Run another broker: apache-kafka, a Kafka folder or a broker file
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub broker: Option<PathBuf>,
-    /// The broker to which a `roll` with `to = "next"` moves those nodes
+    /// The broker to which a roll with to = "next" moves the nodes
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub next_broker: Option<PathBuf>,
     /// Skip the faults that the broker or the target does not support

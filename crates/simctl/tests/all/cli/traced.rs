@@ -10,6 +10,7 @@ cluster = { brokers = 3, timers = "fast" }
 topics.orders = { partitions = 2, replicas = 3 }
 load.w = { produce = "orders", rate = "10/s" }
 load.r = { consume = "orders", group = "g" }
+expect.safety = "all"
 timeline.phases = [{ name = "work", for = "8s" }]
 timeline.faults = [{ at = "work + 2s", kill = "leader(orders/0)", restart_after = "3s" }]
 expect.reach = ["leader_changed(orders/0)", "isr_expanded(orders)"]
@@ -46,11 +47,15 @@ fn a_program_that_loses_records_fails_and_its_scenario_shrinks() {
     let scenario = SCENARIO.replace("replicas = 3", "replicas = 1").replace("expect.reach", "# ");
     let forget =
         r#"for log in "$WAVETANK_DATA"/orders-*/*.log; do [ -e "$log" ] && : > "$log" && echo ERROR forgot; done"#;
-    let workdir = prepare(&(scenario + "expect.safety = 'all'"), forget);
+    let workdir = prepare(&scenario, forget);
     let printed = workdir.run(RUN, 1, message("acked-durable/gone"));
     assert!(printed.contains("ERROR forgot"), "{printed}");
 
-    workdir.run("shrink results/runs/latest --budget 3s --jobs 1 -o small.toml", 0, "shrunk to");
+    workdir.run(
+        "shrink results/runs/latest --budget 3s --jobs 1 -o small.toml",
+        0,
+        "it fails twice with the same trace",
+    );
     assert!(workdir.read("small.toml").contains("broker.toml"));
 }
 
@@ -63,9 +68,11 @@ fn a_single_node_is_followed_through_its_metadata() {
 
 #[test]
 fn what_cannot_apply_or_start_is_refused_by_name() {
-    let workdir =
-        prepare(&SCENARIO.replace("kill =", "twin =").replace("restart_after", "for"), "echo no such option; exit 3");
-    workdir.run(RUN, 2, "this `twin` cannot apply to another broker");
+    let workdir = prepare(
+        &SCENARIO.replace("kill =", "nth = 1, read_error =").replace("restart_after", "for"),
+        "echo no such option; exit 3",
+    );
+    workdir.run(RUN, 2, "this `read_error` cannot apply to another broker");
     workdir.run(&format!("{RUN} --skip-faults"), 6, "no such option");
     workdir.run("run t.toml --seed 1..3 --skip-faults --broker missing.toml", 2, "failed to read");
     workdir.run("size t.toml --skip-faults --broker broker.toml", 2, "no capacity");

@@ -154,8 +154,10 @@ impl Reader<'_, '_> {
             return Ok(None);
         }
         let link = PathBuf::from(format!("/proc/{}/fd/{fd}", self.call.tracee.tid));
-        let path = link.read_link().ok().and_then(|real| self.relative(&real));
-        Ok(path.filter(|_| link.metadata().is_ok_and(|file| file.nlink() > 0)))
+        match link.read_link().ok().and_then(|real| self.relative(&real)) {
+            Some(path) if link.metadata().is_ok_and(|file| file.nlink() > 0) => Ok(Some(path)),
+            _ => Ok(None),
+        }
     }
 
     fn path_of_mapping(&self, address: u64) -> io::Result<Option<String>> {
