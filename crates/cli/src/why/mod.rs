@@ -54,7 +54,7 @@ pub enum Format {
 pub struct WhyArguments {
     #[command(flatten)]
     pub subject: SubjectArguments,
-    /// What to explain instead of missed SLOs: produce, e2e, outage or rebalance
+    /// Explain this instead of missed SLOs: produce, e2e, outage or rebalance
     #[arg(long, value_name = "WHAT", hide_possible_values = true)]
     pub slowest: Option<Slowest>,
     /// Search only this phase; by default all measured phases
