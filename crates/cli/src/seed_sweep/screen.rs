@@ -150,7 +150,9 @@ impl SweepResult<'_> {
             && !head.has_random_clusters()
         {
             let mut text = describe_mode(mode, &head.timers);
-            if let Some(profile) = &head.hardware {
+            if let Some(profile) = &head.hardware
+                && mode.traced.is_none()
+            {
                 text.push_str(&format!(", hardware {}; {}", profile.name, profile.trust));
             }
             document.add(Block::labelled("model", &text));

@@ -75,6 +75,10 @@ impl SimulationMode {
 
     /// `None` for a scenario without a cluster.
     pub fn of(scenario: &Scenario) -> Option<Self> {
+        if let Some(name) = scenario.traced_broker() {
+            return Some(Self::of_traced(scenario, TracedBroker { name, ..TracedBroker::default() }));
+        }
+
         let compatibility_mode = scenario.cluster.conduct();
         let sentence = format!("{}; {}", describe_behaviour(scenario), describe_cpu_costs(scenario));
         scenario.needs_cluster().then(|| Self { conduct: compatibility_mode.word().to_owned(), sentence, traced: None })

@@ -150,3 +150,9 @@ fn a_broker_file_is_found_beside_its_scenario_and_gets_the_thread_pools() {
     workdir.run("run sub/t.toml --seed 1", 6, "num.io.threads=9");
     workdir.run("test --broker sub/mine.toml -- true", 2, "a program cannot run with another broker");
 }
+
+#[test]
+fn a_sweep_names_the_broker_that_it_has_tested() {
+    let printed = prepare(SCENARIO, ":").run("sweep t.toml --seeds 2 --broker broker.toml", 0, "2 passed");
+    assert!(words(&printed).contains("broker.toml with fast timeouts, checked from outside"), "{printed}");
+}
