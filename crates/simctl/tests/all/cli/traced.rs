@@ -154,5 +154,5 @@ fn a_broker_file_is_found_beside_its_scenario_and_gets_the_thread_pools() {
 #[test]
 fn a_sweep_names_the_broker_that_it_has_tested() {
     let printed = prepare(SCENARIO, ":").run("sweep t.toml --seeds 2 --broker broker.toml", 0, "2 passed");
-    assert!(words(&printed).contains("broker.toml with fast timeouts, checked from outside"), "{printed}");
+    assert!(words(&printed).contains("broker.toml, checked from outside"), "{printed}");
 }
