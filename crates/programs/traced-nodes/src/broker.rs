@@ -1,6 +1,8 @@
 //! A broker program that this computer can run in the simulation.
 
-use std::path::Path;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use scenario::Scenario;
 use tracer::Tracer;
@@ -15,17 +17,20 @@ pub struct Broker {
     pub(crate) file: BrokerFile,
     /// Only for the built-in broker file.
     pub(crate) kafka: Option<Installation>,
-    pub(crate) archive: Option<Archive>,
+    pub(crate) jvm: Option<WarmJvm>,
     /// The broker to which a `roll` can move the nodes.
     pub(crate) next: Option<Box<Broker>>,
 }
 
-/// Java's archive of Kafka's classes, which saves a third of each start.
+/// The file of a JVM that has run Kafka before; see [`crate::warm_jvm`].
 #[derive(Clone, Debug)]
-pub(crate) struct Archive {
-    pub folder: std::path::PathBuf,
-    /// Whether a node that stops writes the archive, instead of reading it when it starts.
-    pub is_written: bool,
+pub(crate) enum WarmJvm {
+    /// The warm-up writes the file. `classes` is the folder of its launcher.
+    Unsaved {
+        file: Arc<File>,
+        classes: PathBuf,
+    },
+    Saved(Arc<File>),
 }
 
 impl Broker {
@@ -44,7 +49,7 @@ impl Broker {
     fn find(name: &str) -> Result<Self, TracedError> {
         let file = BrokerFile::read(Path::new(name))?;
         let kafka = file.kafka_home.as_deref().map(Installation::find).transpose()?;
-        Ok(Self { file, kafka, archive: None, next: None })
+        Ok(Self { file, kafka, jvm: None, next: None })
     }
 
     /// Its name, with its version if that is known, and that of the next broker.

@@ -31,8 +31,8 @@ pub enum TracedError {
     NoKafka { libs: PathBuf },
     #[error("`apache-kafka` needs release 3.9 or later, but this is {0}\n  Older ones need a broker file.")]
     OldKafka(String),
-    #[error("failed to build Java's class archive: {0}")]
-    ClassArchive(io::Error),
+    #[error("failed to warm up a JVM for Kafka: {0}")]
+    WarmUp(io::Error),
     #[error("failed to run the nodes: {0}")]
     Failed(#[from] io::Error),
     #[error("the cluster did not start: {why}\n{last_lines}")]

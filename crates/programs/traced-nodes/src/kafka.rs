@@ -7,8 +7,8 @@ use std::process::{Command, Stdio};
 
 use crate::error::TracedError;
 
-const OLDEST_RELEASE: [u32; 2] = [3, 9];
-/// Kafka 4 needs it. Kafka 3.9 does not, but the class archive does.
+const OLDEST_RELEASE: [u32; 2] = [3, 2];
+/// Kafka 4 needs it, and so does `WarmJvm.java`.
 const OLDEST_JAVA: u32 = 17;
 
 #[derive(Clone, Debug)]

@@ -4,23 +4,23 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 
 use runtime::Address;
 use scenario::hardware::disk_of;
 use scenario::{Scenario, traced};
 use tempfile::TempDir;
-use tracer::{Machine, Mount};
+use tracer::{CHECKPOINT_PATH, Checkpoint, Machine, Mount};
 
 use crate::addresses::Addresses;
-use crate::broker::Broker;
+use crate::broker::{Broker, WarmJvm};
 use crate::broker_file::{Endpoint, PROPERTIES_FILE, Variables};
 
 /// Where a node sees its own folder, and Kafka's files.
 const HOME: &str = "/wavetank";
 const KAFKA_HOME: &str = "/wavetank/kafka";
-const CACHE: &str = "/wavetank/cache";
-pub(crate) const ARCHIVE_FILE: &str = "classes.jsa";
-/// The node that the warm-up stops. Its first process writes the archive, which makes its start much slower.
+const LAUNCHER_CLASSES: &str = "/wavetank/launcher";
+/// The node that the warm-up stops, and whose JVM it saves.
 const WARM_UP_HOST: &str = "b1";
 /// These keep the user and the computer out of a JVM's run.
 pub(crate) const JAVA_OPTIONS: &str = "-XX:-UsePerfData -Djava.io.tmpdir=/wavetank -Duser.home=/wavetank";
@@ -103,26 +103,33 @@ impl Launch {
             // bootstrap checkpoint, but a real cluster is formatted long before it loses power.
             file.format = file.format.map(|format| format!("rm -rf \"$WAVETANK_DATA\"/* && (\n{format}\n) && sync"));
         }
-        if let (Some(kafka), Some(archive)) = (&broker.kafka, &broker.archive) {
+        if let (Some(kafka), Some(jvm)) = (&broker.kafka, &broker.jvm) {
             fs::create_dir_all(real_home.join("kafka"))?;
             machine.mounts.push(Mount::new(Path::new(KAFKA_HOME).join("libs"), &kafka.libs));
-            machine.mounts.push(Mount::new(CACHE, &archive.folder));
             machine.mounts.push(Mount::new("/etc/passwd", "/dev/null"));
-
-            let mut options = JAVA_OPTIONS.to_owned();
-            if !archive.is_written {
-                options += &format!(" -XX:SharedArchiveFile={CACHE}/{ARCHIVE_FILE}");
-            } else if must_format && host == WARM_UP_HOST {
-                let option = format!("-Xlog:cds*=off -XX:ArchiveClassesAtExit={CACHE}/{ARCHIVE_FILE}");
-                file.start = format!("JDK_JAVA_OPTIONS=\"$JDK_JAVA_OPTIONS {option}\"\n{}", file.start);
+            match jvm {
+                WarmJvm::Saved(saved) => machine.checkpoint = Some(Checkpoint::Resume(Arc::clone(saved))),
+                WarmJvm::Unsaved { file: empty, classes } if host == WARM_UP_HOST && must_format => {
+                    machine.checkpoint = Some(Checkpoint::Save(Arc::clone(empty)));
+                    machine.mounts.push(Mount::new(LAUNCHER_CLASSES, classes));
+                    file.start = start_with_launcher(&file.start);
+                }
+                WarmJvm::Unsaved { .. } => {}
             }
             command.env_clear().current_dir(&real_home);
             command.env("JAVA_HOME", &kafka.java_home).env("KAFKA_HOME", KAFKA_HOME);
-            command.env("JDK_JAVA_OPTIONS", options).env("TZ", "UTC");
+            command.env("JDK_JAVA_OPTIONS", JAVA_OPTIONS).env("TZ", "UTC");
         }
         machine.mounts.push(Mount::new(HOME, real_home));
 
         command.args(file.shell_arguments(Path::new(HOME), must_format)).envs(&variables.0).stdin(Stdio::null());
         Ok(Self { machine, command })
     }
+}
+
+/// Puts `WarmJvm.java` in the place of Kafka's main class. The last class path counts.
+fn start_with_launcher(start: &str) -> String {
+    let opens = "--add-opens java.base/java.util.concurrent=ALL-UNNAMED";
+    let launcher = format!("{opens} -cp '{KAFKA_HOME}/libs/*:{LAUNCHER_CLASSES}' WarmJvm {CHECKPOINT_PATH}");
+    start.replace("kafka.Kafka", &launcher)
 }

@@ -14,7 +14,6 @@
 mod addresses;
 mod broker;
 pub mod broker_file;
-mod class_archive;
 pub mod command_file;
 mod disk;
 mod error;
@@ -28,10 +27,11 @@ mod relay;
 mod restore;
 mod runner;
 mod wakers;
+mod warm_jvm;
 
 pub use broker::Broker;
-pub use class_archive::WarmUp;
 pub use error::TracedError;
 pub use nodes::Nodes;
 pub use output::Warning;
 pub use runner::{Outcome, Runner};
+pub use warm_jvm::WarmUp;

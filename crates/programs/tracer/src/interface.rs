@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::ExitStatus;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A spawned command with all its descendants.
@@ -44,12 +45,32 @@ pub struct Machine {
     pub sync_time: Duration,
     /// The canonical path of a real folder whose changes need the caller's answer. `sync_time` does not apply to it.
     pub disk: Option<PathBuf>,
+    pub checkpoint: Option<Checkpoint>,
 }
 
 impl Machine {
     pub const fn new(name: String, address: Ipv4Addr) -> Self {
-        Self { name, address, mounts: Vec::new(), sync_time: Duration::ZERO, disk: None }
+        Self { name, address, mounts: Vec::new(), sync_time: Duration::ZERO, disk: None, checkpoint: None }
     }
+}
+
+/// A process opens this path to be saved; see [`Checkpoint`].
+pub const CHECKPOINT_PATH: &str = "/proc/self/checkpoint";
+
+/// A file with the memory and the threads of a process, from which any number of processes can continue.
+///
+/// The process must be written for that. It keeps its signal handlers and the files that it only reads, and finds its
+/// other descriptors closed by their peers. It loses its timers, its children and its alternate signal stacks. Its
+/// shared mappings become private.
+#[derive(Clone, Debug)]
+#[expect(clippy::disallowed_types, reason = "real processes need real files")]
+#[non_exhaustive]
+pub enum Checkpoint {
+    /// A process that opens [`CHECKPOINT_PATH`] is written to this empty file. Its call then fails with ENOENT.
+    Save(Arc<std::fs::File>),
+    /// A process that executes the saved program continues from that call instead, which opens a file with the new
+    /// arguments. Each of them ends with a zero byte. The process keeps its standard descriptors and its directory.
+    Resume(Arc<std::fs::File>),
 }
 
 /// Shows a real file or folder under a path that is the same in every run. Programs hash their paths, so another path

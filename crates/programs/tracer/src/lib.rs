@@ -10,7 +10,8 @@
 //! counted as a [`Leak`].
 //!
 //! The caller can carry a program's TCP connections through a simulated network; see [`SocketRequest`]. A job on a
-//! [`Machine`] has no other network, and may have a simulated disk; see [`DiskRequest`].
+//! [`Machine`] has no other network, and may have a simulated disk; see [`DiskRequest`]. Its programs can skip a slow
+//! start; see [`Checkpoint`].
 //!
 //! This needs Linux on x86-64, but no privileges. Elsewhere [`Tracer::new`] returns an error. Start reading at
 //! `linux/tracer.rs`, and then at the table of system calls in `linux/calls/mod.rs`.
@@ -29,7 +30,7 @@ mod socket;
 mod unsupported;
 
 pub use disk::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket};
-pub use interface::{ClockError, Job, JobExit, Leak, Machine, Mount, Signal};
+pub use interface::{CHECKPOINT_PATH, Checkpoint, ClockError, Job, JobExit, Leak, Machine, Mount, Signal};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub use linux::Tracer;
 pub use socket::{ConnectionAttempt, Endpoint, Listener, SocketRequest};

@@ -188,11 +188,11 @@ fn run_traced(
         return Err(RunError::NeedsOwnBroker("a reduced run"));
     }
 
-    let _temporary_cache = broker.prepare(&format!("{:?}", options.build), &|warm_up| {
+    broker.prepare(&format!("{:?}", options.build), &|warm_up| {
         let options = Options { seed: 1, trace: None, record: None, ..options.clone() };
         let reading = scenario::read("warm-up", warm_up.scenario.as_bytes(), &[]).expect("a valid scenario");
         run_world(&reading.scenario, &options, Extras::default(), Some(warm_up.broker), &|_| false, &mut |_| {})
-            .map(drop)
+            .map(|finished| finished.node_log.unwrap_or_default())
     })?;
     // The causes of events end at the nodes' sockets, so they explain nothing.
     run_world(scenario, options, Extras { causes: 0, ..extras }, Some(&broker), &|_| false, progress)

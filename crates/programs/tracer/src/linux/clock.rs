@@ -31,6 +31,11 @@ impl JobClock {
         self.since = now;
     }
 
+    /// Both clocks stay at their rates, and the monotonic one leaps forward.
+    pub const fn skip(&mut self, length: Duration) {
+        self.monotonic_ahead_ns += length.as_nanos() as i64;
+    }
+
     pub fn offsets(&self, now: Duration) -> Offsets {
         let elapsed_ns = (now - self.since).as_nanos() as i64;
         let drift_ns = (i128::from(elapsed_ns) * i128::from(self.error.drift_ppm) / MILLION) as i64;

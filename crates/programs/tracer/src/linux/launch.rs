@@ -48,12 +48,15 @@ fn attach(system: &mut System, process: ProcessId, pid: Pid, has_machine: bool) 
 
     // The process gets its filter only now, because it could not have reported a failed `exec` under the filter.
     let tracee = Tracee::of(pid)?;
-    let filter = write_filter(&tracee, has_machine)?;
+    let address = tracee.stack_pointer() - STACK_SCRATCH;
+    let filter = write_filter(&tracee, address, list_rules(has_machine)?, SeccompAction::Trace(0))?;
     prepare_program(system, process, &tracee, Some(filter))
 }
 
-/// Returns the address of the filter's `sock_fprog`.
-fn write_filter(tracee: &Tracee, has_machine: bool) -> io::Result<u64> {
+/// By the number of a call. One without rules always matches.
+type Rules = BTreeMap<i64, Vec<SeccompRule>>;
+
+fn list_rules(has_machine: bool) -> io::Result<Rules> {
     let mut rules = BTreeMap::from_iter(traced_calls(has_machine).map(|number| (number, Vec::new())));
     let only_if = |argument, comparison, value| {
         let condition = SeccompCondition::new(argument, SeccompCmpArgLen::Dword, comparison, value);
@@ -66,8 +69,12 @@ fn write_filter(tracee: &Tracee, has_machine: bool) -> io::Result<u64> {
         let shared = libc::MAP_SHARED as u64;
         rules.insert(libc::SYS_mmap, vec![only_if(3, SeccompCmpOp::MaskedEq(shared), shared)?]);
     }
+    Ok(rules)
+}
 
-    let filter = SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TargetArch::x86_64);
+/// Writes a `sock_fprog` and its code to the free memory at `header`, and returns that address.
+pub fn write_filter(tracee: &Tracee, header: u64, rules: Rules, action: SeccompAction) -> io::Result<u64> {
+    let filter = SeccompFilter::new(rules, SeccompAction::Allow, action, TargetArch::x86_64);
     let program = filter.and_then(BpfProgram::try_from).map_err(io::Error::other)?;
 
     let mut bytes = Vec::new();
@@ -76,7 +83,6 @@ fn write_filter(tracee: &Tracee, has_machine: bool) -> io::Result<u64> {
         bytes.extend([instruction.jt, instruction.jf]);
         bytes.extend(instruction.k.to_ne_bytes());
     }
-    let header = tracee.stack_pointer() - STACK_SCRATCH;
     let code = header + size_of::<libc::sock_fprog>() as u64;
     tracee.write_words(header, [program.len() as u64, code])?;
     tracee.write(code, &bytes)?;

@@ -5,6 +5,7 @@
 mod affinity;
 mod busy;
 mod calls;
+mod checkpoint;
 mod clock;
 mod descriptor;
 mod ids;

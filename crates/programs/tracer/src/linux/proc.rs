@@ -1,9 +1,13 @@
 //! What `/proc` says about a traced thread.
 
-use std::fs;
+use std::ops::Range;
+use std::path::PathBuf;
 use std::time::Duration;
+use std::{fs, io};
 
 use nix::unistd::Pid;
+
+use crate::linux::sys::page::{PAGE_SIZE, VDSO_ADDRESS};
 
 /// The unit of CPU times in `/proc`, on every x86-64 kernel.
 const TICK: Duration = Duration::from_millis(10);
@@ -75,4 +79,58 @@ pub fn open_descriptors(tid: Pid) -> Vec<i32> {
 pub fn counter_id(tid: Pid, fd: i32) -> Option<u32> {
     let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}")).ok()?;
     info.lines().find_map(|line| line.strip_prefix("eventfd-id:")?.trim().parse().ok())
+}
+
+pub struct DescriptorInfo {
+    /// Those of `open`.
+    pub flags: i32,
+    pub position: u64,
+}
+
+impl DescriptorInfo {
+    pub fn of(tid: Pid, fd: i32) -> io::Result<Self> {
+        let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}"))?;
+        let field = |name, radix| {
+            let digits = info.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
+            u64::from_str_radix(digits.trim(), radix).map_err(io::Error::other)
+        };
+        Ok(Self { flags: field("flags:", 8)? as i32, position: field("pos:", 10)? })
+    }
+}
+
+/// A range of a process's memory.
+pub struct Mapping {
+    pub addresses: Range<u64>,
+    /// That of `mmap`.
+    pub protection: i32,
+    /// Its file, or a name in brackets, or nothing.
+    pub path: PathBuf,
+}
+
+impl Mapping {
+    pub fn all_of(tid: Pid) -> io::Result<Vec<Self>> {
+        let maps = fs::read(format!("/proc/{tid}/maps"))?;
+        Ok(String::from_utf8_lossy(&maps).lines().filter_map(Self::parse).collect())
+    }
+
+    fn parse(line: &str) -> Option<Self> {
+        // The offset, the device and the inode come before the path.
+        let fields = Vec::from_iter(line.splitn(6, ' '));
+        let (start, end) = fields.first()?.split_once('-')?;
+        let mut protection = 0;
+        for (letter, right) in [('r', libc::PROT_READ), ('w', libc::PROT_WRITE), ('x', libc::PROT_EXEC)] {
+            if fields.get(1)?.contains(letter) {
+                protection |= right;
+            }
+        }
+        let addresses = u64::from_str_radix(start, 16).ok()?..u64::from_str_radix(end, 16).ok()?;
+        Some(Self { addresses, protection, path: fields.get(5).unwrap_or(&"").trim_start().into() })
+    }
+
+    /// Whether neither the kernel nor the tracer provides it.
+    pub fn is_of_program(&self) -> bool {
+        let of_kernel = ["[vdso]", "[vvar]", "[vvar_vclock]", "[vsyscall]"];
+        let of_tracer = VDSO_ADDRESS..VDSO_ADDRESS + 2 * PAGE_SIZE;
+        !of_kernel.iter().any(|name| self.path.as_os_str() == *name) && !of_tracer.contains(&self.addresses.start)
+    }
 }

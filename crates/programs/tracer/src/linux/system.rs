@@ -76,6 +76,8 @@ pub struct Wait {
 pub struct Thread {
     pub tid: Pid,
     pub process: ProcessId,
+    /// Where its C library keeps its id, which the kernel clears at its end. It is 0 for the first thread.
+    pub id_address: u64,
     /// Its registers, if it is stopped at the start of a call that has yet to be handled.
     pub unhandled_call: Option<Tracee>,
     pub wait: Option<Wait>,
@@ -245,16 +247,22 @@ impl System {
                 cpu_time: Duration::ZERO,
             },
         );
-        self.add_thread(process, pid);
+        self.add_thread(process, pid, 0);
         process
     }
 
-    pub fn add_thread(&mut self, process: ProcessId, tid: Pid) {
+    pub fn add_further_thread(&mut self, process: ProcessId, tid: Pid, id_address: u64) {
+        self.add_thread(process, tid, id_address);
+        self.reports.set_independent(tid, true);
+    }
+
+    fn add_thread(&mut self, process: ProcessId, tid: Pid, id_address: u64) {
         self.last_id += 1;
         let id = ThreadId(self.last_id);
         let thread = Thread {
             tid,
             process,
+            id_address,
             unhandled_call: None,
             wait: None,
             written: 0,

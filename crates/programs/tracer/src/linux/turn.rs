@@ -10,6 +10,7 @@ use nix::unistd::Pid;
 use crate::interface::Leak;
 use crate::linux::calls::call::{Action, Call, Resumption};
 use crate::linux::calls::{handle, ids};
+use crate::linux::checkpoint::{resume_if_saved, save_if_asked};
 use crate::linux::launch::prepare_program;
 use crate::linux::proc::is_thread_of;
 use crate::linux::scheduler::{Blocker, NEVER, ProcessId, ThreadId, Wake};
@@ -124,8 +125,12 @@ impl Turn<'_> {
             Stop::Cloned | Stop::Vforked => self.add_child(tid, stop == Stop::Vforked),
             Stop::Executed => {
                 self.system.reset_after_exec(self.thread);
-                let tracee = Tracee::of(self.system.thread(self.thread).tid)?;
-                prepare_program(self.system, self.process, &tracee, None)?;
+                let tid = self.system.thread(self.thread).tid;
+                prepare_program(self.system, self.process, &Tracee::of(tid)?, None)?;
+                if resume_if_saved(&mut Call::new(self.system, self.thread, &Tracee::of(tid)?, None))? {
+                    // The clock of its job changes with the next turn.
+                    return Ok(self.sleep(Duration::ZERO));
+                }
                 Ok(Continue(0))
             }
             Stop::Ended(_) if self.is_exiting && self.system.threads_of(self.process).len() > 1 => {
@@ -148,7 +153,7 @@ impl Turn<'_> {
     fn handle_call(&mut self, tracee: &Tracee, resumption: Option<Resumption>) -> io::Result<ControlFlow<(), i32>> {
         self.is_exiting = tracee.call_number() == libc::SYS_exit;
         let mut call = Call::new(self.system, self.thread, tracee, resumption);
-        let action = handle(&mut call)?;
+        let action = if let Some(action) = save_if_asked(&mut call)? { action } else { handle(&mut call)? };
         let translated = ids::needs_finish(&call).then_some(call.arguments);
         // The call may have killed the thread's own job.
         let Some(thread) = self.system.threads.get_mut(&self.thread) else { return Ok(Break(())) };
@@ -206,8 +211,7 @@ impl Turn<'_> {
         let child = Pid::from_raw(ptrace::getevent(tid)? as i32);
         self.system.reports.wait_for_start(child)?;
         if is_thread_of(self.system.process(self.process).pid, child) {
-            self.system.add_thread(self.process, child);
-            self.system.reports.set_independent(child, true);
+            self.system.add_further_thread(self.process, child, id_address_of_child(&Tracee::of(tid)?)?);
             return Ok(Continue(0));
         }
 
@@ -225,4 +229,14 @@ impl Turn<'_> {
         self.system.scheduler.block(self.thread, Blocker::Time, self.system.page.now() + time);
         Break(())
     }
+}
+
+/// The argument `child_tid` of a thread that is in `clone` or `clone3`.
+fn id_address_of_child(parent: &Tracee) -> io::Result<u64> {
+    let [clone_args, _, _, child_tid, ..] = parent.arguments();
+    if parent.call_number() != libc::SYS_clone3 {
+        return Ok(child_tid);
+    }
+    let [_flags, _pidfd, child_tid] = parent.read_words(clone_args)?;
+    Ok(child_tid)
 }

@@ -41,7 +41,7 @@ pub struct View {
     pub machine: Machine,
     /// By the real device and inode.
     files: SortedMap<(u64, u64), ShownFile>,
-    last_inode: u64,
+    pub last_inode: u64,
     /// The real date at which the run began.
     began: Duration,
 }
@@ -103,6 +103,17 @@ impl View {
             real_modified
         };
         ShownFile { modified, ..*file }
+    }
+
+    /// Forgets all files. The next ones get numbers above this one.
+    pub fn renumber_files_after(&mut self, inode: u64) {
+        self.files.clear();
+        self.last_inode = inode;
+    }
+
+    /// `date` is as in [`Self::show_file`].
+    pub fn set_inode(&mut self, real: &Stat, inode: u64, date: Duration) {
+        self.files.insert((real.st_dev, real.st_ino), ShownFile { inode, modified: date, size: real.st_size });
     }
 
     /// The file system may give the inode of a deleted file to the next one.

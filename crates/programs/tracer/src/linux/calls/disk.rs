@@ -1,6 +1,6 @@
 //! The calls that change a simulated disk. Each waits for the caller's answer before the kernel carries it out.
 
-use std::fs::{self, OpenOptions};
+use std::fs::OpenOptions;
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use crate::disk::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket};
 use crate::linux::calls::call::{Action, Call};
 use crate::linux::calls::files::{PathArgument, at, plain, resolve};
+use crate::linux::proc::{DescriptorInfo, Mapping};
 use crate::linux::scheduler::{Blocker, NEVER};
 use crate::linux::system::{Interruption, Wait};
 
@@ -161,25 +162,14 @@ impl Reader<'_, '_> {
     }
 
     fn path_of_mapping(&self, address: u64) -> io::Result<Option<String>> {
-        let contains_address = |line: &&str| {
-            let range = line.split_once(' ').and_then(|(range, _)| range.split_once('-'));
-            let parse = |digits| u64::from_str_radix(digits, 16).unwrap_or_default();
-            range.is_some_and(|(start, end)| (parse(start)..parse(end)).contains(&address))
-        };
-        let maps = fs::read(format!("/proc/{}/maps", self.call.tracee.tid))?;
-        let maps = String::from_utf8_lossy(&maps);
-        let real = maps.lines().find(contains_address).and_then(|line| Some(Path::new(&line[line.find('/')?..])));
-        Ok(real.filter(|real| real.exists()).and_then(|real| self.relative(real)))
+        let mappings = Mapping::all_of(self.call.tracee.tid)?;
+        let mapping = mappings.iter().find(|mapping| mapping.addresses.contains(&address) && mapping.path.exists());
+        Ok(mapping.and_then(|mapping| self.relative(&mapping.path)))
     }
 
     fn write(&mut self) -> io::Result<Option<DiskOperation>> {
         let Some(path) = self.path_of_descriptor(0)? else { return Ok(None) };
-        let info = fs::read_to_string(format!("/proc/{}/fdinfo/{}", self.call.tracee.tid, self.call.int(0)))?;
-        let field = |name, radix| {
-            let digits = info.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
-            u64::from_str_radix(digits.trim(), radix).map_err(io::Error::other)
-        };
-        let flags = field("flags:", 8)? as i32;
+        let DescriptorInfo { flags, position } = DescriptorInfo::of(self.call.tracee.tid, self.call.int(0))?;
         if flags & libc::O_ACCMODE == libc::O_RDONLY {
             return Ok(None);
         }
@@ -187,7 +177,7 @@ impl Reader<'_, '_> {
         let at = match position_argument(self.call) {
             _ if flags & libc::O_APPEND != 0 => self.root.join(&path).metadata()?.len(),
             Some(position) => position,
-            None => field("pos:", 10)?,
+            None => position,
         };
         let bytes = self.read_buffers()?;
         Ok(Some(DiskOperation::Write { path, at, bytes, is_synchronous: flags & libc::O_DSYNC != 0 }))

@@ -6,7 +6,7 @@ mod address;
 pub mod call;
 mod clocks;
 mod disk;
-mod files;
+pub mod files;
 mod futexes;
 pub mod ids;
 mod machine;

@@ -7,6 +7,7 @@ use std::process::Command;
 use nix::errno::Errno;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
+use serde::{Deserialize, Serialize};
 
 /// Continues a stopped thread, and delivers a signal unless that is 0.
 pub fn resume(tid: Pid, signal: i32) -> io::Result<()> {
@@ -45,6 +46,35 @@ pub fn replace_signal_mask(tid: Pid, mask: u64) -> io::Result<u64> {
         Errno::result(libc::ptrace(libc::PTRACE_SETSIGMASK, tid.as_raw(), size_of::<u64>(), &raw const mask))?;
     }
     Ok(previous)
+}
+
+/// The registers that must survive a system call, as the kernel lays them out.
+#[derive(Serialize, Deserialize)]
+pub struct RegisterSets {
+    general: Vec<u8>,
+    floating_point: Vec<u8>,
+}
+
+impl RegisterSets {
+    pub fn read(tid: Pid) -> io::Result<Self> {
+        let mut general = vec![0; size_of::<libc::user_regs_struct>()];
+        let mut floating_point = vec![0; size_of::<libc::user_fpregs_struct>()];
+        transfer_registers(libc::PTRACE_GETREGSET, tid, libc::NT_PRSTATUS, &mut general)?;
+        transfer_registers(libc::PTRACE_GETREGSET, tid, libc::NT_PRFPREG, &mut floating_point)?;
+        Ok(Self { general, floating_point })
+    }
+
+    pub fn write(&self, tid: Pid) -> io::Result<()> {
+        transfer_registers(libc::PTRACE_SETREGSET, tid, libc::NT_PRSTATUS, &mut self.general.clone())?;
+        transfer_registers(libc::PTRACE_SETREGSET, tid, libc::NT_PRFPREG, &mut self.floating_point.clone())
+    }
+}
+
+fn transfer_registers(request: ptrace::RequestType, tid: Pid, set: i32, bytes: &mut [u8]) -> io::Result<()> {
+    let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+    // SAFETY: the kernel stays within the buffer.
+    Errno::result(unsafe { libc::ptrace(request, tid.as_raw(), set as usize, &raw mut buffer) })?;
+    Ok(())
 }
 
 /// The fields of a `siginfo_t` that a timer sets.

@@ -49,6 +49,14 @@ impl Tracee {
         Ok(ptrace::setregs(self.tid, user_regs_struct { orig_rax: NO_CALL, rax: result as u64, ..self.registers })?)
     }
 
+    /// When the thread continues, it makes its call again from the instruction `syscall` on.
+    pub fn repeat_call(&self) -> io::Result<()> {
+        let user_regs_struct { orig_rax: number, rip, .. } = self.registers;
+        let registers =
+            user_regs_struct { orig_rax: NO_CALL, rax: number, rip: rip - SYSCALL_LENGTH, ..self.registers };
+        Ok(ptrace::setregs(self.tid, registers)?)
+    }
+
     /// When the thread continues, the kernel executes its call with these arguments.
     pub fn set_arguments(&self, arguments: &[u64]) -> io::Result<()> {
         Ok(ptrace::setregs(self.tid, self.with_arguments(arguments))?)
@@ -159,6 +167,7 @@ impl Tracee {
             match reports.wait_for(self.tid)? {
                 // The watchdog has interrupted the injected call, which begins again.
                 Stop::Signal(libc::SIGSTOP) => {}
+                Stop::Cloned => {}
                 Stop::Call => {
                     let stopped = Self::of(self.tid)?;
                     if stopped.call_number() == libc::SYS_sched_yield {
