@@ -5,8 +5,7 @@
 //!   not reappear.
 //!
 //! In Kafka, an old value does reappear on a replica that fetches the tombstone's offset only after the leader has
-//! removed the tombstone. A history does not say when replicas fetched, so this part is checked only when the events of
-//! the nodes are available.
+//! removed the tombstone. That is a known bug, and a history cannot show that it was the cause, so it is a violation.
 
 use collections::SortedMap;
 use history::{Run, Seconds, SendRef, Value};
@@ -43,13 +42,13 @@ pub const NO_TOMBSTONE: &str = "no tombstone was acknowledged as the last record
 
 /// Runs `compaction-keeps-last` on the read-back.
 pub(crate) fn keeps_last(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    CompactionChecks::new(run, tally, &mut Tally::default(), &|_, _| true).check_read_back();
+    CompactionChecks::new(run, tally, &mut Tally::default(), &|_, _| false).check_read_back();
     tally.take_judgement(NO_KEY)
 }
 
 /// Runs `tombstones` on the read-back.
 pub(crate) fn tombstones(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    CompactionChecks::new(run, &mut Tally::default(), tally, &|_, _| true).check_read_back();
+    CompactionChecks::new(run, &mut Tally::default(), tally, &|_, _| false).check_read_back();
     tally.take_judgement(NO_TOMBSTONE)
 }
 

@@ -83,6 +83,7 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> Result<u8, Comm
                 .map_err(CommandError::in_folder(&arguments.out))?;
         }
     }
+    other_broker::warm_up_all(&readings, terminal)?;
     match (seeds.only(), readings.as_slice(), arguments.files.as_slice()) {
         (Some(seed), [reading], [file]) => run_single(arguments, reading, file, seed, terminal),
         _ => {
@@ -90,7 +91,6 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> Result<u8, Comm
             if let Some((option, _)) = options.iter().find(|(_, is_given)| *is_given) {
                 return Err(CommandError::Usage(format!("`{option}` needs exactly one file and one seed")));
             }
-            other_broker::check_installed(&readings)?;
             several::run(arguments, &readings, &seeds, terminal)
         }
     }

@@ -18,8 +18,8 @@ use crate::shared::answers::cluster::{
 };
 use crate::shared::answers::racks;
 use crate::shared::error::CommandError;
-use crate::shared::estimate;
 use crate::shared::terminal::Terminal;
+use crate::shared::{estimate, other_broker};
 use answer::{Attempt, Case};
 
 /// `simctl survive`.
@@ -242,6 +242,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         }
     }
     batch.announce(children.len(), seconds, terminal);
+    other_broker::warm_up(&scenario, terminal)?;
     check_healthy_cluster(&scenario, batch, &out, terminal)?;
     let runs = batch.run("host failures", &children, terminal)?;
 

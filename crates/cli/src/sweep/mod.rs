@@ -44,7 +44,7 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8, 
     let Some(seeds) = seeds else { return Err(CommandError::usage("a sweep needs --seeds, like --seeds 100")) };
 
     let readings = read_all(load, files, sets, terminal)?;
-    other_broker::check_installed(&readings)?;
+    other_broker::warm_up_all(&readings, terminal)?;
     let night = arguments.night.read(terminal)?;
     let night = night.as_ref();
     if arguments.corpus.is_some() {

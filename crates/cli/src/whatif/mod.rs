@@ -24,8 +24,8 @@ use crate::shared::answers::cluster::{
 use crate::shared::answers::overview::{self, ComparedCase, Words};
 use crate::shared::answers::pairs::{self, Difference, MetricVerdict, Pair};
 use crate::shared::error::CommandError;
-use crate::shared::estimate;
 use crate::shared::terminal::Terminal;
+use crate::shared::{estimate, other_broker};
 
 /// `simctl whatif`.
 #[derive(Args, Debug)]
@@ -301,6 +301,9 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let count: usize = planned.iter().map(|case| case.pending.len()).sum();
     let limit = if stops_early { "up to " } else { "" };
     estimate::announce(&format!("{limit}{count} runs"), seconds, pool::jobs(batch.jobs).min(count), terminal);
+    for side in &sides {
+        other_broker::warm_up(side, terminal)?;
+    }
     if !own_faults {
         run_round(&mut planned[..1], 1, arguments, terminal)?;
         refuse_idle(&planned[0].finished)?;

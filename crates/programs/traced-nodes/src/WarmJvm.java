@@ -55,14 +55,22 @@ public final class WarmJvm {
         Signal terminate = new Signal("TERM");
         SignalHandler original = Signal.handle(terminate, signal -> shutdownHooks.forEach(Runnable::run));
 
-        runMain(SERVER, propertiesFile);
+        runUntilExit(SERVER, propertiesFile);
         String clusterId = System.getenv("WAVETANK_CLUSTER_ID");
-        runMain(STORAGE_TOOL, "format", "--cluster-id", clusterId, "--config", propertiesFile, "--ignore-formatted");
+        runUntilExit(STORAGE_TOOL, "format", "-t", clusterId, "-c", propertiesFile, "--ignore-formatted");
 
         Signal.handle(terminate, original);
         // This is Kafka's default. Its own reset of the procedure makes every later exit an error.
         Exit.setExitProcedure((status, message) -> System.exit(status));
         Exit.resetShutdownHookAdder();
+    }
+
+    private static void runUntilExit(String name, String... arguments) throws Throwable {
+        try {
+            runMain(name, arguments);
+        } catch (AssertionError exitHasReturned) {
+            // Kafka 3 does not expect that.
+        }
     }
 
     /** Otherwise all copies would choose the same random delays. */

@@ -38,11 +38,12 @@ const MAX_UNUSED_TIME: Duration = Duration::from_secs(2 * 24 * 60 * 60);
 /// The run that saves the JVM.
 pub struct WarmUp<'a> {
     pub scenario: &'static str,
+    /// Without a next one.
     pub broker: &'a Broker,
 }
 
 /// Runs the warm-up, and returns what its nodes have printed.
-type RunWarmUp<'a, E> = &'a dyn Fn(WarmUp<'_>) -> Result<String, E>;
+type RunWarmUp<'a, E> = &'a mut dyn FnMut(WarmUp<'_>) -> Result<String, E>;
 
 impl Broker {
     /// Gives each Kafka its warm JVM. `run` is called if there is none yet.
@@ -64,7 +65,7 @@ impl Broker {
             let unfinished = path.with_extension("new");
             let file = Arc::new(File::create(&unfinished).map_err(TracedError::WarmUp)?);
             self.jvm = Some(WarmJvm::Unsaved { file: Arc::clone(&file), classes: folder });
-            let log = run(WarmUp { scenario: WARM_UP, broker: self })?;
+            let log = run(WarmUp { scenario: WARM_UP, broker: &Self { next: None, ..self.clone() } })?;
             complete(&file, &unfinished, &path, &log).map_err(TracedError::WarmUp)?;
         }
         self.jvm = Some(WarmJvm::Saved(Arc::new(File::open(path).map_err(TracedError::WarmUp)?)));

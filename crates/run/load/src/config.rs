@@ -80,5 +80,7 @@ pub(crate) fn limits_of(scenario: &Scenario, shape: &Shape) -> ProducerLimits {
     limits.switches_with_each_batch = shape.switches_with_each_batch;
     // In a scaled timeline, a batch and a buffer each represent many real ones, and not in the same proportion.
     limits.reserves_whole_batches = scenario.cluster.conduct().is_kafka() && scenario.scale.applied().is_none();
+    // Beside Wavetank's broker, the guard `resent-batch` stands in for this.
+    limits.resends_refused_batches = scenario.cluster.conduct().is_kafka() && scenario.traced_broker().is_some();
     limits
 }

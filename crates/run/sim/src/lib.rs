@@ -170,6 +170,15 @@ pub fn check_brokers(scenario: &Scenario) -> Result<(), RunError> {
     Ok(Broker::of(scenario).map(drop)?)
 }
 
+/// Does now what the first run with the scenario's brokers would do before it begins. `announce` gets the name of each
+/// broker that needs a warm-up.
+pub fn warm_up_brokers(scenario: &Scenario, options: &Options, announce: &mut dyn FnMut(&str)) -> Result<(), RunError> {
+    match Broker::of(scenario)? {
+        Some(mut broker) => warm_up(&mut broker, options, announce),
+        None => Ok(()),
+    }
+}
+
 /// Runs a scenario whose nodes are the program of a broker file.
 fn run_traced(
     scenario: &Scenario,
@@ -188,14 +197,19 @@ fn run_traced(
         return Err(RunError::NeedsOwnBroker("a reduced run"));
     }
 
-    broker.prepare(&format!("{:?}", options.build), &|warm_up| {
+    warm_up(&mut broker, options, &mut |_| {})?;
+    // The causes of events end at the nodes' sockets, so they explain nothing.
+    run_world(scenario, options, Extras { causes: 0, ..extras }, Some(&broker), &|_| false, progress)
+}
+
+fn warm_up(broker: &mut Broker, options: &Options, announce: &mut dyn FnMut(&str)) -> Result<(), RunError> {
+    broker.prepare(&format!("{:?}", options.build), &mut |warm_up| {
+        announce(&warm_up.broker.name());
         let options = Options { seed: 1, trace: None, record: None, ..options.clone() };
         let reading = scenario::read("warm-up", warm_up.scenario.as_bytes(), &[]).expect("a valid scenario");
         run_world(&reading.scenario, &options, Extras::default(), Some(warm_up.broker), &|_| false, &mut |_| {})
             .map(|finished| finished.node_log.unwrap_or_default())
-    })?;
-    // The causes of events end at the nodes' sockets, so they explain nothing.
-    run_world(scenario, options, Extras { causes: 0, ..extras }, Some(&broker), &|_| false, progress)
+    })
 }
 
 /// Runs a scenario in one world. `keeps_samples` tells from its plan whether the latency of each record is needed.

@@ -39,6 +39,9 @@ pub struct ProducerLimits {
     pub reserves_whole_batches: bool,
     /// Whether the sticky partition changes with each batch, as in Java's producers 2.4 to 3.2.
     pub switches_with_each_batch: bool,
+    /// Whether batches that may have been written are sent again in a new epoch if the leader refuses their sequence
+    /// numbers, as in Java. That can write them twice.
+    pub resends_refused_batches: bool,
 }
 
 /// Counters of a producer.

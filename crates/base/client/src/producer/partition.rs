@@ -212,15 +212,16 @@ impl PartitionQueue {
 
     /// Begins a new epoch if the leader refuses the number of the oldest batch and nothing is in flight any more.
     /// Batches that are certainly in no log get new numbers. The others are removed, because sending them again might
-    /// write them twice.
-    pub(super) fn start_over(&mut self) -> Vec<PendingBatch> {
+    /// write them twice, unless `resends_all`.
+    pub(super) fn start_over(&mut self, resends_all: bool) -> Vec<PendingBatch> {
         if !self.numbers.is_refused() || self.in_flight > 0 {
             return Vec::new();
         }
         instrument::sometimes!("producer_began_anew");
         let mut ended = Vec::new();
         for mut batch in std::mem::take(&mut self.full) {
-            if batch.numbered.is_some() && (batch.maybe_written || self.numbers.is_overtaken(batch.number)) {
+            let may_be_duplicated = batch.maybe_written && !resends_all;
+            if batch.numbered.is_some() && (may_be_duplicated || self.numbers.is_overtaken(batch.number)) {
                 ended.push(batch);
             } else {
                 batch.numbered = None;

@@ -288,11 +288,12 @@ impl Sender {
             if !slots.is_sorted_by_key(precedence) {
                 slots.stable_sort_by_key(precedence);
             }
+            let resends_all = accumulator.limits.resends_refused_batches && accumulator.transactional.is_none();
             for slot in slots.iter().copied() {
                 let queue = &mut accumulator.partitions[slot];
                 let before = look.ended.len();
                 look.ended.append(&mut queue.expire(now, config.delivery_timeout));
-                look.ended.append(&mut queue.start_over());
+                look.ended.append(&mut queue.start_over(resends_all));
                 // After a gap in a transaction, its other records are in vain.
                 if accumulator.transactional.is_some() && (accumulator.failure.is_some() || look.ended.len() > before) {
                     look.ended.extend(queue.expire(Monotonic::NEVER, Duration::ZERO));

@@ -43,7 +43,7 @@ const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
 const PACKED_FROM: f64 = 400e6;
 /// What Apache Kafka under the tracer adds: for the start of a node, for each of its seconds, and for a batch.
-const TRACED_NODE: Price = Price { bytes: 300e6, cpu_s: 5.0, extra_s: 5.0 };
+const TRACED_NODE: Price = Price { bytes: 250e6, cpu_s: 0.5, extra_s: 0.7 };
 const TRACED_NODE_SECOND: Price = Price { bytes: 0.0, cpu_s: 0.02, extra_s: 0.02 };
 const TRACED_BATCH: Price = Price { bytes: 0.0, cpu_s: 2e-3, extra_s: 2e-3 };
 

@@ -69,7 +69,7 @@ pub fn has_disk_faults(plan: &Scenario) -> bool {
 
 pub fn check_fault(line: &FaultLine, has_next_broker: bool) -> Result<(), UnsupportedFault> {
     check_kind(line.action.kind())?;
-    if line.details.dir.is_some() || matches!(line.action, Action::Directory(_)) {
+    if line.details.dir.is_some() {
         return Err(UnsupportedFault::Directories);
     }
     match line.details.to {

@@ -96,6 +96,7 @@ impl Stage<'_> {
         watch.topics().rename_end(&mut end);
         found.obstacles = take(&mut played.inconclusive_reasons);
         found.skipped = take(&mut played.skipped);
+        found.kafka_risks = watch.guards.finish();
         let run = EndedRun { played: &played, stopped, is_cut_short, keeps_history };
         let mut checked = match &traced {
             Some(traced) => self.check_from_outside(traced, &run, &mut end, &mut watch, &mut found),
@@ -145,7 +146,6 @@ impl Stage<'_> {
         found: &mut RunFindings,
     ) -> Checked {
         let scenario = self.scenario;
-        found.kafka_risks = watch.guards.finish();
         let mut auditor = watch.auditor.take().expect("a run ends once");
         let users = auditor.gather_facts(end);
         if let Some(records) = watch.programs.records.take() {
@@ -203,11 +203,12 @@ impl Stage<'_> {
             played: run.played,
             recorder: &self.recorder,
             is_read: !run.stopped,
+            keeps_history: run.keeps_history,
         };
-        let logs = traced.judge(&black_box, end, watch, found);
+        let (logs, history) = traced.judge(&black_box, end, watch, found);
         Checked {
             logs,
-            history: run.keeps_history.then(|| end.black_box().into_owned()),
+            history,
             situations: SortedSet::new(),
             users: Vec::new(),
             // Clients do not see every reason for which a consumer passes a record.

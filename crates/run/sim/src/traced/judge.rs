@@ -2,7 +2,9 @@
 
 use cluster_checks::RunEnd;
 use cluster_checks::event::Stamped;
-use collections::StableSort;
+use cluster_checks::placement::coordinator_partition;
+use collections::{SortedSet, StableSort};
+use history::{Rollback, Run};
 use history_checks::Findings;
 use load::record::{CheckedResponses, Recorder};
 use protocol::TopicPartition;
@@ -27,12 +29,20 @@ pub(crate) struct BlackBoxRun<'a> {
     pub recorder: &'a Recorder,
     /// Whether the partitions were read back.
     pub is_read: bool,
+    pub keeps_history: bool,
 }
 
 impl TracedCluster {
-    /// Adds the checks to `found`, and returns what was removed from the logs.
-    pub fn judge(&self, run: &BlackBoxRun<'_>, end: &mut RunEnd, watch: &mut Watch, found: &mut RunFindings) -> Logs {
-        let BlackBoxRun { scenario, played, recorder, is_read } = *run;
+    /// Adds the checks to `found`. Returns what was removed from the logs, and the history if the run keeps it.
+    pub fn judge(
+        &self,
+        run: &BlackBoxRun<'_>,
+        end: &mut RunEnd,
+        watch: &mut Watch,
+        found: &mut RunFindings,
+    ) -> (Logs, Option<Run<'static>>) {
+        let BlackBoxRun { scenario, played, recorder, is_read, keeps_history } = *run;
+        let rollbacks = self.find_rollbacks(scenario);
         let seen_logs = self.add_log_facts(end);
         add_rebalances(run, end, watch);
         for Warning { at, host, text, .. } in self.nodes.take_warnings() {
@@ -40,7 +50,10 @@ impl TracedCluster {
         }
         number_milestones(&mut watch.milestones);
 
-        let history = end.black_box();
+        let mut history = end.black_box();
+        for (group, rollback) in rollbacks {
+            history.group_facts.entry(group).or_default().rollbacks.push(rollback);
+        }
         let mut findings = if is_read { history_checks::judge(&history) } else { Findings::default() };
         if scenario.fuzzer().next().is_some() {
             let CheckedResponses { counts, surprises, .. } = recorder.checked_responses();
@@ -49,7 +62,20 @@ impl TracedCluster {
         }
         black_box::add_checks(found, scenario, &findings, &watch.milestones);
 
-        black_box::logs(&history, &seen_logs, &recorder.deleted_ns())
+        let logs = black_box::logs(&history, &seen_logs, &recorder.deleted_ns());
+        (logs, keeps_history.then(|| history.into_owned()))
+    }
+
+    /// What each group may have lost with the records of its partition of the offsets topic.
+    fn find_rollbacks(&self, scenario: &Scenario) -> Vec<(String, Rollback)> {
+        let wire = lock(&self.wire);
+        let logs = Vec::from_iter(wire.replicas.partitions.values().filter(|seen| seen.topic == OFFSETS_TOPIC));
+        let mut rollbacks = Vec::new();
+        for group in SortedSet::from_iter(scenario.groups().map(|group| &group.name)) {
+            let Some(index) = coordinator_partition(group, logs.len() as i32) else { continue };
+            rollbacks.extend(logs[index as usize].rollbacks().map(|rollback| (group.clone(), rollback)));
+        }
+        rollbacks
     }
 
     fn add_log_facts(&self, end: &mut RunEnd) -> SeenLogs {
@@ -57,7 +83,7 @@ impl TracedCluster {
         let mut transactions_intact_until = Time::NEVER;
         for ((id, index), seen) in std::mem::take(&mut lock(&self.wire).replicas.partitions) {
             let partition = TopicPartition::new(end.topics.checker_name(&seen.topic, id), index);
-            if let Some(intact_until) = seen.intact_until {
+            if let Some(&intact_until) = seen.intact_until.iter().min() {
                 if [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&&*seen.topic) || end.setup.is_transacted(&partition) {
                     transactions_intact_until = transactions_intact_until.min(intact_until);
                 }

@@ -1,7 +1,7 @@
 //! Follows the logs of partitions through the responses of their leaders. This is a pure state machine.
 
 use collections::{SortedMap, SortedSet};
-use history::LossyElection;
+use history::{LossyElection, Rollback};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::Observation;
@@ -28,8 +28,8 @@ pub(super) struct SeenPartition {
     confirmed: SortedMap<NodeId, Offset>,
     /// When each replica was last known to have all committed records.
     complete_at: SortedMap<NodeId, Time>,
-    /// No lossy election has taken a record that was committed before this time.
-    pub intact_until: Option<Time>,
+    /// For each lossy election: it has taken no record that was committed before this time.
+    pub intact_until: Vec<Time>,
     /// The offset of each follower's last fetch.
     fetched: SortedMap<NodeId, Offset>,
     /// The replicas that may have lost records from their disks, and have not caught up since.
@@ -153,13 +153,21 @@ impl Replicas {
 }
 
 impl SeenPartition {
+    /// The lossy elections, as a group whose records are in this partition sees them.
+    pub fn rollbacks(&self) -> impl Iterator<Item = Rollback> {
+        self.lossy_elections.iter().zip(&self.intact_until).map(|(election, intact_until)| {
+            let mut rollback = Rollback::new(election.at_ns, election.elected_ns(), election.elected_ns());
+            rollback.written_ns = intact_until.0;
+            rollback
+        })
+    }
+
     /// The new leader may lack all that it has not confirmed.
     fn elect_with_loss(&mut self, leader: NodeId, former: NodeId, mut election: LossyElection) {
         let kept = self.confirmed.get(&leader).copied().unwrap_or(Offset::ZERO).min(election.offsets.end);
         election.offsets.start = kept;
         self.lossy_elections.push(election);
-        let complete_at = self.complete_at.get(&leader).copied().unwrap_or(Time::ZERO);
-        self.intact_until = Some(self.intact_until.map_or(complete_at, |earlier| earlier.min(complete_at)));
+        self.intact_until.push(self.complete_at.get(&leader).copied().unwrap_or(Time::ZERO));
 
         self.committed = Some(kept);
         for end in self.confirmed.values_mut() {
@@ -217,6 +225,18 @@ mod tests {
             elect(&mut replicas, 1, &[1]);
             assert_eq!(replicas.partitions[&ID].lossy_elections.len(), usize::from(may_lose_from_disks));
         }
+    }
+
+    #[test]
+    fn a_group_may_lose_only_what_was_written_after_the_new_leader_had_last_caught_up() {
+        let mut replicas = Replicas { unclean_topics: ["orders".to_owned()].into(), ..Replicas::default() };
+        elect(&mut replicas, 0, &[1]);
+        replicas.confirm(ID, NodeId(2), Offset(5), Time(3));
+        replicas.commit(ID, NodeId(1), Offset(9), Time(4));
+        elect(&mut replicas, 7, &[2]);
+
+        let [rollback] = Vec::from_iter(replicas.partitions[&ID].rollbacks())[..] else { panic!("one election") };
+        assert_eq!([(1, 2), (3, 4), (8, 9)].map(|(from, until)| rollback.took(from, until)), [false, true, false]);
     }
 
     #[test]

@@ -414,7 +414,10 @@ impl Watch {
         self.processes.registrations.observe(event);
         self.follow_process(event);
         self.missing.observe(event);
-        self.guards.observe(event);
+        // Beside traced nodes, only the clients have guards.
+        if !self.processes.are_traced {
+            self.guards.observe(event);
+        }
         for (kind, node) in changes {
             self.hit(kind, partition_of(&event.what), node, at);
         }
