@@ -49,8 +49,8 @@ class Case:
 
 
 def host_name(node: int) -> str:
-    """The name of a node in the imported scenario."""
-    return "c1" if node == CONTROLLER_ID else f"b{node}"
+    """The name of a node in a scenario."""
+    return f"c{node - CONTROLLER_ID + 1}" if node >= CONTROLLER_ID else f"b{node}"
 
 
 def keeps_quorum(voters: list[int], lost: list[int]) -> bool:
