@@ -5,18 +5,15 @@
 //! Writes to a mapped file are not calls. They reach the disk when the file is synchronized, and until then a power
 //! loss takes all of them. A real file system may do the same.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use collections::SortedMap;
 use protocol::Bytes;
 use runtime::{Disk, DiskOp, DiskOutput, Env, OpenFile, OpenMode, lock};
-use rustix::fs::{SeekFrom, seek};
 use tokio::sync::mpsc::UnboundedReceiver;
-use tracer::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket};
+use tracer::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket, read_used_part};
 
 use crate::broker_file::DATA_FOLDER;
 
@@ -177,21 +174,6 @@ fn rename_keys<T>(by_path: &mut SortedMap<String, T>, from: &str, to: &str) {
             by_path.insert(format!("{to}{}", &path[from.len()..]), value);
         }
     }
-}
-
-/// A file up to its last byte that is not zero. Kafka's indexes are megabytes long, and mostly a hole.
-fn read_used_part(path: &Path) -> io::Result<Vec<u8>> {
-    let file = File::open(path)?;
-    let mut end = 0;
-    while let Ok(data) = seek(&file, SeekFrom::Data(end)) {
-        end = seek(&file, SeekFrom::Hole(data))?;
-    }
-
-    let mut content = vec![0; end as usize];
-    file.read_exact_at(&mut content, 0)?;
-    content.truncate(content.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1));
-    content.shrink_to_fit();
-    Ok(content)
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ mod interface;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 mod socket;
+mod sparse;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 mod unsupported;
 
@@ -34,5 +35,6 @@ pub use interface::{CHECKPOINT_PATH, Checkpoint, ClockError, Job, JobExit, Leak,
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub use linux::Tracer;
 pub use socket::{ConnectionAttempt, Endpoint, Listener, SocketRequest};
+pub use sparse::read_used_part;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 pub use unsupported::Tracer;

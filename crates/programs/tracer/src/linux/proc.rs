@@ -113,6 +113,12 @@ impl Mapping {
         Ok(String::from_utf8_lossy(&maps).lines().filter_map(Self::parse).collect())
     }
 
+    /// `None` unless the address is in a file that still has its name.
+    pub fn file_at(tid: Pid, address: u64) -> io::Result<Option<PathBuf>> {
+        let mapping = Self::all_of(tid)?.into_iter().find(|mapping| mapping.addresses.contains(&address));
+        Ok(mapping.map(|mapping| mapping.path).filter(|path| path.is_absolute() && path.exists()))
+    }
+
     fn parse(line: &str) -> Option<Self> {
         // The offset, the device and the inode come before the path.
         let fields = Vec::from_iter(line.splitn(6, ' '));

@@ -42,6 +42,8 @@ pub struct View {
     /// By the real device and inode.
     files: SortedMap<(u64, u64), ShownFile>,
     pub last_inode: u64,
+    /// The size and the content of each mapped file at its last `msync`.
+    synchronized: SortedMap<(u64, u64), (i64, Vec<u8>)>,
     /// The real date at which the run began.
     began: Duration,
 }
@@ -53,7 +55,7 @@ pub fn real_date() -> Duration {
 
 impl View {
     pub const fn new(machine: Machine, began: Duration) -> Self {
-        Self { machine, files: SortedMap::new(), last_inode: 1, began }
+        Self { machine, files: SortedMap::new(), last_inode: 1, synchronized: SortedMap::new(), began }
     }
 
     /// `pid` is the process that names the path.
@@ -105,6 +107,13 @@ impl View {
         ShownFile { modified, ..*file }
     }
 
+    /// Returns whether a mapped file has changed since the last call.
+    pub fn note_synchronized(&mut self, real: &Stat, content: Vec<u8>) -> bool {
+        let key = (real.st_dev, real.st_ino);
+        let earlier = self.synchronized.insert(key, (real.st_size, content));
+        earlier.as_ref() != self.synchronized.get(&key)
+    }
+
     /// Forgets all files. The next ones get numbers above this one.
     pub fn renumber_files_after(&mut self, inode: u64) {
         self.files.clear();
@@ -119,6 +128,7 @@ impl View {
     /// The file system may give the inode of a deleted file to the next one.
     pub fn forget_file(&mut self, real: &Stat) {
         self.files.remove(&(real.st_dev, real.st_ino));
+        self.synchronized.remove(&(real.st_dev, real.st_ino));
     }
 }
 

@@ -29,6 +29,23 @@ fn files_look_the_same_in_every_folder() {
 }
 
 #[test]
+fn only_a_changed_mapping_takes_time_to_synchronize() {
+    let script = r#"
+    import mmap
+    file = os.open("/node/index", os.O_RDWR | os.O_CREAT)
+    os.ftruncate(file, 1 << 20)
+    index = mmap.mmap(file, 1 << 20)
+    for value in [1, 1, 2]:
+        index[7] = value
+        index.flush()
+        log(value)
+"#;
+    let folder = tempfile::tempdir().unwrap();
+    let output = Lab::python_on_machine(&[Mount::new("/node", folder.path())], script).finish_cleanly();
+    assert_eq!(output, "2 1\n2 1\n4 2\n");
+}
+
+#[test]
 fn the_clocks_of_a_job_can_be_wrong() {
     let script = r#"
     for _ in range(3):

@@ -10,7 +10,7 @@ use std::time::Duration;
 use broker::ExitCause;
 use cluster_checks::event::Stamped;
 use collections::{SortedMap, SortedSet};
-use history::hosts::{host_of, node_id, partition_of_file};
+use history::hosts::{host_of, is_broker, node_id, partition_of_file};
 use history::topics::name_of;
 use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
@@ -168,7 +168,11 @@ impl Processes {
             return;
         }
         let now = event.at();
-        let cause = self.calm(now).and_then(|calm| self.registrations.cause(event.node, now, why, calm));
+        let cause = match self.calm(now) {
+            Some(calm) if !self.are_traced => self.registrations.cause(event.node, now, why, calm),
+            Some(calm) if is_broker(&event.host) => self.registrations.cause_without_reason(event.node, now, calm),
+            _ => None,
+        };
         let mut starts_again = true;
         if has_rival && is_of_registration(why) {
             self.stops.push(crash);

@@ -21,6 +21,7 @@ struct Life {
     heard_at: SortedMap<NodeId, Time>,
     /// A controller has read a registration of a former process, and had not heard this one for a session.
     has_rival: bool,
+    has_served: bool,
 }
 
 #[derive(Default)]
@@ -44,6 +45,7 @@ impl Registrations {
             Observation::ProcessStarted => {
                 self.lives.insert(event.node, Life { started_at: event.at(), ..Life::default() });
             }
+            Observation::BrokerRunning { .. } => _ = self.lives.entry(event.node).and_modify(|it| it.has_served = true),
             Observation::QuorumState { role: QuorumRole::Leader, .. } => _ = self.leaders.insert(event.node),
             Observation::QuorumState { .. } | Observation::ProcessEnded { .. } => _ = self.leaders.remove(&event.node),
             _ => {}
@@ -71,7 +73,16 @@ impl Registrations {
         if ExitCause::Superseded.is_in(why) {
             return life.has_rival.then_some("a registration request from the broker's previous process arrived late");
         }
-        if !ExitCause::RegistrationTimedOut.is_in(why) || now < life.started_at + self.timeout {
+        self.cause_of_timeout(life, now, calm).filter(|_| ExitCause::RegistrationTimedOut.is_in(why))
+    }
+
+    /// The same for a traced broker, which names no reason. It may have given up if it has never served.
+    pub fn cause_without_reason(&self, broker: NodeId, now: Time, calm: Duration) -> Option<&'static str> {
+        self.cause_of_timeout(self.lives.get(&broker).filter(|life| !life.has_served)?, now, calm)
+    }
+
+    fn cause_of_timeout(&self, life: &Life, now: Time, calm: Duration) -> Option<&'static str> {
+        if now < life.started_at + self.timeout {
             return None;
         }
         // A new controller gives the former process a whole session.

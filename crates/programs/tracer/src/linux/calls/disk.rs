@@ -162,9 +162,7 @@ impl Reader<'_, '_> {
     }
 
     fn path_of_mapping(&self, address: u64) -> io::Result<Option<String>> {
-        let mappings = Mapping::all_of(self.call.tracee.tid)?;
-        let mapping = mappings.iter().find(|mapping| mapping.addresses.contains(&address) && mapping.path.exists());
-        Ok(mapping.and_then(|mapping| self.relative(&mapping.path)))
+        Ok(Mapping::file_at(self.call.tracee.tid, address)?.and_then(|real| self.relative(&real)))
     }
 
     fn write(&mut self) -> io::Result<Option<DiskOperation>> {

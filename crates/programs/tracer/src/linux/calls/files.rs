@@ -9,9 +9,11 @@ use collections::StableSort;
 use rustix::fs::{AtFlags, CWD, FileType, Stat, statat};
 
 use crate::linux::calls::call::{Action, Call};
+use crate::linux::proc::Mapping;
 use crate::linux::scheduler::Blocker;
 use crate::linux::sys::page::{PAGE_SIZE, SCRATCH_ADDRESS};
 use crate::linux::view::{Location, View};
+use crate::sparse::read_used_part;
 
 /// Two real paths of this length fit into the memory for injected calls.
 const MAX_PATH_BYTES: usize = 1500;
@@ -276,4 +278,15 @@ pub fn sync(call: &mut Call<'_>) -> io::Result<Action> {
     let time = view(call).machine.sync_time;
     let deadline = call.deadline_after(Some(time));
     Ok(if deadline > call.now() { Action::block(Blocker::Time, deadline) } else { Action::Return(0) })
+}
+
+/// Whether the call is the `msync` of a file that has not changed since the last one. That has nothing to write, and
+/// Kafka makes two of them for each `fsync` of a log.
+pub fn is_needless_sync(call: &mut Call<'_>) -> io::Result<bool> {
+    if call.number != libc::SYS_msync || call.int(2) & libc::MS_SYNC == 0 || call.wake().is_some() {
+        return Ok(false);
+    }
+    let Some(path) = Mapping::file_at(call.tracee.tid, call.arguments[0])? else { return Ok(false) };
+    let Some(view) = call.view() else { return Ok(false) };
+    Ok(!view.note_synchronized(&rustix::fs::stat(&path)?, read_used_part(&path)?))
 }

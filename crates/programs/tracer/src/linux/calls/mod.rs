@@ -163,6 +163,9 @@ fn find<T: Copy>(table: &[(i64, T)], number: i64) -> Option<T> {
 }
 
 fn dispatch(call: &mut Call<'_>) -> io::Result<Action> {
+    if files::is_needless_sync(call)? {
+        return Ok(Action::Return(0));
+    }
     if let Some(action) = disk::intercept(call)? {
         return Ok(action);
     }
