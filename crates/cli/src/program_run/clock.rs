@@ -17,9 +17,14 @@ use crate::arguments::test::TestArguments;
 static SYSTEM_OBSTACLE: LazyLock<Option<String>> =
     LazyLock::new(|| SimulatedClock::probe().err().map(|error| format!("simulated time does not work here: {error}")));
 
+/// Another broker runs under the tracer, whose thread can have no other processes. So its programs do too.
+pub(super) fn chosen_clock(arguments: &TestArguments, scenario: &Scenario) -> ClockOption {
+    if scenario.traced_broker().is_some() { ClockOption::Simulated } else { arguments.commands.clock }
+}
+
 /// Why the run must use the wall clock from the start. `None` if it can begin in simulated time.
 pub fn reason_for_wall_clock(arguments: &TestArguments, scenario: &Scenario) -> Option<String> {
-    match arguments.commands.clock {
+    match chosen_clock(arguments, scenario) {
         ClockOption::Wall if arguments.one_of_many => Some("the command chose it for all its runs".to_owned()),
         ClockOption::Wall => Some("--clock wall".to_owned()),
         ClockOption::Simulated => None,
@@ -36,8 +41,13 @@ pub fn reason_for_wall_clock(arguments: &TestArguments, scenario: &Scenario) -> 
     }
 }
 
-/// Why `--clock simulated` cannot work, if it was given.
-pub fn problem(arguments: &TestArguments) -> Option<String> {
+/// Why the clock that was chosen cannot work.
+pub fn problem(arguments: &TestArguments, scenario: &Scenario) -> Option<String> {
+    let needs_wall_clock =
+        arguments.commands.clock == ClockOption::Wall || arguments.repeat.is_some() || arguments.debug;
+    if scenario.traced_broker().is_some() && needs_wall_clock {
+        return Some("--broker runs only in simulated time, so not with --clock wall, --repeat or --debug".to_owned());
+    }
     if arguments.commands.clock != ClockOption::Simulated {
         return None;
     }
@@ -63,7 +73,7 @@ pub(super) fn reason_to_repeat(
     has_kept_real_pace: bool,
 ) -> Option<String> {
     let clock = result.notes.clock.as_ref().filter(|clock| clock.is_simulated)?;
-    if interrupt::is_requested() {
+    if interrupt::is_requested() || result.identity.traced().is_some() {
         return None;
     }
 

@@ -149,7 +149,7 @@ impl Test<'_> {
         let mut gateway = self.gateway(unfinished.as_deref(), &files, ports, port, link, terminal)?;
         if is_simulated {
             let mut clock = SimulatedClock::new(self.key(), day.map(clock::midnight))?;
-            clock.must_skip_time = self.arguments.commands.clock == ClockOption::Auto;
+            clock.must_skip_time = clock::chosen_clock(self.arguments, &self.scenario) == ClockOption::Auto;
             gateway.simulated = Some(clock);
         }
         if let Some(fixed) = fixed {

@@ -74,6 +74,9 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
     let &ServeArguments { until_stdin_ends, memory, seed, verbose, ref out, .. } = arguments;
     let sets = arguments.sets();
     let scenario = read(file, &sets, terminal)?;
+    if scenario.traced_broker().is_some() {
+        return Err(CommandError::usage("another broker runs only in simulated time; use `simctl test --broker`"));
+    }
     if let Some(out) = out {
         folder::prepare(out, &scenario.name, None).map_err(CommandError::in_folder(out))?;
     }

@@ -12,6 +12,7 @@ use crate::program_run::one::Test;
 use crate::shared::commands::{AssignError, additions, assign};
 use crate::shared::error::CommandError;
 use crate::shared::load::load_any;
+use crate::shared::other_broker;
 use crate::shared::reading::read_all;
 use crate::shared::terminal::Terminal;
 
@@ -33,10 +34,11 @@ pub fn prepare<'a>(
         folder::prepare(&arguments.out, &scenario.name, None).map_err(CommandError::in_folder(&arguments.out))?;
     }
     let test = Test { arguments, file, scenario, commands };
-    match test.listen_problem().or_else(|| clock::problem(arguments)) {
-        Some(problem) => Err(CommandError::usage(problem)),
-        None => Ok(test),
+    if let Some(problem) = test.listen_problem().or_else(|| clock::problem(arguments, &test.scenario)) {
+        return Err(CommandError::usage(problem));
     }
+    other_broker::warm_up(&test.scenario, terminal)?;
+    Ok(test)
 }
 
 /// The `--set` options that add the programs that the command line names but the scenario lacks.

@@ -23,6 +23,9 @@ pub(crate) type MappedFiles = Arc<Mutex<SortedMap<String, ()>>>;
 /// Takes the answer to a request. An error means that the disk and the real files differ.
 pub(crate) type Reply = Arc<dyn Fn(DiskTicket, io::Result<DiskAnswer>) + Send + Sync>;
 
+/// Takes the path and the bytes of each write that has succeeded.
+pub(crate) type OnWrite = Arc<dyn Fn(&str, Bytes) + Send + Sync>;
+
 /// The real folder of a node's disk.
 #[derive(Clone)]
 pub(crate) struct DiskFolder {
@@ -37,11 +40,12 @@ pub(crate) struct Mirror {
     folder: DiskFolder,
     open_files: SortedMap<String, OpenFile>,
     reply: Reply,
+    on_write: OnWrite,
 }
 
 impl Mirror {
-    pub fn new(env: &Env, folder: DiskFolder, reply: Reply) -> Self {
-        Self { env: env.clone(), disk: env.disk(DATA_FOLDER), folder, open_files: SortedMap::new(), reply }
+    pub fn new(env: &Env, folder: DiskFolder, reply: Reply, on_write: OnWrite) -> Self {
+        Self { env: env.clone(), disk: env.disk(DATA_FOLDER), folder, open_files: SortedMap::new(), reply, on_write }
     }
 
     pub async fn serve(mut self, mut requests: UnboundedReceiver<DiskRequest>) {
@@ -62,6 +66,7 @@ impl Mirror {
     /// Returns `None` if the operation goes on in a task of its own, so that a slow fsync delays no other thread.
     async fn begin(&mut self, ticket: DiskTicket, operation: DiskOperation) -> io::Result<Option<DiskAnswer>> {
         let mut steps = Vec::new();
+        let mut written = None;
         match operation {
             DiskOperation::CreateFile(path) => {
                 let file = self.disk.open(&path, OpenMode::Create).await?;
@@ -83,7 +88,9 @@ impl Mirror {
 
             DiskOperation::Write { path, at, bytes, is_synchronous } => {
                 let file = self.open(&path).await?;
-                steps.push(DiskOp::WriteAt { file: file.clone(), at, data: Bytes::from(bytes).into() });
+                let bytes = Bytes::from(bytes);
+                steps.push(DiskOp::WriteAt { file: file.clone(), at, data: bytes.clone().into() });
+                written = Some((path, bytes));
                 steps.extend(is_synchronous.then_some(DiskOp::Sync { file }));
             }
             DiskOperation::SetLength { path, length } => {
@@ -99,7 +106,14 @@ impl Mirror {
 
         let disk = self.disk.clone();
         let reply = Arc::clone(&self.reply);
-        self.env.spawn_detached("disk", async move { reply(ticket, run_steps(&disk, steps).await.or_else(answer_of)) });
+        let on_write = Arc::clone(&self.on_write);
+        self.env.spawn_detached("disk", async move {
+            let answer = run_steps(&disk, steps).await.or_else(answer_of);
+            if let (Ok(DiskAnswer::Done), Some((path, bytes))) = (&answer, written) {
+                on_write(&path, bytes);
+            }
+            reply(ticket, answer);
+        });
         Ok(None)
     }
 

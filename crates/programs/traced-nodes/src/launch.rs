@@ -98,7 +98,7 @@ impl Launch {
 
         let mut command = Command::new("/bin/sh");
         let mut file = broker.file.clone();
-        if traced::has_disk_faults(plan) {
+        if traced::needs_simulated_disks(plan) {
             // The simulated disk must also forget what a killed `format` has left. Kafka's `format` does not fsync its
             // bootstrap checkpoint, but a real cluster is formatted long before it loses power.
             file.format = file.format.map(|format| format!("rm -rf \"$WAVETANK_DATA\"/* && (\n{format}\n) && sync"));

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use collections::SortedMap;
 use futures_util::future::{Either, select};
+use protocol::Bytes;
 use rand::RngExt;
 use runtime::{Env, Observation, lock};
 use scenario::Implementation;
@@ -18,6 +19,7 @@ use tracer::{DiskAnswer, DiskRequest, DiskTicket, SocketRequest};
 
 use crate::broker_file::BrokerFile;
 use crate::disk::{DiskFolder, Mirror};
+use crate::log_files::{LogFollower, find_changes};
 use crate::output::Warning;
 use crate::relay::Relays;
 
@@ -57,6 +59,7 @@ pub(crate) struct State {
     pub commands: Vec<Command>,
     pub warnings: Vec<Warning>,
     processes: SortedMap<String, Process>,
+    pub log_follower: Option<LogFollower>,
 }
 
 /// Clones are handles of the same nodes.
@@ -160,6 +163,20 @@ impl Nodes {
         std::mem::take(&mut lock(&self.state).warnings)
     }
 
+    /// Reports the changes of logs from now on. That needs simulated disks.
+    pub fn follow_logs(&self, follower: LogFollower) {
+        lock(&self.state).log_follower = Some(follower);
+    }
+
+    fn note_write(&self, host: &str, path: &str, bytes: Bytes) {
+        let Some(follower) = lock(&self.state).log_follower.clone() else { return };
+        if let Some((partition, changes)) = find_changes(path, bytes) {
+            for change in changes {
+                follower(host, &partition, change);
+            }
+        }
+    }
+
     fn command(&self, command: Command) {
         lock(&self.state).commands.push(command);
     }
@@ -202,7 +219,10 @@ impl Nodes {
         if let Some(folder) = self.disks.get(host) {
             let nodes = self.clone();
             let reply = Arc::new(move |ticket, answer| nodes.command(Command::AnswerDisk { ticket, answer }));
-            env.spawn_detached("disk", Mirror::new(env, folder.clone(), reply).serve(requests));
+            let nodes = self.clone();
+            let host = host.to_owned();
+            let on_write = Arc::new(move |path: &str, bytes| nodes.note_write(&host, path, bytes));
+            env.spawn_detached("disk", Mirror::new(env, folder.clone(), reply, on_write).serve(requests));
         }
 
         loop {

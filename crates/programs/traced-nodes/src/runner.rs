@@ -6,6 +6,7 @@
 use std::io::{self, PipeReader, Read};
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
+use std::time::Duration;
 
 use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
@@ -72,13 +73,19 @@ pub struct Runner<'a> {
 }
 
 impl<'a> Runner<'a> {
-    /// `clients` are the other hosts of the world.
-    pub fn new(broker: &'a Broker, plan: &'a Scenario, clients: Vec<String>, seed: u64) -> Result<Self, TracedError> {
+    /// `clients` are the other hosts of the world, and `date` is the time since 1970 at its start.
+    pub fn new(
+        broker: &'a Broker,
+        plan: &'a Scenario,
+        clients: Vec<String>,
+        seed: u64,
+        date: Duration,
+    ) -> Result<Self, TracedError> {
         let addresses = Addresses([plan.cluster.hosts(), clients].concat());
         let folder = RunFolder::create(&addresses)?;
         let relays = Relays { addresses, wakers: Wakers::default(), checksum: 0.into(), responses: 0.into() };
         let mut disks = SortedMap::new();
-        if traced::has_disk_faults(plan) {
+        if traced::needs_simulated_disks(plan) {
             for host in plan.cluster.hosts() {
                 let path = folder.of_node(&host).join(DATA_FOLDER);
                 disks.insert(host, DiskFolder { path, mapped: Default::default() });
@@ -89,7 +96,7 @@ impl<'a> Runner<'a> {
             broker,
             plan,
             nodes: Nodes::new(relays, disks, &broker.file),
-            tracer: Tracer::new(seed, World::START_DATE).map_err(TracedError::NoTracer)?,
+            tracer: Tracer::new(seed, date).map_err(TracedError::NoTracer)?,
             processes: SortedMap::new(),
             replaced: SortedSet::new(),
             pending: Pending::default(),
@@ -119,6 +126,8 @@ impl<'a> Runner<'a> {
     }
 
     pub fn finish(self) -> Result<Outcome, TracedError> {
+        // The follower has a handle of the nodes.
+        lock(&self.nodes.state).log_follower = None;
         if let Some(error) = self.error {
             return Err(error.into());
         }

@@ -49,6 +49,7 @@ mod triggers;
 mod watch;
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use program_host::{Bridge, Outside};
 use report::Verdict;
@@ -190,9 +191,6 @@ fn run_traced(
     if injected_bugs::chosen().is_some() {
         return Err(RunError::NeedsOwnBroker("an injected bug"));
     }
-    if extras.outside.is_some() {
-        return Err(RunError::NeedsOwnBroker("a test of a program"));
-    }
     if !scenario.scale.is_full() {
         return Err(RunError::NeedsOwnBroker("a reduced run"));
     }
@@ -236,25 +234,30 @@ fn run_world(
     let scenario = &plan.scenario;
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
-    let date_ms = outside.as_mut().map(|outside| outside.date_ms());
+    // The cluster forms before the programs begin. It starts so much earlier that its clocks never have to go back.
+    let formation = if broker.is_some() { traced::FORMATION_TIME } else { start::FORM_MAX };
+    let date_ms = outside.as_mut().map(|outside| outside.date_ms() - formation.as_millis() as i64);
     let bridge = outside.is_some().then(|| Bridge::new(PORT));
     let commands = (bridge.is_some() || function.is_some()).then(|| CommandQueue::new(bridge.clone(), scenario));
 
-    let new_runner = |broker| Runner::new(broker, scenario, start::client_hosts(scenario), options.seed);
+    let date = date_ms.map_or(World::START_DATE, |date_ms| Duration::from_millis(date_ms.max(0) as u64));
+    let new_runner = |broker| Runner::new(broker, scenario, start::client_hosts(scenario), options.seed, date);
     let mut runner = broker.map(new_runner).transpose()?;
     let traced = runner.as_ref().map(|runner| TracedCluster::new(runner.nodes(), scenario));
     let is_paced = runner.is_some() || outside.is_some();
     let pacing_bridge = bridge.clone();
     let mut pace = is_paced.then_some(|world: &World, next| match (&mut runner, &mut outside, &pacing_bridge) {
+        (Some(runner), Some(outside), Some(bridge)) => {
+            traced::pace_with_programs(runner, bridge, *outside, world, next)
+        }
         (Some(runner), ..) => runner.pace(world, next),
         (None, Some(outside), Some(bridge)) => bridge.exchange(*outside, world, next),
         (None, ..) => false,
     });
     let in_world = delayed_plants::during(|| {
         World::run_paced(options.seed, config, pace.as_mut().map(|pace| pace as Pace<'_>), |world| {
-            // The cluster forms in no time. It begins so much earlier, that its clocks never have to go back.
             if let Some(date_ms) = date_ms {
-                world.set_date(date_ms - start::FORM_MAX.as_secs().cast_signed() * 1_000);
+                world.set_date(date_ms);
             }
             let retain =
                 stages::Retain { detail, causes, history: keeps_history, situations: records_situations, transcript };

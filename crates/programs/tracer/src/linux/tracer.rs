@@ -33,7 +33,7 @@ const MIN_OPEN_FILES: u64 = 8192;
 pub struct Tracer {
     system: System,
     watchdog: Watchdog,
-    affinity: Affinity,
+    _affinity: Affinity,
     last_upkeep: Instant,
     /// Whether a thread has run since the last poll.
     has_run: bool,
@@ -67,7 +67,7 @@ impl Tracer {
             system: System::new(seed, date)?,
             // This comes first, so that its thread is not pinned.
             watchdog: Watchdog::start()?,
-            affinity: Affinity::new(),
+            _affinity: Affinity::new(),
             last_upkeep: Instant::now(),
             has_run: false,
             last_poll: Duration::ZERO,
@@ -181,7 +181,7 @@ impl Tracer {
 
             if let Some((thread, wake)) = self.take_signalled().or_else(|| self.system.scheduler.pick(now)) {
                 let state = self.system.thread(thread);
-                self.affinity.pin(state.tid, &mut state.core);
+                Affinity::pin(state.tid, &mut state.core);
                 turn::run(&mut self.system, &mut self.watchdog, thread, wake)?;
                 self.has_run = true;
                 self.system.needs_poll |= self.system.has_output;
@@ -218,7 +218,7 @@ impl Tracer {
 
     fn do_upkeep(&mut self) -> io::Result<()> {
         self.last_upkeep = Instant::now();
-        self.affinity.choose_core();
+        Affinity::choose_core();
 
         for process in self.system.processes_where(|_| true) {
             let Some(pid) = self.system.processes.get(&process).map(|process| process.pid) else { continue };

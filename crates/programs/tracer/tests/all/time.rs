@@ -3,6 +3,12 @@
 use crate::support::Lab;
 
 #[test]
+fn a_long_poll_ends_some_milliseconds_late_as_on_linux() {
+    let script = "\n    select.epoll().poll(30)\n    print(int((time.monotonic() - START) * 100))";
+    assert_eq!(Lab::python(script).finish_cleanly(), "3003\n");
+}
+
+#[test]
 fn the_probe_succeeds() {
     tracer::Tracer::probe().unwrap();
 }

@@ -62,9 +62,11 @@ fn may_be_random(kind: FaultKind) -> bool {
     check_kind(kind).is_ok() && !corrupts && kind != Kind::Upgrade
 }
 
-/// Whether the nodes need simulated disks, which make a run slower.
-pub fn has_disk_faults(plan: &Scenario) -> bool {
-    plan.faults.iter().any(|line| matches!(line.action, Action::Disk(_)) || line.action.kind() == FaultKind::PowerOff)
+/// Simulated disks make a run slower. The checks of programs learn from them what the nodes write.
+pub fn needs_simulated_disks(plan: &Scenario) -> bool {
+    let is_of_disk =
+        |line: &FaultLine| matches!(line.action, Action::Disk(_)) || line.action.kind() == FaultKind::PowerOff;
+    plan.faults.iter().any(is_of_disk) || !plan.programs.is_empty()
 }
 
 pub fn check_fault(line: &FaultLine, has_next_broker: bool) -> Result<(), UnsupportedFault> {

@@ -35,13 +35,6 @@ impl Lint<'_> {
         if !scenario.needs_cluster() {
             self.refuse_with_broker("an echo load", self.find("echo"), "it uses no broker");
         }
-        if !scenario.programs.is_empty() {
-            self.refuse_with_broker(
-                "a program",
-                self.find("program"),
-                "its checks need the events of Wavetank's broker",
-            );
-        }
         if scenario.security.is_some() {
             self.refuse_with_broker("[security]", self.find("security"), "simulated TLS has no real handshake");
         }

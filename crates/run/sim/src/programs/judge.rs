@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use history_checks::{Finding, Judgement};
 use load::read_back::ProgramTimeouts;
 use program_checks::{Ending, Standing, Subject, Traffic, Verdict, Wait};
 use program_host::{Bridge, Note};
+use report::GroupProtocol;
 use report::measure::FaultSpan;
 use report::slo::ProgramRecovery;
 use runtime::lock;
@@ -135,12 +135,12 @@ pub(crate) fn transaction_timeouts(scenario: &Scenario, watch: &Watch) -> Progra
     timeouts
 }
 
-/// `findings` are those about the cluster. `is_cut_short`: whether the programs could not finish.
+/// `violated` is a check of the cluster that has failed. `is_cut_short`: whether the programs could not finish.
 pub(crate) fn judge(
     scenario: &Scenario,
     watch: &Watch,
     faults: &[FaultSpan],
-    findings: &[Finding],
+    violated: Option<&str>,
     is_cut_short: bool,
 ) -> ProgramResults {
     let Some(traffic) = watch.programs.traffic.as_deref().map(lock) else { return ProgramResults::default() };
@@ -149,10 +149,17 @@ pub(crate) fn judge(
     let mut may_idle: Vec<&str> = scenario.programs.iter().map(|program| program.name.value.as_str()).collect();
     may_idle.retain(|name| scenario.why_not_owed(Requirement::Work(name)).is_some());
     ending.may_idle = &may_idle;
-    let broken = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
-    let violation = broken.map(|finding| format!("{} was violated", finding.slug));
+    let violation = violated.map(|slug| format!("{slug} was violated"));
     let violation = violation.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));
     let mut verdict = program_checks::judge(&traffic, ending, watch.programs.standing.as_ref(), violation.as_deref());
+    for program in verdict.programs.iter().filter(|_| watch.processes.are_traced) {
+        if program.activity.groups.iter().any(|group| group.protocol == GroupProtocol::Share) {
+            // Only Wavetank's broker reports which records a member has acquired.
+            verdict
+                .obstacles
+                .push(format!("{} uses a share group, which cannot be checked on another broker", program.name));
+        }
+    }
     let is_unused = verdict.programs.iter().all(|program| program.activity.requests == 0);
     // A cluster that is served needs no client from outside if it has loads.
     let needs_no_program = is_unused && is_open(scenario) && !scenario.loads.is_empty();

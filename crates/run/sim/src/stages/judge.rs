@@ -26,7 +26,7 @@ use crate::stages::end::SimulatedEnd;
 use crate::stages::play::LoadsEnd;
 use crate::stages::stage::Stage;
 use crate::stages::verdict::{Observed, UnmeasuredRun};
-use crate::traced::{BlackBoxRun, TracedCluster};
+use crate::traced::{BlackBoxResults, BlackBoxRun, TracedCluster};
 use crate::watch::Watch;
 use crate::{overload, programs, stuck};
 
@@ -48,8 +48,8 @@ struct Checked {
     users: Vec<UserRow>,
     /// Whether it is known that no check of the cluster is violated.
     is_sound: bool,
-    recoveries: Vec<ProgramRecovery>,
-    was_machine_busy: bool,
+    /// The first check of the cluster that is violated.
+    violated: Option<&'static str>,
 }
 
 /// Those of the loads and of the programs. A load that is evaluated as a program counts once.
@@ -102,11 +102,12 @@ impl Stage<'_> {
             Some(traced) => self.check_from_outside(traced, &run, &mut end, &mut watch, &mut found),
             None => self.check_from_inside(overloaded, &run, &mut end, &mut watch, &mut found),
         };
+        let (recoveries, was_machine_busy) = self.check_programs(&run, checked.violated, &watch, &mut found);
         checked.logs.work_stopped_ns = self.recorder.work_stopped_ns();
         // The disks are checked, and the report needs their memory.
         end.disks.clear();
         end.history.name();
-        let Checked { logs, history, situations, users, is_sound, recoveries, was_machine_busy } = checked;
+        let Checked { logs, history, situations, users, is_sound, .. } = checked;
         let findings = with_cluster_findings(found, &watch, &end);
         drop(watch);
 
@@ -140,7 +141,7 @@ impl Stage<'_> {
     fn check_from_inside(
         &self,
         overloaded: SortedSet<TopicPartition>,
-        &EndedRun { played, stopped, is_cut_short, keeps_history }: &EndedRun<'_>,
+        &EndedRun { stopped, keeps_history, .. }: &EndedRun<'_>,
         end: &mut RunEnd,
         watch: &mut Watch,
         found: &mut RunFindings,
@@ -161,32 +162,45 @@ impl Stage<'_> {
             auditor.finish(end)
         };
         findings.retain(|finding| self.is_reported(finding));
-        let mut of_programs = programs::judge::judge(scenario, watch, &spans(&played.faults), &findings, is_cut_short);
-        if self.is_served {
-            of_programs.verdict.advise_for_served();
-        }
-        found.obstacles.extend(of_programs.verdict.obstacles);
+        let violated = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
+        let violated = violated.map(|finding| finding.slug);
 
         let logs = watch.removals.logs(end, &self.recorder.deleted_ns());
         let history = keeps_history.then(|| auditor.history(end).into_owned());
         let situations = auditor.situations();
         found.loss_events = Some(auditor.data_losses().iter().map(Into::into).collect());
 
-        let is_sound = !findings.iter().any(|finding| matches!(finding.judgement, Judgement::Violated(_)));
         let safety = &scenario.expect.safety;
-        let allowed = scenario.allowed();
-        found.checks = check_rows(findings, &watch.milestones, safety, &allowed);
-        // The checker of programs writes its own failure timelines.
-        found.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &allowed));
-        found.programs = of_programs.verdict.programs;
+        found.checks = check_rows(findings, &watch.milestones, safety, &scenario.allowed());
         for cluster_checks::ExemptedItems { slug, items, reason, .. } in auditor.exempted() {
             if report::is_wanted(safety, slug) {
                 found.set_aside(slug, items, reason);
             }
         }
-        let was_machine_busy = of_programs.verdict.was_machine_busy;
         let users = UserRow::all(users);
-        Checked { logs, history, situations, users, is_sound, recoveries: of_programs.recoveries, was_machine_busy }
+        Checked { logs, history, situations, users, is_sound: violated.is_none(), violated }
+    }
+
+    /// Runs the checks of the programs. `violated` is a check of the cluster that has failed. Returns a recovery for
+    /// each SLO, and whether the computer was too busy for a verdict.
+    fn check_programs(
+        &self,
+        run: &EndedRun<'_>,
+        violated: Option<&str>,
+        watch: &Watch,
+        found: &mut RunFindings,
+    ) -> (Vec<ProgramRecovery>, bool) {
+        let scenario = self.scenario;
+        let mut results =
+            programs::judge::judge(scenario, watch, &spans(&run.played.faults), violated, run.is_cut_short);
+        if self.is_served {
+            results.verdict.advise_for_served();
+        }
+        found.obstacles.extend(results.verdict.obstacles);
+        // The checker of programs writes its own failure timelines.
+        found.checks.extend(check_rows(results.verdict.findings, &[], &scenario.expect.safety, &scenario.allowed()));
+        found.programs = results.verdict.programs;
+        (results.recoveries, results.verdict.was_machine_busy)
     }
 
     /// Runs the black-box checks.
@@ -205,7 +219,7 @@ impl Stage<'_> {
             is_read: !run.stopped,
             keeps_history: run.keeps_history,
         };
-        let (logs, history) = traced.judge(&black_box, end, watch, found);
+        let BlackBoxResults { logs, history, violated } = traced.judge(&black_box, end, watch, found);
         Checked {
             logs,
             history,
@@ -213,8 +227,7 @@ impl Stage<'_> {
             users: Vec::new(),
             // Clients do not see every reason for which a consumer passes a record.
             is_sound: false,
-            recoveries: Vec::new(),
-            was_machine_busy: false,
+            violated,
         }
     }
 

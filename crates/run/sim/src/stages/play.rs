@@ -7,7 +7,7 @@ use history::Setup;
 use history::hosts::host_of;
 use load::start::{Loads, READER, load_infos};
 use protocol::TopicPartition;
-use protocol::run_time::{SECOND, Time};
+use protocol::run_time::{SECOND, Time, nanos};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use report::measure::Window;
 use report::{Crash, CrashKind, EventCount};
@@ -18,7 +18,7 @@ use crate::control::Function;
 use crate::overload::Busy;
 use crate::programs::until_over;
 use crate::stages::stage::Stage;
-use crate::{brokers, start};
+use crate::{brokers, start, traced};
 
 /// How the forming of the cluster ended.
 pub(super) struct FormationOutcome {
@@ -58,7 +58,8 @@ impl Stage<'_> {
             && result.is_ok()
         {
             // Time is still skipped, so that programs need not wait for the first phase.
-            self.world.sleep_until(Time((self.world.now().0 / SECOND + 1) * SECOND - 1)).await;
+            let earliest = if self.driver.cluster().traced.is_some() { nanos(traced::FORMATION_TIME) } else { 0 };
+            self.world.sleep_until(Time(earliest.max((self.world.now().0 / SECOND + 1) * SECOND) - 1)).await;
             programs.start(self.driver.cluster()).await;
         }
         let origin = (self.world.now().0 / SECOND + 1) * SECOND;

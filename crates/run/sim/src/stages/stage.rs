@@ -95,6 +95,9 @@ impl<'a> Stage<'a> {
         if let Some(traced) = &traced {
             follow_traced(world, &watch, traced);
             recorder.set_other_brokers();
+            if !scenario.programs.is_empty() {
+                traced.follow_logs(world, &watch, scenario);
+            }
         }
         recorder.follow_loss_events({
             let watch = Arc::clone(&watch);
@@ -221,6 +224,7 @@ fn follow_traced(world: &World, watch: &Arc<Mutex<Watch>>, traced: &TracedCluste
         for progress in traced.observe_fact(&fact) {
             watch.ends.set_end(progress.node, progress.partition, progress.end, fact.at);
         }
+        traced.report_logs(fact.at, &mut watch.programs);
         watch.observe_fact(fact);
     }));
 }

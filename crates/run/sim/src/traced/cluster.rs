@@ -3,17 +3,24 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cluster_checks::event::{Stamped, StampedFact};
+use collections::SortedMap;
 use history::hosts::{host_of, node_id};
+use protocol::TopicPartition;
+use protocol::run_time::Time;
 use report::TracedBroker;
 use runtime::{Env, Observation, lock};
-use scenario::{FaultKind, Reach, ReachKind, Scenario, traced};
+use scenario::{Effective, FaultKind, Reach, ReachKind, Scenario, timers, traced};
 use tokio::sync::Notify;
 use traced_nodes::{Broker, Nodes};
 use world::World;
 
 use super::polling;
+use super::program_logs::LogReport;
 use super::replicas::Progress;
 use super::wire::Wire;
+use crate::programs::observed::Observed;
+use crate::watch::Watch;
 
 /// Removes from a plan what traced nodes cannot do or show, and describes the broker for the result.
 pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
@@ -76,6 +83,45 @@ impl TracedCluster {
             Observation::DiskReplaced => self.nodes.wipe(host),
             Observation::DiskFault { path, error: false, .. } => self.nodes.note_corruption(host, path),
             _ => {}
+        }
+    }
+
+    /// From now on, shows the checks of programs what the logs contain.
+    pub fn follow_logs(&self, world: &World, watch: &Arc<Mutex<Watch>>, scenario: &Scenario) {
+        let effective = Effective::of(scenario);
+        let min_isrs =
+            SortedMap::from_iter(scenario.topics.iter().map(|it| (it.name.value.clone(), effective.min_isr(it))));
+        let default_min_isr = timers::number(scenario, "min.insync.replicas") as u32;
+        let topics = lock(watch).topics();
+        let wire = Arc::clone(&self.wire);
+        world.on_event(Box::new(move |event| {
+            if let Observation::PartitionCommitted { partition, topic_id, replicas, .. } = &event.what {
+                let TopicPartition { topic, partition: index } = partition;
+                let min_isr =
+                    min_isrs.get(&**topic).unwrap_or(&default_min_isr).min(&(replicas.len() as u32)).to_owned();
+                let partition = TopicPartition::new(topics.checker_name(topic, *topic_id), *index);
+                lock(&wire).replicas.of_programs.add((*topic_id, *index), partition, min_isr);
+            }
+        }));
+
+        let cluster = self.clone();
+        let world = world.clone();
+        let watch = Arc::clone(watch);
+        self.nodes.follow_logs(Arc::new(move |host, partition, change| {
+            lock(&cluster.wire).observe_log_change(node_id(host), partition, change);
+            cluster.report_logs(world.now(), &mut lock(&watch).programs);
+        }));
+    }
+
+    /// Passes on what the logs have shown since the last call.
+    pub fn report_logs(&self, at: Time, programs: &mut Observed) {
+        let reports = std::mem::take(&mut lock(&self.wire).replicas.of_programs.reports);
+        for (node, report) in reports {
+            let host = host_of(node).into();
+            match report {
+                LogReport::Event(what) => programs.event(&Stamped { id: 0, at_ns: at.0, host, node, cause: 0, what }),
+                LogReport::Fact(what) => programs.observe_fact(&StampedFact::new(0, at.0, host, node, what)),
+            }
         }
     }
 

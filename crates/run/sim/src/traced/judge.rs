@@ -5,7 +5,7 @@ use cluster_checks::event::Stamped;
 use cluster_checks::placement::coordinator_partition;
 use collections::{SortedSet, StableSort};
 use history::{Rollback, Run};
-use history_checks::Findings;
+use history_checks::{Findings, Judgement};
 use load::record::{CheckedResponses, Recorder};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -32,16 +32,28 @@ pub(crate) struct BlackBoxRun<'a> {
     pub keeps_history: bool,
 }
 
+pub(crate) struct BlackBoxResults {
+    /// What was removed from the logs.
+    pub logs: Logs,
+    /// `None` unless the run keeps it.
+    pub history: Option<Run<'static>>,
+    /// The first check that is violated.
+    pub violated: Option<&'static str>,
+}
+
 impl TracedCluster {
-    /// Adds the checks to `found`. Returns what was removed from the logs, and the history if the run keeps it.
+    /// Adds the checks to `found`.
     pub fn judge(
         &self,
         run: &BlackBoxRun<'_>,
         end: &mut RunEnd,
         watch: &mut Watch,
         found: &mut RunFindings,
-    ) -> (Logs, Option<Run<'static>>) {
+    ) -> BlackBoxResults {
         let BlackBoxRun { scenario, played, recorder, is_read, keeps_history } = *run;
+        if let Some(records) = watch.programs.records.take() {
+            records.add_to(end);
+        }
         let rollbacks = self.find_rollbacks(scenario);
         let seen_logs = self.add_log_facts(end);
         add_rebalances(run, end, watch);
@@ -63,7 +75,12 @@ impl TracedCluster {
         black_box::add_checks(found, scenario, &findings, &watch.milestones);
 
         let logs = black_box::logs(&history, &seen_logs, &recorder.deleted_ns());
-        (logs, keeps_history.then(|| history.into_owned()))
+        let violated = findings.checks.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
+        BlackBoxResults {
+            logs,
+            history: keeps_history.then(|| history.into_owned()),
+            violated: violated.map(|it| it.slug),
+        }
     }
 
     /// What each group may have lost with the records of its partition of the offsets topic.

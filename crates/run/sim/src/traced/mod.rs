@@ -6,9 +6,12 @@
 mod cluster;
 mod judge;
 mod metadata_log;
+mod pacing;
 mod polling;
+mod program_logs;
 mod replicas;
 mod wire;
 
 pub(crate) use cluster::{TracedCluster, fit_plan};
-pub(crate) use judge::BlackBoxRun;
+pub(crate) use judge::{BlackBoxResults, BlackBoxRun};
+pub(crate) use pacing::{FORMATION_TIME, pace_with_programs};

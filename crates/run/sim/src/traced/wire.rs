@@ -3,13 +3,17 @@
 use collections::SortedMap;
 use history::hosts::node_id;
 use protocol::batch::Batches;
-use protocol::messages::{FetchRequest, FetchResponse, ProduceRequest, ProduceResponse, VoteRequest, VoteResponse};
+use protocol::messages::{
+    FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse, ProduceRequest, ProduceResponse, VoteRequest,
+    VoteResponse,
+};
 use protocol::run_time::Time;
-use protocol::{ApiKey, BrokerEpoch, LeaderEpoch, NodeId, Offset, Str, Uuid};
+use protocol::{ApiKey, BrokerEpoch, LeaderEpoch, NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::observation::QuorumRole;
 use runtime::{Fact, Observation, WireMessage};
 use scenario::node::CONTROLLER_PORT;
 use scenario::{Scenario, setup};
+use traced_nodes::LogChange;
 
 use super::metadata_log::{Gap, MetadataLog};
 use super::replicas::{PartitionId, Replicas};
@@ -75,9 +79,19 @@ impl Wire {
             (ApiKey::Fetch, Some(request)) => self.observe_fetch(request, message, fact.at),
             (ApiKey::Fetch, None) if !is_of_quorum => self.observe_fetch_request(message),
             (ApiKey::Produce, Some(request)) => self.observe_produce(request, message, fact.at),
+            (ApiKey::ListOffsets, Some(request)) => self.observe_latest_offsets(request, message, fact.at),
             (ApiKey::Vote, request) => self.observe_vote(request.as_deref(), message),
             _ => None,
         }
+    }
+
+    pub fn observe_log_change(&mut self, node: NodeId, partition: &TopicPartition, change: LogChange) -> Option<()> {
+        let id = self.id_of(&partition.topic, Uuid::ZERO, partition.partition)?;
+        match change {
+            LogChange::Appended(batch) => self.replicas.of_programs.append(id, node, batch),
+            _ => self.replicas.of_programs.clean(id, node),
+        }
+        Some(())
     }
 
     /// Reports a committed change of the metadata.
@@ -195,7 +209,7 @@ impl Wire {
                 }
             }
         }
-        if follower.is_none() || answers.error_code != 0 {
+        if answers.error_code != 0 {
             return None;
         }
 
@@ -205,7 +219,30 @@ impl Wire {
                 if let Some(id) = self.id_of(&topic.topic, topic.topic_id, asked.partition)
                     && !refused.contains(&id)
                 {
-                    self.replicas.confirm(id, follower, Offset(asked.fetch_offset), now);
+                    // A consumer may also fetch from a follower.
+                    if self.replicas.is_leader(id, server) {
+                        self.replicas.of_programs.serve(id, server, LeaderEpoch(asked.current_leader_epoch));
+                    }
+                    if !follower.is_none() {
+                        self.replicas.confirm(id, follower, Offset(asked.fetch_offset), now);
+                    }
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// Nothing else shows the high watermark if the followers are down and the producers use acks=1.
+    fn observe_latest_offsets(&mut self, request: &WireMessage, response: &WireMessage, now: Time) -> Option<()> {
+        const LATEST: i64 = -1;
+
+        let asked = request.decode::<ListOffsetsRequest>().filter(|it| NodeId(it.replica_id) == NodeId::NONE)?;
+        for topic in &response.decode::<ListOffsetsResponse>()?.topics {
+            let asked = &asked.topics.iter().find(|it| it.name == topic.name)?.partitions;
+            for answer in topic.partitions.iter().filter(|answer| answer.error_code == 0) {
+                if asked.iter().any(|it| it.partition_index == answer.partition_index && it.timestamp == LATEST) {
+                    let id = self.id_of(&topic.name, Uuid::ZERO, answer.partition_index)?;
+                    self.replicas.commit(id, node_id(&response.route.from), Offset(answer.offset), now);
                 }
             }
         }

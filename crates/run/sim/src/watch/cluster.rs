@@ -191,7 +191,7 @@ impl Roles for ClusterState {
     }
 
     fn coordinator(&self, group: &str) -> Option<NodeId> {
-        if self.places_groups_by_hash {
+        if self.places_groups_by_hash && !self.transactions.contains_key(group) {
             let count = self.partitions.keys().filter(|partition| partition.topic == OFFSETS_TOPIC).count();
             return self.leader(&TopicPartition::new(OFFSETS_TOPIC, coordinator_partition(group, count as i32)?));
         }

@@ -12,6 +12,8 @@ use crate::linux::system::{Interest, Interruption};
 /// The kernel rejects larger lists too, unless its limit on open files was raised this far.
 const MAX_DESCRIPTORS: usize = 1 << 20;
 
+const MAX_SLACK: Duration = Duration::from_millis(100);
+
 /// What a call waits for.
 struct Request {
     descriptors: Vec<(i32, PollFlags)>,
@@ -90,6 +92,12 @@ fn from_milliseconds(timeout: i32) -> Option<Duration> {
     u64::try_from(timeout).ok().map(Duration::from_millis)
 }
 
+/// Linux ends these waits up to a thousandth later. Kafka relies on that: it waits for exactly its request timeout, and
+/// then for as long again unless more than that has passed.
+fn with_slack(timeout: Duration) -> Duration {
+    timeout.saturating_add((timeout / 1000).min(MAX_SLACK))
+}
+
 fn count(descriptors: i32) -> io::Result<usize> {
     let count = usize::try_from(descriptors).ok().filter(|count| *count <= MAX_DESCRIPTORS);
     count.ok_or(io::Error::from_raw_os_error(libc::EINVAL))
@@ -120,7 +128,7 @@ fn wait(
         return Ok(Action::Pass);
     }
 
-    let deadline = call.deadline_after(request.timeout);
+    let deadline = call.deadline_after(request.timeout.map(with_slack));
     if deadline > call.now() {
         return Ok(Action::poll(interests, deadline, request.interruption));
     }
