@@ -24,6 +24,8 @@ SETTLE_SECONDS = 80
 RECOVERY_SECONDS = 20
 # Even a brief fault can stall a group for a whole session of a member.
 MIN_OBSERVED_SECONDS = 55
+# The range of `startup` in examples/brokers/apache-kafka.toml.
+KAFKA_STARTUP_SECONDS = (1, 3)
 # The topics, with their records per second and partition. With equal rates, all producers would send in lockstep.
 RATES = {"orders": 2.0, "clicks": 1.9, "audit": 1.7}
 
@@ -120,7 +122,7 @@ def generate(seed: int) -> Plan:
 
     config: Properties = {"min.insync.replicas": source.choice([1, 2])}
     if source.random() < 0.2:
-        config["broker.session.timeout.ms"] = source.choice([6000, 15_000])
+        config["broker.session.timeout.ms"] = source.choice([6000, 12_000])
     if source.random() < 0.2:
         config["replica.lag.time.max.ms"] = source.choice([5000, 10_000])
     latency_us = source.choice([200, 1000, 5000])
@@ -141,7 +143,8 @@ def generate(seed: int) -> Plan:
         if source.random() < 0.25:
             topic.config["flush.messages"] = 1
 
-    request_timeout_ms = source.choice([30_000, 30_000, 30_000, 8000])
+    # A timeout near the broker session would race with the failover, and the seed would decide the outage.
+    request_timeout_ms = source.choice([30_000, 30_000, 30_000, 20_000])
     producers = {name: generate_producer(source, request_timeout_ms) for name in topics}
     group = generate_group(source, source.choice(list(topics)), request_timeout_ms, has_kip_848=True)
     group = replace(group, members=min(group.members, len(topics[group.topic].assignment)))
@@ -178,8 +181,14 @@ def fault_table(fault: Fault, startup_seconds: float) -> Properties:
     return {"at": f"faults + {fault.start}s", fault.kind: fault.target(), end_key: f"{seconds:.2f}s"}
 
 
-def format_scenario(plan: Plan, startup_seconds: float) -> str:
-    """Nodes restart `startup_seconds` later than the plan says."""
+def format_scenario(plan: Plan, seed: int, *, is_for_model: bool) -> str:
+    """The scenario for the run with this seed."""
+    source = random.Random(seed)
+    # Otherwise the faults of all seeds would begin at about the same point between two heartbeats.
+    idle_seconds = source.uniform(0.1, 4)
+    # Wavetank's nodes start at once, so they restart later.
+    startup_seconds = source.uniform(*KAFKA_STARTUP_SECONDS) if is_for_model else 0
+
     tables: dict[str, Properties] = {}
     tables["cluster"] = {
         "brokers": plan.brokers,
@@ -206,9 +215,11 @@ def format_scenario(plan: Plan, startup_seconds: float) -> str:
         "config": plan.group.config,
     }
 
+    loads = [name.removeprefix("load.") for name in tables if name.startswith("load.")]
     tables["timeline"] = {
         "phases": [
-            {"name": "warmup", "for": "6s", "measure": False},
+            {"name": "idle", "for": f"{idle_seconds:.2f}s", "measure": False, "pause": loads},
+            {"name": "warmup", "for": "6s", "measure": False, "resume": loads},
             {"name": "steady", "for": "10s"},
             {"name": "faults", "for": f"{max(plan.fault_seconds + RECOVERY_SECONDS, MIN_OBSERVED_SECONDS)}s"},
         ],

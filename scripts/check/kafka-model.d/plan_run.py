@@ -13,6 +13,9 @@ from outcome import measure
 from untidy import host_name
 
 HISTORY_FILE = "history.jsonl"
+EXIT_VIOLATION = 1
+# The checks that a record violates if it is written twice.
+DUPLICATE_CHECKS = {"no-duplicate", "producer-order"}
 
 
 class RunError(Exception):
@@ -28,6 +31,17 @@ class Run:
     """Latencies are in milliseconds, and other times in seconds."""
     guards: dict[str, str]
     """The risk of each guard that the run reports."""
+    has_duplicates: bool
+    """Whether the run has failed because an idempotent producer's records were written twice."""
+
+
+def read_result(folder: Path) -> Any:
+    return json.loads((folder / "latest/result.json").read_text())
+
+
+def fails_only_for_duplicates(result: dict[str, Any]) -> bool:
+    violated = {check["slug"] for check in result["checks"] if check["outcome"] == "violated"}
+    return "no-duplicate" in violated and violated <= DUPLICATE_CHECKS and not result["crashes"]
 
 
 def find_active_controller(timeline: dict[str, Any], at_ns: int) -> str:
@@ -38,16 +52,20 @@ def find_active_controller(timeline: dict[str, Any], at_ns: int) -> str:
 
 
 def read_run(plan: Plan, folder: Path) -> Run:
-    result = json.loads((folder / "latest/result.json").read_text())
+    result = read_result(folder)
     timeline = json.loads((folder / "latest/timeline.json").read_text())
     faults = csv.DictReader((folder / "latest/faults.csv").read_text().splitlines())
     events = map(json.loads, (folder / HISTORY_FILE).read_text().splitlines())
-    if "lost" not in result["metrics"]:
+
+    # A failed run omits `lost 0`.
+    has_duplicates = fails_only_for_duplicates(result)
+    if "lost" not in result["metrics"] and not has_duplicates:
         raise RunError(f"the run in {folder} has not counted the lost records")
+    lost = result["metrics"].get("lost", {"value": 0})["value"]
 
     phase = next(window for window in result["windows"] if window["name"] == "faults")
     outcome = measure(events, phase["start_ns"], plan.fault_seconds, (phase["end_ns"] - phase["start_ns"]) / 1e9)
-    metrics = {"lost": result["metrics"]["lost"]["value"], "outage": outcome.outage, "failover": outcome.failover}
+    metrics = {"lost": lost, "outage": outcome.outage, "failover": outcome.failover}
     metrics["stall"] = max(float(fault["no_progress_s"]) for fault in faults)
     for row in result["measured"]["phases"]:
         if row["phase"] == "steady":
@@ -60,14 +78,15 @@ def read_run(plan: Plan, folder: Path) -> Run:
         controllers.append(controller if controller in faulty else None)
 
     guards = {risk["guard"]: risk["risk"] for risk in result.get("kafka_risks", [])}
-    return Run(controllers, tuple(outcome.stopped), metrics, guards)
+    return Run(controllers, tuple(outcome.stopped), metrics, guards, has_duplicates)
 
 
-def run_plan(plan: Plan, command: list[str], folder: Path) -> Run:
-    """Takes the command line of `simctl run`. Any verdict other than PASS is an error."""
+def run_plan(plan: Plan, command: list[str], folder: Path, *, may_duplicate: bool = False) -> Run:
+    """Takes the command line of `simctl run`. The run must pass, or with `may_duplicate` fail only for duplicates."""
     folder.mkdir(parents=True, exist_ok=True)
     options = ["--quiet", f"--out={folder}", f"--history={folder / HISTORY_FILE}"]
     ran = subprocess.run([*command, *options], capture_output=True, text=True, check=False)
-    if ran.returncode != 0:
+    is_tolerated = may_duplicate and ran.returncode == EXIT_VIOLATION and fails_only_for_duplicates(read_result(folder))
+    if ran.returncode != 0 and not is_tolerated:
         raise RunError(f"exit code {ran.returncode} of {shlex.join(command)}\n{ran.stdout}{ran.stderr}")
     return read_run(plan, folder)
