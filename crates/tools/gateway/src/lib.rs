@@ -60,6 +60,7 @@ const SILENCE: Duration = Duration::from_secs(5);
 
 /// A request to report an instance that does not connect.
 struct SilenceWatch {
+    has_just_started: bool,
     host: String,
     due: Time,
     last_lines: Sender<Vec<String>>,
@@ -162,11 +163,17 @@ impl Gateway {
     /// The receiver gets the last output lines of this instance if nothing connects soon after its first start.
     pub fn watch_silence(&mut self, host: String) -> Receiver<Vec<String>> {
         let (last_lines, receiver) = channel();
-        self.silence = Some(SilenceWatch { host, due: Time::NEVER, last_lines });
+        self.silence = Some(SilenceWatch { host, has_just_started: false, due: Time::NEVER, last_lines });
         receiver
     }
 
     fn report_silence(&mut self) {
+        // The clock has its origin only after the first start.
+        if let Some(watch) = &mut self.silence
+            && std::mem::take(&mut watch.has_just_started)
+        {
+            watch.due = self.looked + SILENCE;
+        }
         if let Some(watch) = self.silence.take_if(|watch| watch.due <= self.looked)
             && self.last_connection == 0
             && let Some(process) = self.processes.iter().find(|process| process.is(&watch.host, 1))
@@ -437,11 +444,10 @@ impl Gateway {
 
     fn start(&mut self, host: String, start: u32) {
         let Some(launch) = self.launches.get(&host) else { return };
-        let now = self.clock();
         if let Some(watch) = &mut self.silence
             && watch.host == host
         {
-            watch.due = now + SILENCE;
+            watch.has_just_started = true;
         }
 
         let bootstrap = self.bootstrap(&host);

@@ -221,6 +221,9 @@ fn document(
     if verdict == Verdict::Pass {
         document.add(Block::finding(Priority::Answer, "checked", &checked_items(calm)));
     }
+    if let Some(broker) = calm.scenario.traced_broker() {
+        document.add(Block::finding(Priority::Decisive, "broker", &format!("{broker}, checked from outside")));
+    }
     document.add(Block::finding(Priority::Decisive, "clock", &clocks(calm, queue)));
     for note in notes(calm, queue) {
         let prevents_pass = calm.missing_effect.as_ref() == Some(&note);

@@ -57,7 +57,9 @@ impl TracedCluster {
         let rollbacks = self.find_rollbacks(scenario);
         let seen_logs = self.add_log_facts(end);
         add_rebalances(run, end, watch);
-        for Warning { at, host, text, .. } in self.nodes.take_warnings() {
+        // Nodes warn of each other while they start.
+        let origin = Time(played.windows[0].end_ns);
+        for Warning { at, host, text, .. } in self.nodes.take_warnings().into_iter().filter(|it| it.at >= origin) {
             watch.add_milestone(at, &host, Observation::Note { what: text });
         }
         number_milestones(&mut watch.milestones);

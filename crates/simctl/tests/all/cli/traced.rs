@@ -148,7 +148,29 @@ fn a_broker_file_is_found_beside_its_scenario_and_gets_the_thread_pools() {
 
     workdir.write("sub/mine.toml", r#"start = 'grep threads "$WAVETANK_PROPERTIES_FILE"'"#);
     workdir.run("run sub/t.toml --seed 1", 6, "num.io.threads=9");
-    workdir.run("test --broker sub/mine.toml -- true", 2, "a program cannot run with another broker");
+}
+
+#[test]
+fn a_program_is_checked_by_what_the_nodes_write() {
+    let scenario = r#"schema = 2
+name = "t"
+about = "A program beside a traced node."
+cluster = { brokers = 1, controllers = 1, timers = "fast" }
+topics.orders = { partitions = 1, replicas = 1 }
+program.app = {}
+timeline.phases = [{ name = "work", for = "3s" }]
+expect.safety = "all"
+"#;
+    let workdir = prepare(scenario, ":");
+    workdir.write("client.py", include_str!("programs/client.py"));
+    let test = "test t.toml --broker broker.toml -- python3 client.py write";
+    workdir.run(test, 0, "simulated and repeatable");
+    workdir.run(&test.replace("t.toml", "t.toml --clock wall"), 2, "only in simulated time");
+
+    let lost = r#"timeline.faults = [{ at = "0s", lost_message = "Produce answers b1 -> app-1" }]"#;
+    workdir.write("t.toml", &format!("{scenario}{lost}"));
+    workdir.run(test, 1, "retry-duplicate");
+    workdir.run("replay results/runs/latest", 1, "retry-duplicate");
 }
 
 #[test]
