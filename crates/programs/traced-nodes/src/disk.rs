@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex};
 use collections::SortedMap;
 use protocol::Bytes;
 use runtime::{Disk, DiskOp, DiskOutput, Env, OpenFile, OpenMode, lock};
+use tokio::sync::RwLock;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tracer::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket, read_used_part};
 
@@ -39,13 +40,23 @@ pub(crate) struct Mirror {
     disk: Disk,
     folder: DiskFolder,
     open_files: SortedMap<String, OpenFile>,
+    /// The disk finds a directory by its path at the end of an fsync, so the path must stay until then.
+    directories: Arc<RwLock<()>>,
     reply: Reply,
     on_write: OnWrite,
 }
 
 impl Mirror {
     pub fn new(env: &Env, folder: DiskFolder, reply: Reply, on_write: OnWrite) -> Self {
-        Self { env: env.clone(), disk: env.disk(DATA_FOLDER), folder, open_files: SortedMap::new(), reply, on_write }
+        Self {
+            env: env.clone(),
+            disk: env.disk(DATA_FOLDER),
+            folder,
+            open_files: SortedMap::new(),
+            directories: Arc::default(),
+            reply,
+            on_write,
+        }
     }
 
     pub async fn serve(mut self, mut requests: UnboundedReceiver<DiskRequest>) {
@@ -67,6 +78,19 @@ impl Mirror {
     async fn begin(&mut self, ticket: DiskTicket, operation: DiskOperation) -> io::Result<Option<DiskAnswer>> {
         let mut steps = Vec::new();
         let mut written = None;
+        let mut directories = None;
+        match &operation {
+            DiskOperation::SyncDirectory(_) | DiskOperation::SyncAll => {
+                directories = Some(Arc::clone(&self.directories).read_owned().await);
+            }
+            DiskOperation::RemoveDirectory(path) | DiskOperation::Rename { from: path, .. }
+                if self.folder.path.join(path).is_dir() =>
+            {
+                drop(self.directories.write().await);
+            }
+            _ => {}
+        }
+
         match operation {
             DiskOperation::CreateFile(path) => {
                 let file = self.disk.open(&path, OpenMode::Create).await?;
@@ -109,6 +133,7 @@ impl Mirror {
         let on_write = Arc::clone(&self.on_write);
         self.env.spawn_detached("disk", async move {
             let answer = run_steps(&disk, steps).await.or_else(answer_of);
+            drop(directories);
             if let (Ok(DiskAnswer::Done), Some((path, bytes))) = (&answer, written) {
                 on_write(&path, bytes);
             }

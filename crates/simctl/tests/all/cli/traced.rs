@@ -117,6 +117,25 @@ else:
 }
 
 #[test]
+fn a_directory_can_be_renamed_during_its_fsync() {
+    let script = r#"
+import os, tempfile, threading, time
+old = tempfile.mkdtemp(dir=os.environ["WAVETANK_DATA"])
+threading.Thread(target=os.fsync, args=[os.open(old, os.O_RDONLY)]).start()
+time.sleep(0.001)
+os.rename(old, old + ".new")
+os.rmdir(old + ".new")
+print("renamed")
+"#;
+    let slow = "}, { at = 'work', slow_disk = 'b2', fsync = '20ms', for = '7s' }]\n# ";
+    let scenario = SCENARIO.replace("leader(orders/0)\", restart", "b2\", restart").replace("}]\nexpect.reach", slow);
+    let workdir = prepare(&scenario, "python3 files.py");
+    workdir.write("files.py", script);
+    workdir.run(RUN, 0, "PASS");
+    assert_eq!(workdir.read("results/runs/latest/nodes.log").matches("b2 renamed").count(), 2);
+}
+
+#[test]
 fn a_power_loss_keeps_what_format_has_written() {
     let scenario = SCENARIO.replace("kill = \"leader(orders/0)\"", "power_off = 'b2', lose = 'unsynced'");
     let workdir = prepare(&scenario.replace("expect.reach", "# "), r#"cat "$WAVETANK_DATA/bootstrap""#);
