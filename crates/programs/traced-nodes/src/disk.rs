@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use collections::SortedMap;
+use collections::{SortedMap, SortedSet};
 use protocol::Bytes;
 use runtime::{Disk, DiskOp, DiskOutput, Env, OpenFile, OpenMode, lock};
 use tokio::sync::RwLock;
@@ -40,6 +40,8 @@ pub(crate) struct Mirror {
     disk: Disk,
     folder: DiskFolder,
     open_files: SortedMap<String, OpenFile>,
+    /// Those whose names this process has synchronized.
+    durable_directories: SortedSet<String>,
     /// The disk finds a directory by its path at the end of an fsync, so the path must stay until then.
     directories: Arc<RwLock<()>>,
     reply: Reply,
@@ -53,6 +55,7 @@ impl Mirror {
             disk: env.disk(DATA_FOLDER),
             folder,
             open_files: SortedMap::new(),
+            durable_directories: SortedSet::new(),
             directories: Arc::default(),
             reply,
             on_write,
@@ -87,6 +90,7 @@ impl Mirror {
                 if self.folder.path.join(path).is_dir() =>
             {
                 drop(self.directories.write().await);
+                self.durable_directories.retain(|durable| !Path::new(durable).starts_with(path));
             }
             _ => {}
         }
@@ -121,7 +125,7 @@ impl Mirror {
                 steps.push(DiskOp::SetLen { file: self.open(&path).await?, len: length });
             }
             DiskOperation::SyncFile(path) => steps.push(self.prepare_sync(&path).await?),
-            DiskOperation::SyncDirectory(path) => steps.push(DiskOp::SyncDir { path }),
+            DiskOperation::SyncDirectory(path) => steps = self.prepare_sync_of_directory(&path),
             DiskOperation::SyncAll => steps = self.prepare_sync_of_all().await?,
         }
         if steps.is_empty() {
@@ -153,6 +157,17 @@ impl Mirror {
             }
         }
         Ok(DiskOp::Sync { file })
+    }
+
+    /// POSIX would let a power loss take a new directory whose parent was not synchronized, and Kafka does not do that.
+    /// But the fsync of a directory makes its name durable on ext4, XFS and Btrfs.
+    fn prepare_sync_of_directory(&mut self, mut path: &str) -> Vec<DiskOp> {
+        let mut syncs = vec![DiskOp::SyncDir { path: path.to_owned() }];
+        while !path.is_empty() && self.durable_directories.insert(path.to_owned()) {
+            path = path.rsplit_once('/').map_or("", |(parent, _)| parent);
+            syncs.push(DiskOp::SyncDir { path: path.to_owned() });
+        }
+        syncs
     }
 
     async fn prepare_sync_of_all(&mut self) -> io::Result<Vec<DiskOp>> {

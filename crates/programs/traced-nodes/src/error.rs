@@ -24,12 +24,12 @@ pub enum TracedError {
     OldJava { kafka: String, java: String },
     #[error(
         "found no Apache Kafka in {}\n  \
-         Unpack a release from 3.9 on, and name the folder that has `libs` in KAFKA_HOME or in --broker. In a clone of \
+         Unpack a release from 3.2 on, and name the folder that has `libs` in KAFKA_HOME or in --broker. In a clone of \
          Wavetank, `scripts/tools/apache-kafka install` fetches one.",
         libs.display()
     )]
     NoKafka { libs: PathBuf },
-    #[error("`apache-kafka` needs release 3.9 or later, but this is {0}\n  Older ones need a broker file.")]
+    #[error("`apache-kafka` needs release 3.2 or later, but this is {0}\n  Older ones need a broker file.")]
     OldKafka(String),
     #[error("failed to warm up a JVM for Kafka: {0}")]
     WarmUp(io::Error),

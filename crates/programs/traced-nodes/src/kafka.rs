@@ -75,6 +75,6 @@ mod tests {
             std::fs::write(libs.path().join(name), "").unwrap();
         }
         assert_eq!(find_version(libs.path()).unwrap(), "3.10.0");
-        assert!(numbers_of("3.10.0")[..] > OLDEST_RELEASE[..] && numbers_of("3.8.1")[..] < OLDEST_RELEASE[..]);
+        assert!(numbers_of("3.10.0")[..] > OLDEST_RELEASE[..] && numbers_of("3.1.2")[..] < OLDEST_RELEASE[..]);
     }
 }

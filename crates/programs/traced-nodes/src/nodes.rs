@@ -27,7 +27,12 @@ use crate::relay::Relays;
 pub(crate) enum ProcessEvent {
     Socket(SocketRequest),
     Disk(DiskRequest),
-    Exited(ExitStatus),
+    Exited(Exit),
+}
+
+pub(crate) struct Exit {
+    pub status: ExitStatus,
+    pub last_error: Option<String>,
 }
 
 /// What the world asks of the runner.
@@ -200,8 +205,12 @@ impl Nodes {
         self.command(Command::Start { host: host.to_owned(), events: sender });
         let _kill = KillOnDrop { nodes: self.clone(), host: host.to_owned() };
         match select(pin!(self.serve(host, env, events)), pin!(stop.notified())).await {
-            Either::Left((status, _)) => {
-                let why = status.map_or("it could not be run".to_owned(), |status| format!("it ended with {status}"));
+            Either::Left((exit, _)) => {
+                let why = match exit {
+                    Some(Exit { status, last_error: Some(error) }) => format!("it ended with {status}, after {error}"),
+                    Some(Exit { status, .. }) => format!("it ended with {status}"),
+                    None => "it could not be run".to_owned(),
+                };
                 env.observe(Observation::Fatal { why });
                 Life::Failed
             }
@@ -214,7 +223,7 @@ impl Nodes {
     }
 
     /// Serves the sockets and the disk of a process, until it has ended.
-    async fn serve(&self, host: &str, env: &Env, mut events: UnboundedReceiver<ProcessEvent>) -> Option<ExitStatus> {
+    async fn serve(&self, host: &str, env: &Env, mut events: UnboundedReceiver<ProcessEvent>) -> Option<Exit> {
         let (disk, requests) = unbounded_channel();
         if let Some(folder) = self.disks.get(host) {
             let nodes = self.clone();
@@ -228,7 +237,7 @@ impl Nodes {
         loop {
             let relays = Arc::clone(&self.relays);
             match events.recv().await? {
-                ProcessEvent::Exited(status) => return Some(status),
+                ProcessEvent::Exited(exit) => return Some(exit),
                 ProcessEvent::Socket(SocketRequest::Listen(listener)) => {
                     env.spawn_detached("listen", relays.listen(env.clone(), listener));
                 }

@@ -8,7 +8,8 @@ use collections::SortedMap;
 use protocol::run_time::Time;
 
 /// A line with one of these words in its first bytes is a warning.
-const LEVELS: [&str; 3] = ["WARN", "ERROR", "FATAL"];
+const LEVELS: [&str; 3] = [WARNING, "ERROR", "FATAL"];
+const WARNING: &str = "WARN";
 const LEVEL_WITHIN_BYTES: usize = 120;
 const MAX_LINE_BYTES: usize = 4096;
 const MAX_WARNING_CHARS: usize = 240;
@@ -43,6 +44,8 @@ pub(crate) struct Output {
     bytes: usize,
     /// When each host last printed each warning, without its digits.
     reported: SortedMap<(String, String), Time>,
+    /// By host.
+    last_errors: SortedMap<String, String>,
     pub warnings: Vec<Warning>,
 }
 
@@ -63,17 +66,24 @@ impl Output {
     fn add_line(&mut self, line: Line) {
         let level = LEVELS.iter().filter_map(|level| line.text.find(level)).min();
         if let Some(start @ ..LEVEL_WITHIN_BYTES) = level {
-            let text: String = line.text[start..].chars().take(MAX_WARNING_CHARS).collect();
+            let text = shorten(&line.text[start..]);
+            if !text.starts_with(WARNING) {
+                self.last_errors.insert(line.host.clone(), text.clone());
+            }
             let kind = (line.host.clone(), text.replace(|letter: char| letter.is_ascii_digit(), ""));
             if self.reported.get(&kind).is_none_or(|last| line.at >= *last + REPEAT_INTERVAL) {
                 self.reported.insert(kind, line.at);
                 self.warnings.push(Warning { at: line.at, host: line.host.clone(), text });
             }
-        } else if self.continues_warning(&line)
-            && let Some(warning) = self.warnings.last_mut()
+        } else if let Some(previous) = self.lines.back()
+            && (&previous.host, previous.at) == (&line.host, line.at)
+            && !line.text.starts_with(' ')
         {
             // Java prints the exception after the message, and that often has the only reason.
-            warning.text = format!("{}: {}", warning.text, line.text).chars().take(MAX_WARNING_CHARS).collect();
+            let texts = [self.warnings.last_mut().map(|it| &mut it.text), self.last_errors.get_mut(&line.host)];
+            for text in texts.into_iter().flatten().filter(|text| previous.text.ends_with(text.as_str())) {
+                *text = shorten(&format!("{text}: {}", line.text));
+            }
         }
 
         self.bytes += line.text.len();
@@ -85,13 +95,6 @@ impl Output {
         }
     }
 
-    /// Whether this line was printed together with the last warning, and is no frame of a stack trace.
-    fn continues_warning(&self, line: &Line) -> bool {
-        let Some((previous, warning)) = self.lines.back().zip(self.warnings.last()) else { return false };
-        let is_same_output = (&previous.host, previous.at) == (&line.host, line.at);
-        is_same_output && previous.text.ends_with(&warning.text) && !line.text.starts_with(' ')
-    }
-
     /// The lines of all nodes in the order of their times.
     pub fn log(&self) -> String {
         let mut log = String::new();
@@ -101,12 +104,24 @@ impl Output {
         log
     }
 
+    /// The last error that a host has printed since the last call.
+    pub fn take_last_error(&mut self, host: &str) -> Option<String> {
+        self.last_errors.remove(host)
+    }
+
     /// The last lines of a host, without the frames of stack traces.
     pub fn last_lines(&self, host: &str) -> String {
         let own = self.lines.iter().rev().filter(|line| line.host == host && !line.text.starts_with(" at "));
         let mut lines = Vec::from_iter(own.take(LAST_LINES).map(|line| format!("  {host}: {}", line.text)));
         lines.reverse();
         lines.join("\n")
+    }
+}
+
+fn shorten(text: &str) -> String {
+    match text.char_indices().nth(MAX_WARNING_CHARS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
     }
 }
 
@@ -133,6 +148,8 @@ mod tests {
     fn an_error_includes_its_exception() {
         let mut output = Output::default();
         output.add(Time::ZERO, "b1", b"ERROR Exiting\nIllegalState: level 30\n\tat Main.run\nother\n");
+        output.add(Time::ZERO, "b1", b"WARN later\n");
         assert_eq!(output.warnings[0].text, "ERROR Exiting: IllegalState: level 30");
+        assert_eq!(output.take_last_error("b1"), Some(output.warnings[0].text.clone()));
     }
 }

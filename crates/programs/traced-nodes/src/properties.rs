@@ -15,6 +15,13 @@ fn all_configs(plan: &mut Scenario) -> impl Iterator<Item = &mut BTreeMap<String
 
 /// Scenarios use tiny segments to make logs roll often. Kafka refuses to start with them.
 pub(crate) fn raise_segment_sizes(plan: &mut Scenario) -> Option<String> {
+    for topic in &mut plan.topics {
+        // Only Kafka 4.1 and later know this name.
+        if let Some(bytes) = topic.config.remove("internal.segment.bytes") {
+            topic.config.insert("segment.bytes".to_owned(), bytes);
+        }
+    }
+
     let mut raised = SortedSet::new();
     for (name, value) in all_configs(plan).flatten().filter(|(name, _)| name.ends_with("segment.bytes")) {
         let least = if name.starts_with("metadata.") { MIN_METADATA_SEGMENT_BYTES } else { MIN_SEGMENT_BYTES };
@@ -47,7 +54,7 @@ mod tests {
             plan.cluster.config.insert(name.to_owned(), value.to_owned());
         }
         plan.cluster.config.insert("wavetank.shards".to_owned(), "2".to_owned());
-        plan.topics[0].config.insert("segment.bytes".to_owned(), "2048".to_owned());
+        plan.topics[0].config.insert("internal.segment.bytes".to_owned(), "2048".to_owned());
         let note = raise_segment_sizes(&mut plan).unwrap();
         assert!(note.ends_with(": metadata.log.segment.bytes=8388608, segment.bytes=1048576"), "{note}");
         assert_eq!(plan.topics[0].config["segment.bytes"], "1048576");

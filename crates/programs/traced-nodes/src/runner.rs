@@ -22,7 +22,7 @@ use crate::broker_file::{DATA_FOLDER, wipe};
 use crate::disk::DiskFolder;
 use crate::error::TracedError;
 use crate::launch::{Launch, RunFolder};
-use crate::nodes::{Command, Nodes, ProcessEvent};
+use crate::nodes::{Command, Exit, Nodes, ProcessEvent};
 use crate::output::Output;
 use crate::relay::Relays;
 use crate::restore::{copy_corruption, restore_files};
@@ -217,6 +217,8 @@ impl<'a> Runner<'a> {
             machine.disk = Some(folder.path.clone());
         }
 
+        // It belongs to an earlier process.
+        self.output.take_last_error(&host);
         let (output, writer) = io::pipe()?;
         rustix::io::ioctl_fionbio(&output, true)?;
         let (job, _) = self.tracer.spawn_on(machine, command.stdout(writer.try_clone()?).stderr(writer))?;
@@ -268,7 +270,9 @@ impl<'a> Runner<'a> {
             }
             if let Some(exit) = exits.iter().find(|exit| exit.job == process.job) {
                 self.first_failed.get_or_insert_with(|| host.clone());
-                self.pending.events.push((process.events.clone(), ProcessEvent::Exited(exit.status)));
+                let exited =
+                    ProcessEvent::Exited(Exit { status: exit.status, last_error: self.output.take_last_error(host) });
+                self.pending.events.push((process.events.clone(), exited));
             }
         }
 

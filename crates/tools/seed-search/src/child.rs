@@ -79,7 +79,7 @@ pub struct ChildOutcome {
     pub code: u8,
     /// The line that it printed.
     pub line: Option<RunSummary>,
-    /// The last other line that it printed, or the way in which it ended.
+    /// The last error or other line that it printed, or the way in which it ended.
     pub last_line: String,
     /// Whether it was killed because it took too long.
     pub hung: bool,
@@ -249,7 +249,9 @@ impl ChildRun {
 
         let printed = String::from_utf8_lossy(&bytes);
         let line = RunSummary::parse(&printed);
-        let last = printed.lines().rev().find(|line| !line.trim().is_empty() && !line.starts_with('{'));
+        let mut others = printed.lines().rev().filter(|line| !line.trim().is_empty() && !line.starts_with('{'));
+        // An error may go on with advice or with the output of a node.
+        let last = others.clone().find(|line| line.starts_with("error: ")).or_else(|| others.next());
         Ok(ChildOutcome {
             code: code(status),
             last_line: last.map_or_else(|| how_it_ended(status), str::to_owned),

@@ -5,6 +5,7 @@ use collections::StableSort;
 use history_checks::premise;
 use history_checks::rule::name_in_check;
 use history_checks::{Finding, Judgement, LATER_RULE_LABEL, RULE_LABEL, StoryLine, Violation};
+use runtime::Observation;
 
 use crate::result::rows::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
 
@@ -64,6 +65,7 @@ pub fn is_wanted(wanted: &[String], slug: &str) -> bool {
 
 /// Milestones are added to a failure timeline until it has this many lines.
 const TIMELINE_LINES: usize = 8;
+const MAX_NOTES: usize = 3;
 
 /// Merges the events that the check names with the milestones that are nearest in time to the violation. Milestones of
 /// other partitions are left out.
@@ -82,6 +84,13 @@ fn build_timeline(violation: &Violation, milestones: &[Stamped]) -> Vec<StoryRow
             .collect();
         nearest.stable_sort_by_key(|event| (event.at_ns.abs_diff(violation_ns), event.id));
         let free_lines = TIMELINE_LINES.saturating_sub(lines.len());
+        // The warnings of a traced node come in bursts, which would hide the faults and elections.
+        let mut notes = 0;
+        nearest.retain(|event| {
+            let is_note = matches!(event.what, Observation::Note { .. });
+            notes += usize::from(is_note);
+            !is_note || notes <= MAX_NOTES
+        });
         lines.extend(nearest.into_iter().take(free_lines).map(StoryLine::of));
     }
     lines.stable_sort_by_key(|line| (line.at_ns, line.id));

@@ -87,7 +87,7 @@ import mmap, os
 os.chdir(os.environ["WAVETANK_DATA"])
 is_first = not os.path.exists("synced")
 if not is_first:
-    print("found", *(f"{name}={open(name).read().strip(chr(0))}" for name in ["synced", "mapped", "renamed"]))
+    print("found", *(f"{name}={open(name).read().strip(chr(0))}" for name in ["synced", "mapped", "new/renamed"]))
 else:
     synced, mapped, moved = (os.open(name, os.O_CREAT | os.O_RDWR) for name in ["synced", "mapped", "moved"])
     os.ftruncate(mapped, 1 << 20)
@@ -97,12 +97,16 @@ else:
         os.fsync(fd)
     memory[:1] = b"a"
     memory.flush()
-    os.rename("moved", "renamed")
     os.fsync(os.open(".", os.O_RDONLY))
+    os.mkdir("new")
+    os.rename("moved", "new/renamed")
+    os.fsync(os.open("new", os.O_RDONLY))
     os.write(synced, b"b")
     memory[1:2] = b"b"
 "#;
-    for (fault, found) in [("power_off", "synced=a mapped=a renamed=a"), ("kill", "synced=ab mapped=ab renamed=a")] {
+    for (fault, found) in
+        [("power_off", "synced=a mapped=a new/renamed=a"), ("kill", "synced=ab mapped=ab new/renamed=a")]
+    {
         let mut scenario = scenario.replace("expect.reach", "# ");
         if fault == "kill" {
             let slow = "}, { at = 'work', slow_disk = 'b1', fsync = '5ms', for = '5s' }]\n#";
