@@ -59,7 +59,9 @@ impl ReplicationChecker {
     ) {
         self.acks_one.checked += 1;
         let acknowledged = AcknowledgedBatch { last, epoch, node: event.node, at: event.at() };
-        self.history_of(&partition.name).acks_one.entry(base).or_default().push(acknowledged);
+        let history = self.history_of(&partition.name);
+        history.acks_one.entry(base).or_default().push(acknowledged);
+        history.longest_acks_one = history.longest_acks_one.max(last.0 - base.0);
 
         // The response may be sent after the leader was deposed and has truncated its log, so the check uses all
         // batches that were ever appended.
@@ -120,12 +122,11 @@ impl ReplicationChecker {
         // Find the leader's acknowledgement of this record.
         let not_observed = LossVerdict::Exempted(ACKNOWLEDGEMENT_NOT_OBSERVED);
         let Some(history) = self.partitions.get(send.partition) else { return not_observed };
-        let batches = history.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
-        let mut during_send =
-            batches.filter(|acknowledged| (Time(send.sent_ns)..=Time(send.done_ns)).contains(&acknowledged.at));
-        let Some(&acknowledged) = during_send.find(|acknowledged| acknowledged.last >= offset) else {
-            return not_observed;
-        };
+        let batches = history.acks_one.range(offset.plus(-history.longest_acks_one)..=offset).flat_map(|(_, all)| all);
+        let during_send = Time(send.sent_ns)..=Time(send.done_ns);
+        let candidates = batches.filter(|batch| batch.last >= offset && during_send.contains(&batch.at));
+        // While a deposed leader held the record, its successor may have acknowledged others at the same offset.
+        let Some(&acknowledged) = candidates.max_by_key(|batch| batch.at) else { return not_observed };
         let Some(log) = model.committed_log(send.partition) else { return not_observed };
 
         if log.leaders.get(&acknowledged.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {

@@ -71,6 +71,8 @@ pub(super) struct PartitionHistory {
     pub(super) removed_in_epoch: SortedMap<NodeId, LeaderEpoch>,
     /// Batches acknowledged with acks=1, by base offset.
     pub(super) acks_one: SortedMap<Offset, Vec<AcknowledgedBatch>>,
+    /// The greatest distance from the base offset of such a batch to its last offset.
+    pub(super) longest_acks_one: i64,
     /// The offsets that responses to clients have shown to be committed.
     pub(super) reported_ends: ReportedEnds,
     /// The facts for the black-box checks. The elections, and the client of each forgotten producer, are filled in at

@@ -318,6 +318,24 @@ fn an_acks_one_record_may_be_lost_only_if_a_replica_without_it_is_elected() {
 }
 
 #[test]
+fn a_deposed_leader_may_lose_a_batch_whose_offsets_its_successor_has_acknowledged_before() {
+    let mut fixture = cluster_with_one_commit(Keep::Committed);
+    fixture.add_send(0, -1, SendOutcome::Ok(Offset(0)));
+    fixture.add_send(1, 1, SendOutcome::Ok(Offset(2)));
+    fixture.take_role(2, ReplicaRole::Leader, 2, 1);
+    fixture.append(2, 1, 2, 0xbb);
+    fixture.append(2, 2, 2, 0xcc);
+    fixture.acknowledge(2, 2, 2, 1, 2);
+
+    let [base, last] = [Offset(1), Offset(2)];
+    let leader_epoch = LeaderEpoch(1);
+    fixture.emit(1, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 0xdd, producer: None });
+    fixture.acknowledge(1, 1, 2, 1, 1);
+    fixture.set_read_back(&[0]);
+    assert_eq!(fixture.violated_rule("C-ACK1"), None);
+}
+
+#[test]
 fn a_record_with_acks_one_may_stay_uncommitted_in_a_stuck_partition() {
     let stuck = |fixture: &mut StreamFixture| {
         let class = history::StuckClass::RottenData;
