@@ -170,7 +170,9 @@ impl Driver<'_> {
             ProcessAction::Pause(_) => self.ids(hosts).into_iter().map(ProcessFault::Pause).collect(),
             ProcessAction::Kill(_) => self.ids(hosts).into_iter().map(ProcessFault::Kill).collect(),
             ProcessAction::PowerOff { lose, torn_write, .. } => {
-                if let Some(traced) = &self.cluster.traced {
+                if let Some(traced) = &self.cluster.traced
+                    && *lose != world::Lose::Nothing
+                {
                     for host in hosts {
                         traced.note_power_loss(host);
                     }

@@ -104,14 +104,14 @@ else:
     os.write(synced, b"b")
     memory[1:2] = b"b"
 "#;
-    for (fault, found) in
-        [("power_off", "synced=a mapped=a new/renamed=a"), ("kill", "synced=ab mapped=ab new/renamed=a")]
-    {
+    let [old, new] = ["synced=a mapped=a new/renamed=a", "synced=ab mapped=ab new/renamed=a"];
+    for (fault, found) in [("unsynced", old), ("nothing", new), ("kill", new)] {
         let mut scenario = scenario.replace("expect.reach", "# ");
         if fault == "kill" {
             let slow = "}, { at = 'work', slow_disk = 'b1', fsync = '5ms', for = '5s' }]\n#";
             scenario = scenario.replace("power_off = 'b2', lose = 'unsynced'", "kill = 'b2'").replace("}]\n#", slow);
         }
+        let scenario = scenario.replace("unsynced", fault);
         let workdir = prepare(&scenario, "python3 files.py");
         workdir.write("files.py", script);
         workdir.run(RUN, 0, "PASS");

@@ -161,7 +161,7 @@ impl Diagnosis {
 
     /// Adds the warnings and errors that traced nodes have printed around the failure.
     fn add_node_warnings(&mut self, recorded: &RecordedRun, failed_ns: Option<u64>) {
-        const MAX_WARNINGS: usize = 6;
+        const MAX_WARNINGS: usize = 3;
         if recorded.node_log.is_none() {
             return;
         }
