@@ -8,9 +8,10 @@
 //! That run differs between builds, and so does its JVM.
 
 use std::env;
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::hash::{Hash, Hasher};
 use std::io;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -18,7 +19,6 @@ use std::time::Duration;
 
 use collections::StableSort;
 use siphasher::sip::SipHasher13;
-use tempfile::TempDir;
 
 use crate::broker::{Broker, WarmJvm};
 use crate::error::TracedError;
@@ -53,11 +53,8 @@ impl Broker {
         }
         let Some(kafka) = &self.kafka else { return Ok(()) };
         let digest = self.digest(kafka, build).map_err(TracedError::WarmUp)?;
-        let scratch = TempDir::new().map_err(TracedError::WarmUp)?;
-        let (folder, _lock) = match open_cache(&format!("{FOLDER_PREFIX}{}-{digest:016x}", kafka.version)) {
-            Some((folder, lock)) => (folder, Some(lock)),
-            None => (scratch.path().to_owned(), None),
-        };
+        let name = format!("{FOLDER_PREFIX}{}-{digest:016x}", kafka.version);
+        let (folder, _lock) = open_cache(&name).map_err(TracedError::WarmUp)?;
 
         let path = folder.join(JVM_FILE);
         if !path.exists() {
@@ -108,17 +105,36 @@ fn compile_launcher(kafka: &Installation, folder: &Path) -> Result<(), TracedErr
 }
 
 /// Returns the folder with its lock. Runs that start side by side wait for the first one's JVM.
-fn open_cache(name: &str) -> Option<(PathBuf, File)> {
+fn open_cache(name: &str) -> io::Result<(PathBuf, File)> {
     let absolute = |variable| env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
-    let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")))?;
-    let cache = cache.join("wavetank");
-    let folder = cache.join(name);
-    fs::create_dir_all(&folder).ok()?;
+    let of_user = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
+    match of_user.map(|cache| lock_folder(&cache.join("wavetank"), name)) {
+        Some(Ok(locked)) => Ok(locked),
+        _ => lock_folder(&create_temporary_cache()?, name),
+    }
+}
 
-    let lock = File::create(folder.join(LOCK_FILE)).ok()?;
-    lock.lock().ok()?;
-    remove_unused_jvms(&cache);
-    Some((folder, lock))
+/// For a user without a home. A saved JVM is code, so nobody else may be able to change it.
+fn create_temporary_cache() -> io::Result<PathBuf> {
+    let user = rustix::process::geteuid().as_raw();
+    let cache = env::temp_dir().join(format!("wavetank-cache-{user}"));
+    DirBuilder::new().recursive(true).mode(0o700).create(&cache)?;
+
+    let found = cache.symlink_metadata()?;
+    if found.is_dir() && found.uid() == user && found.mode() & 0o077 == 0 {
+        Ok(cache)
+    } else {
+        Err(io::Error::other(format!("{} is not private; set XDG_CACHE_HOME to a folder of yours", cache.display())))
+    }
+}
+
+fn lock_folder(cache: &Path, name: &str) -> io::Result<(PathBuf, File)> {
+    let folder = cache.join(name);
+    fs::create_dir_all(&folder)?;
+    let lock = File::create(folder.join(LOCK_FILE))?;
+    lock.lock()?;
+    remove_unused_jvms(cache);
+    Ok((folder, lock))
 }
 
 fn remove_unused_jvms(cache: &Path) {

@@ -160,10 +160,7 @@ impl Admin {
         let update = FeatureUpdateKey { feature: feature.clone(), max_version_level: level, ..Default::default() };
         let request =
             UpdateFeaturesRequest { feature_updates: vec![update], timeout_ms: self.patience(), ..Default::default() };
-        let result = |response: &<UpdateFeaturesRequest as Request>::Response| {
-            Some((response.error_code, response.error_message.clone()))
-        };
-        self.until_done(&request, result, &[]).await
+        self.until_done(&request, result_of_upgrade, &[]).await
     }
 
     async fn alter_reassignments(&self, topic: &Str, partitions: Vec<ReassignablePartition>) -> Result<(), AdminError> {
@@ -257,6 +254,31 @@ impl Admin {
                 Err(error) => passing(error)?,
             };
             attempts.again(why).await?;
+        }
+    }
+}
+
+/// Before version 2, a controller reports its refusal only for the feature.
+fn result_of_upgrade(response: &<UpdateFeaturesRequest as Request>::Response) -> Option<(i16, Option<Str>)> {
+    match response.results.iter().find(|result| result.error_code != 0) {
+        Some(refused) => Some((refused.error_code, refused.error_message.clone())),
+        None => Some((response.error_code, response.error_message.clone())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::messages::UpdateFeaturesResponse;
+    use protocol::messages::update_features_response::UpdatableFeatureResult;
+
+    use super::*;
+
+    #[test]
+    fn the_refusal_of_one_feature_fails_an_upgrade() {
+        for error_code in [0, ErrorCode::InvalidUpdateVersion.code()] {
+            let results = vec![UpdatableFeatureResult { error_code, ..Default::default() }];
+            let response = UpdateFeaturesResponse { results, ..Default::default() };
+            assert_eq!(result_of_upgrade(&response).map(|(code, _)| code), Some(error_code));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Patterns of file names.
 
 /// A pattern of file names. `*` stands for any number of characters except `/`, and `?` for one character. A pattern
-/// without `/` is compared with the last part of a path.
+/// is compared with as many of the last parts of a path as it has.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Glob(String);
 
@@ -18,7 +18,8 @@ impl Glob {
 
     /// Whether the path matches.
     pub fn matches(&self, path: &str) -> bool {
-        let text = if self.0.contains('/') { path } else { path.rsplit_once('/').map_or(path, |(_, name)| name) };
+        let separator = path.rmatch_indices('/').nth(self.0.matches('/').count());
+        let text = separator.map_or(path, |(index, _)| &path[index + 1..]);
         matches(self.0.as_bytes(), text.as_bytes())
     }
 }
@@ -48,6 +49,7 @@ mod tests {
         assert_eq!(which("*"), [true, true, true]);
         assert_eq!(which("meta.?roperties"), [false, false, true]);
         assert_eq!(which("*/*"), [true, true, false]);
+        assert!(Glob::new("orders-0/*.log").matches("disk1/orders-0/0.log"));
         assert_eq!(which("log"), [false, false, false]);
     }
 }

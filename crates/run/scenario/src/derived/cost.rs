@@ -42,9 +42,12 @@ const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 /// A byte of a random value, which disks pack once a run has written much.
 const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
 const PACKED_FROM: f64 = 400e6;
-/// What Apache Kafka under the tracer adds: for the start of a node, for each of its seconds, and for a batch.
+/// What Apache Kafka under the tracer adds: for the start of a node, for each of its seconds, for a replica
+/// and each of its seconds, and for a batch.
 const TRACED_NODE: Price = Price { bytes: 250e6, cpu_s: 0.5, extra_s: 0.7 };
-const TRACED_NODE_SECOND: Price = Price { bytes: 0.0, cpu_s: 0.02, extra_s: 0.02 };
+const TRACED_NODE_SECOND: Price = Price { bytes: 0.0, cpu_s: 0.02, extra_s: 0.04 };
+const TRACED_REPLICA: Price = Price { bytes: 0.0, cpu_s: 0.02, extra_s: 0.02 };
+const TRACED_REPLICA_SECOND: Price = Price { bytes: 0.0, cpu_s: 5e-4, extra_s: 5e-4 };
 const TRACED_BATCH: Price = Price { bytes: 0.0, cpu_s: 2e-3, extra_s: 2e-3 };
 
 /// In a scaled timeline, the metadata that a node writes counts with the byte factor too. If a KiB occupies its disk
@@ -212,6 +215,8 @@ impl Estimate {
         for topic in &plan.topics {
             let replicas = f64::from(topic.partitions) * f64::from(topic.replicas.value);
             let cost = Self::default().with(REPLICA, replicas).with(REPLICA_SECOND, replicas * length_s);
+            let traced = if plan.traced_broker().is_some() { replicas } else { 0.0 };
+            let cost = cost.with(TRACED_REPLICA, traced).with(TRACED_REPLICA_SECOND, traced * length_s);
             parts.push((part("the topic", &topic.name), cost.plus(of_initial_data(plan, &index, &topic.name.value))));
         }
         for (load, cost) in plan.loads.iter().zip(of_loads(plan, &schedule)) {

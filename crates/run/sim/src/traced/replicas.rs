@@ -129,6 +129,10 @@ impl Replicas {
     /// The leader has accepted a follower's fetch from this offset.
     pub fn confirm(&mut self, id: PartitionId, follower: NodeId, end: Offset, now: Time) {
         let Some(seen) = self.partitions.get_mut(&id) else { return };
+        // The leader may respond after the follower has lost its power.
+        if seen.fetched.get(&follower) != Some(&end) {
+            return;
+        }
         if Some(end) >= seen.committed {
             seen.damaged.remove(&follower);
             seen.complete_at.insert(follower, now);
@@ -220,6 +224,7 @@ mod tests {
         let mut replicas = Replicas::default();
         replicas.unclean_topics.extend(allows_unclean.then(|| "orders".to_owned()));
         elect(&mut replicas, 0, &[1, 2]);
+        replicas.fetch(ID, NodeId(2), Offset(5));
         replicas.confirm(ID, NodeId(2), Offset(5), Time(0));
         elect(&mut replicas, 0, isr_before);
         replicas.commit(ID, NodeId(1), Offset(9), Time(0));
@@ -241,9 +246,22 @@ mod tests {
     }
 
     #[test]
+    fn a_fetch_from_before_a_power_loss_confirms_nothing() {
+        let mut replicas = Replicas { may_lose_from_disks: true, ..Replicas::default() };
+        elect(&mut replicas, 0, &[1, 2]);
+        replicas.commit(ID, NodeId(1), Offset(9), Time(0));
+        replicas.fetch(ID, NodeId(2), Offset(9));
+        replicas.damage_disk(NodeId(2));
+        replicas.confirm(ID, NodeId(2), Offset(9), Time(0));
+        elect(&mut replicas, 1, &[2]);
+        assert_eq!(replicas.partitions[&ID].lossy_elections[0].offsets, Offset::ZERO..Offset(9));
+    }
+
+    #[test]
     fn a_group_may_lose_only_what_was_written_after_the_new_leader_had_last_caught_up() {
         let mut replicas = Replicas { unclean_topics: ["orders".to_owned()].into(), ..Replicas::default() };
         elect(&mut replicas, 0, &[1]);
+        replicas.fetch(ID, NodeId(2), Offset(5));
         replicas.confirm(ID, NodeId(2), Offset(5), Time(3));
         replicas.commit(ID, NodeId(1), Offset(9), Time(4));
         elect(&mut replicas, 7, &[2]);

@@ -106,7 +106,7 @@ impl Diagnosis {
             if !result.blames_program() {
                 diagnosis.add_harm(recorded);
             }
-            diagnosis.add_node_warnings(recorded, violation.at_ns);
+            diagnosis.add_traced_context(recorded, violation.at_ns);
             return Some(diagnosis);
         }
 
@@ -155,40 +155,43 @@ impl Diagnosis {
             diagnosis.add_violated_rule(first);
         }
         diagnosis.add_harm(recorded);
-        diagnosis.add_node_warnings(recorded, failed_ns);
+        diagnosis.add_traced_context(recorded, failed_ns);
         Some(diagnosis)
     }
 
-    /// Adds the warnings and errors that traced nodes have printed around the failure.
-    fn add_node_warnings(&mut self, recorded: &RecordedRun, failed_ns: Option<u64>) {
-        const MAX_WARNINGS: usize = 3;
+    /// Adds the last faults before the failure of a run with traced nodes, and what those have printed around it. A
+    /// check from outside often notices a failure only at the end.
+    fn add_traced_context(&mut self, recorded: &RecordedRun, failed_ns: Option<u64>) {
+        const MAX_ROWS_OF_KIND: usize = 3;
         if recorded.node_log.is_none() {
             return;
         }
 
-        let mut rows = Vec::new();
-        for event in &recorded.evidence.milestones {
-            if let Observation::Note { what } = &event.what {
-                let host = event.host.to_string();
-                rows.push(StoryRow {
-                    at_ns: event.at_ns,
-                    host,
-                    text: what.clone(),
-                    first_wrong: false,
-                    id: 0,
-                    by_check: false,
-                });
-            }
-        }
         let story = &mut self.failure.story;
         let failed_ns = failed_ns.or(story.first().map(|row| row.at_ns)).unwrap_or(u64::MAX);
-        rows.stable_sort_by_key(|row| row.at_ns.abs_diff(failed_ns));
-        for row in rows.into_iter().take(MAX_WARNINGS) {
-            let index = story.partition_point(|step| step.at_ns <= row.at_ns);
-            if self.ranks.len() == story.len() {
-                self.ranks.insert(index, StepRank::Context(0));
+        let mut faults = Vec::new();
+        let mut warnings = Vec::new();
+        for event in &recorded.evidence.milestones {
+            match &event.what {
+                Observation::FaultBegan { what, .. } if event.at_ns <= failed_ns => faults.push((event, what)),
+                Observation::Note { what } => warnings.push((event, what)),
+                _ => {}
             }
-            story.insert(index, row);
+        }
+
+        for mut events in [faults, warnings] {
+            events.stable_sort_by_key(|(event, _)| event.at_ns.abs_diff(failed_ns));
+            for (event, text) in events.into_iter().take(MAX_ROWS_OF_KIND) {
+                if story.iter().any(|row| row.at_ns == event.at_ns && row.text.contains(text)) {
+                    continue;
+                }
+                let index = story.partition_point(|row| row.at_ns <= event.at_ns);
+                if self.ranks.len() == story.len() {
+                    self.ranks.insert(index, StepRank::Context(0));
+                }
+                let (at_ns, host, text) = (event.at_ns, event.host.to_string(), text.clone());
+                story.insert(index, StoryRow { at_ns, host, text, first_wrong: false, id: 0, by_check: false });
+            }
         }
     }
 
