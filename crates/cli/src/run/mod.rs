@@ -212,10 +212,11 @@ fn simulate(
             terminal.progress(&format!("  {}  seed {seed}  full-size window {window}, at {at}", scenario.name));
         } else if shows_progress && second > previous {
             let rest = watch.elapsed().map(|spent| spent.mul_f64((total - second as f64).max(0.0) / second as f64));
-            // The start of the cluster would dominate an earlier estimate.
-            let rest = rest
-                .filter(|_| second as f64 >= total / 10.0)
-                .map_or(String::new(), |rest| format!(", at most {} left", times::short(rest)));
+            let rest = match rest {
+                // The start of the cluster would dominate an earlier estimate.
+                Some(rest) if second as f64 >= total / 10.0 => format!(", at most {} left", times::short(rest)),
+                _ => String::new(),
+            };
             let line = format!("  {}  seed {seed}  {second}s of up to {total:.0}s simulated{rest}", scenario.name);
             terminal.progress(&line);
         }

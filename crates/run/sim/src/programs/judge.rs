@@ -152,8 +152,10 @@ pub(crate) fn judge(
     let violation = violated.map(|slug| format!("{slug} was violated"));
     let violation = violation.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));
     let mut verdict = program_checks::judge(&traffic, ending, watch.programs.standing.as_ref(), violation.as_deref());
-    for program in verdict.programs.iter().filter(|_| watch.processes.are_traced) {
-        if program.activity.groups.iter().any(|group| group.protocol == GroupProtocol::Share) {
+    for program in &verdict.programs {
+        if watch.processes.are_traced
+            && program.activity.groups.iter().any(|group| group.protocol == GroupProtocol::Share)
+        {
             // Only Wavetank's broker reports which records a member has acquired.
             verdict
                 .obstacles

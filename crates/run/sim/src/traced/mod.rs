@@ -7,6 +7,7 @@ mod cluster;
 mod judge;
 mod metadata_log;
 mod pacing;
+mod partition_id;
 mod polling;
 mod program_logs;
 mod replicas;

@@ -16,7 +16,7 @@ use scenario::Scenario;
 use scenario::node::PORT;
 use tokio::sync::Notify;
 
-use super::replicas::PartitionId;
+use super::partition_id::PartitionId;
 use super::wire::{Source, Wire};
 
 const INTERVAL: Duration = Duration::from_millis(100);

@@ -8,7 +8,7 @@ use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Observation};
 
-use super::replicas::PartitionId;
+use super::partition_id::PartitionId;
 
 /// What Wavetank's broker would have reported, as far as the checks of programs read it.
 pub(crate) enum LogReport {
@@ -54,8 +54,9 @@ impl ProgramLogs {
     pub fn append(&mut self, id: PartitionId, node: NodeId, batch: Batch) {
         let Some(log) = self.logs.get_mut(&id) else { return };
         let partition = log.partition.clone();
-        let (base, end, leader_epoch) =
-            (batch.header.base_offset, batch.header.next_offset(), batch.header.leader_epoch);
+        let base = batch.header.base_offset;
+        let end = batch.header.next_offset();
+        let leader_epoch = batch.header.leader_epoch;
         log.replica_ends.insert(node, end);
 
         let epoch_end = log.epoch_ends.entry(leader_epoch).or_insert(base);

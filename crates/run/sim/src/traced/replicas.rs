@@ -6,10 +6,8 @@ use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::Observation;
 
+use super::partition_id::PartitionId;
 use super::program_logs::ProgramLogs;
-
-/// A partition by the id of its topic, because names can be used again.
-pub(super) type PartitionId = (Uuid, i32);
 
 /// A replica's log reaches at least to `end`.
 pub(crate) struct Progress {

@@ -16,7 +16,8 @@ use scenario::{Scenario, setup};
 use traced_nodes::LogChange;
 
 use super::metadata_log::{Gap, MetadataLog};
-use super::replicas::{PartitionId, Replicas};
+use super::partition_id::PartitionId;
+use super::replicas::Replicas;
 
 /// Where the states of partitions and brokers come from.
 pub(super) enum Source {

@@ -73,7 +73,7 @@ impl Registrations {
         if ExitCause::Superseded.is_in(why) {
             return life.has_rival.then_some("a registration request from the broker's previous process arrived late");
         }
-        self.cause_of_timeout(life, now, calm).filter(|_| ExitCause::RegistrationTimedOut.is_in(why))
+        if ExitCause::RegistrationTimedOut.is_in(why) { self.cause_of_timeout(life, now, calm) } else { None }
     }
 
     /// The same for a traced broker, which names no reason. It may have given up if it has never served.

@@ -189,7 +189,9 @@ impl Diagnosis {
                 if self.ranks.len() == story.len() {
                     self.ranks.insert(index, StepRank::Context(0));
                 }
-                let (at_ns, host, text) = (event.at_ns, event.host.to_string(), text.clone());
+                let at_ns = event.at_ns;
+                let host = event.host.to_string();
+                let text = text.clone();
                 story.insert(index, StoryRow { at_ns, host, text, first_wrong: false, id: 0, by_check: false });
             }
         }

@@ -12,7 +12,7 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{Resource, Rlimit, getrlimit, prlimit};
 use seccompiler::SeccompAction;
 
-use super::{ReadFile, Region, SavedDescriptor, SavedProcess, SavedThread};
+use super::file::{ReadFile, Region, SavedDescriptor, SavedProcess, SavedThread};
 use crate::interface::Checkpoint;
 use crate::linux::calls::call::Call;
 use crate::linux::calls::files::with_terminator;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use collections::StableSort;
 
-use super::{Content, ReadFile, Region, SavedDescriptor, SavedProcess, SavedThread};
+use super::file::{Content, ReadFile, Region, SavedDescriptor, SavedProcess, SavedThread};
 use crate::interface::{CHECKPOINT_PATH, Checkpoint};
 use crate::linux::calls::call::{Action, Call};
 use crate::linux::calls::files::read_path;
