@@ -352,9 +352,10 @@ fn every_scenario_in_the_repository_is_good() {
         let file = line.split_whitespace().next().unwrap();
         let check = simctl(&["check", file]);
         assert_eq!(check.status.code(), Some(0), "{}", text(&check.stderr));
-        // The canary needs a topic of which no broker may fail.
+        // These need a topic of which no broker may fail.
+        let without_reserve = ["/canary.toml", "/leaderless-min-isr.toml", "/read-before-truncation.toml"];
         let printed = text(&check.stderr);
-        let is_as_meant = if file.ends_with("/canary.toml") {
+        let is_as_meant = if without_reserve.iter().any(|name| file.ends_with(name)) {
             printed.matches("warning[").count() == 1 && printed.contains("S109")
         } else if file.ends_with("/flush-due-while-closing.toml") {
             // Its segments are smaller than a full batch, so that logs roll all the time.

@@ -29,7 +29,7 @@ fn prepare(scenario: &str, before: &str) -> Workdir {
 
 #[test]
 fn a_seed_repeats_a_failover_and_the_result_says_what_was_not_seen() {
-    let workdir = prepare(SCENARIO, "echo WARN starting");
+    let workdir = prepare(SCENARIO, r#"echo WARN starting with $(ls "$WAVETANK_DATA")"#);
     let printed = workdir.run(&format!("{RUN} --twice --history h.jsonl"), 0, "has the same trace");
     assert!(
         words(&printed).contains("another, checked from outside") && !printed.contains("may not repeat"),
