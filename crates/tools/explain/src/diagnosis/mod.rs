@@ -159,8 +159,8 @@ impl Diagnosis {
         Some(diagnosis)
     }
 
-    /// Adds the last faults before the failure of a run with traced nodes, and what those have printed around it. A
-    /// check from outside often notices a failure only at the end.
+    /// Adds the faults and the warnings of traced nodes that are nearest to the failure. A check from outside often
+    /// knows only when a record was sent or missed, and not when it was lost.
     fn add_traced_context(&mut self, recorded: &RecordedRun, failed_ns: Option<u64>) {
         const MAX_ROWS_OF_KIND: usize = 3;
         if recorded.node_log.is_none() {
@@ -173,7 +173,7 @@ impl Diagnosis {
         let mut warnings = Vec::new();
         for event in &recorded.evidence.milestones {
             match &event.what {
-                Observation::FaultBegan { what, .. } if event.at_ns <= failed_ns => faults.push((event, what)),
+                Observation::FaultBegan { what, .. } => faults.push((event, what)),
                 Observation::Note { what } => warnings.push((event, what)),
                 _ => {}
             }
