@@ -18,6 +18,7 @@ pub const RULES: &[&[&Rule]] = &[
     crate::progress::group::RULES,
     crate::progress::library::RULES,
     crate::progress::RULES,
+    crate::progress::outsider::RULES,
     crate::progress::queue::RULES,
     crate::progress::reader::RULES,
     crate::progress::watched::RULES,

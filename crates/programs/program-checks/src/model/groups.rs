@@ -9,11 +9,12 @@ use collections::{SortedMap, SortedSet};
 use protocol::batch::Batch;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ConsumerProtocolAssignment,
-    ConsumerProtocolSubscription, JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetCommitResponse,
-    OffsetFetchRequest, OffsetFetchResponse, SyncGroupRequest, SyncGroupResponse, TxnOffsetCommitRequest,
+    ConsumerProtocolSubscription, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest,
+    OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, SyncGroupRequest,
+    SyncGroupResponse, TxnOffsetCommitRequest,
 };
 use protocol::run_time::Time;
-use protocol::{ApiKey, Decoder, Str, Uuid, versioned};
+use protocol::{ApiKey, Decoder, ErrorCode, Str, Uuid, versioned};
 use report::{Commits, GroupProtocol};
 use runtime::WireMessage;
 
@@ -72,6 +73,18 @@ pub(crate) struct Share {
     arrived: Vec<Committer>,
 }
 
+/// The coordinator has refused commits of a process because it is no member, and it has not rejoined since.
+#[derive(Clone, Copy)]
+pub(crate) struct Outsider {
+    /// When it first tried to commit the offsets of its last attempt.
+    pub since: Time,
+    pub last_at: Time,
+    /// How often it has tried to commit those offsets.
+    pub attempts: usize,
+    /// The sum of those offsets. It changes while the process works through an earlier poll.
+    offsets: i64,
+}
+
 #[derive(Default)]
 pub(crate) struct Group {
     pub programs: SortedSet<usize>,
@@ -91,6 +104,7 @@ pub(crate) struct Group {
     pub subscription: Option<SortedSet<Str>>,
     pub commits: Commits,
     pub refused_commits: u64,
+    pub outsiders: SortedMap<Process, Outsider>,
     /// When a program last sent a request for it, and whether that was to leave.
     pub last_request: (Time, bool),
     pub shares: SortedMap<LogId, Share>,
@@ -136,7 +150,7 @@ impl Groups {
                 let group = self.used(&request.group_id, exchange, false);
                 let is_consumer = request.protocol_type == "consumer";
                 group.protocol = if is_consumer { GroupProtocol::Classic } else { GroupProtocol::Other };
-                group.joiner = exchange.client;
+                group.note_joiner(exchange.client);
                 group.is_static |= request.group_instance_id.is_some();
                 group.session =
                     group.session.max(Duration::from_millis(u64::try_from(request.session_timeout_ms).ok()?));
@@ -155,7 +169,7 @@ impl Groups {
                 let request: &ConsumerGroupHeartbeatRequest = message.decode()?;
                 let group = self.used(&request.group_id, exchange, request.member_epoch < 0);
                 group.protocol = GroupProtocol::Consumer;
-                group.joiner = exchange.client;
+                group.note_joiner(exchange.client);
                 group.is_static |= request.instance_id.is_some();
                 group.allow_rebalance(request.rebalance_timeout_ms);
                 if let Some(topics) = request.subscribed_topic_names.as_ref().filter(|topics| !topics.is_empty()) {
@@ -222,11 +236,15 @@ impl Groups {
                 self.0.get_mut(&request.group_id)?.assign(exchange, member, None, &given);
             }
             ApiKey::OffsetCommit => {
-                let group = self.0.get_mut(&message.decode::<OffsetCommitRequest>()?.group_id)?;
-                let mut results =
-                    response.decode::<OffsetCommitResponse>()?.topics.iter().flat_map(|it| &it.partitions);
-                group.refused_commits += u64::from(results.any(|result| result.error_code != 0));
+                let request: &OffsetCommitRequest = message.decode()?;
+                let group = self.0.get_mut(&request.group_id)?;
+                let results = response.decode::<OffsetCommitResponse>()?.topics.iter().flat_map(|it| &it.partitions);
+                let code = results.map(|result| result.error_code).find(|code| *code != 0).unwrap_or(0);
+                group.note_commit_result(exchange, request, ErrorCode::from_code(code));
                 group.forget(message);
+            }
+            ApiKey::Heartbeat if response.decode::<HeartbeatResponse>()?.error_code == 0 => {
+                self.0.get_mut(&message.decode::<HeartbeatRequest>()?.group_id)?.outsiders.remove(&exchange.client?);
             }
             ApiKey::TxnOffsetCommit => {
                 self.0.get_mut(&message.decode::<TxnOffsetCommitRequest>()?.group_id)?.forget(message);
@@ -314,6 +332,31 @@ impl Groups {
 }
 
 impl Group {
+    fn note_joiner(&mut self, client: Option<Process>) {
+        self.joiner = client;
+        self.outsiders.retain(|process, _| Some(*process) != client);
+    }
+
+    fn note_commit_result(&mut self, exchange: &Exchange<'_>, request: &OffsetCommitRequest, code: ErrorCode) {
+        self.refused_commits += u64::from(code != ErrorCode::None);
+        let Some(process) = exchange.client else { return };
+        match code {
+            ErrorCode::None => _ = self.outsiders.remove(&process),
+            ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration => {
+                let partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
+                let offsets = partitions.map(|it| it.committed_offset).fold(0, i64::wrapping_add);
+                let first = Outsider { since: exchange.at, last_at: exchange.at, attempts: 0, offsets };
+                let outsider = self.outsiders.entry(process).or_insert(first);
+                if outsider.offsets != offsets {
+                    *outsider = first;
+                }
+                outsider.attempts += 1;
+                outsider.last_at = exchange.at;
+            }
+            _ => {}
+        }
+    }
+
     fn allow_rebalance(&mut self, timeout_ms: i32) {
         let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
         self.rebalance_timeout = self.rebalance_timeout.max(timeout);

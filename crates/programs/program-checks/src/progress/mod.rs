@@ -4,6 +4,7 @@
 
 pub(crate) mod group;
 pub(crate) mod library;
+pub(crate) mod outsider;
 pub(crate) mod queue;
 pub(crate) mod reader;
 pub(crate) mod watched;
@@ -56,6 +57,7 @@ impl Standing {
                 } else {
                     for (name, group) in traffic.groups.of(index) {
                         states.extend(group::state(watched, name, group));
+                        states.extend(outsider::states(watched, name, group));
                     }
                     for (name, queue) in traffic.queues.of(index) {
                         states.extend(queue::state(watched, name, queue));

@@ -61,7 +61,7 @@ fn refused_harmless_late_and_own_commits_are_not_foreign() {
         act(&mut lab);
         lab
     };
-    then(|lab| lab.ask_to_commit(2)).assert_clean("(foreign-commit, 2)");
+    then(|lab| lab.refuse_commit(2)).assert_clean("(foreign-commit, 2)");
     then(|lab| lab.commit(4)).assert_clean("none moved an offset back");
     for act in
         [|lab: &mut Lab| lab.generation = -1, |lab: &mut Lab| lab.generation -= 1, |lab: &mut Lab| lab.host = "app-2"]

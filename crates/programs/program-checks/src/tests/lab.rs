@@ -320,7 +320,7 @@ impl Lab {
     }
 
     /// The present host asks to commit an offset of `orders/0`.
-    pub fn ask_to_commit(&mut self, offset: i64) {
+    pub fn ask_to_commit(&mut self, offset: i64) -> Arc<WireMessage> {
         let partitions = vec![OffsetCommitRequestPartition { committed_offset: offset, ..Default::default() }];
         let request = OffsetCommitRequest {
             group_id: "billing".into(),
@@ -329,7 +329,17 @@ impl Lab {
             topics: vec![OffsetCommitRequestTopic { name: "orders".into(), partitions, ..Default::default() }],
             ..Default::default()
         };
-        self.request(OFFSETS_TOPIC, 8, &request);
+        self.request(OFFSETS_TOPIC, 8, &request)
+    }
+
+    /// The coordinator refuses that commit, because the present host is no member.
+    pub fn refuse_commit(&mut self, offset: i64) {
+        let request = self.ask_to_commit(offset);
+        let error_code = ErrorCode::UnknownMemberId.code();
+        let partitions =
+            vec![offset_commit_response::OffsetCommitResponsePartition { error_code, ..Default::default() }];
+        let topics = vec![offset_commit_response::OffsetCommitResponseTopic { partitions, ..Default::default() }];
+        self.respond(request, &OffsetCommitResponse { topics, ..Default::default() }, true);
     }
 
     /// The coordinator writes it, in the transaction of the present producer if that has one.

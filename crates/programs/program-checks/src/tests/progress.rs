@@ -90,6 +90,26 @@ fn a_program_that_fails_at_each_start_has_stalled() {
 }
 
 #[test]
+fn an_instance_that_retries_a_refused_commit_and_never_rejoins_has_stalled() {
+    let outside = |meanwhile: fn(&mut Lab)| {
+        let mut lab = reader();
+        lab.assign("app-2");
+        lab.host = "app-1";
+        lab.refuse_commit(5);
+        (lab.wait(meanwhile), lab)
+    };
+    outside(|lab| lab.refuse_commit(5)).1.assert_broken("stalled/no-rejoin", "app-1 has not rejoined the group");
+    outside(|lab| lab.refuse_commit((lab.now / SECOND) as i64)).1.assert_clean("or still be working");
+    outside(|_| {}).1.assert_clean("it may have finished");
+
+    for recover in [Lab::join, Lab::restart] {
+        let (seconds, lab) = outside(recover);
+        assert_eq!(seconds, 1);
+        lab.assert_clean("(stalled, 1)");
+    }
+}
+
+#[test]
 fn a_group_whose_lag_does_not_fall_has_stalled_unless_the_machine_was_busy() {
     let stall = |is_fetched, meanwhile: fn(&mut Lab)| {
         let mut lab = reader();
