@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::{MetadataExt, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Component, Path, PathBuf};
 
 use local_machine::folder;
@@ -53,6 +53,23 @@ impl RunFiles {
     pub fn create_data_folder(&self, program: &str) -> io::Result<PathBuf> {
         let folder = self.root.path().join("data").join(program);
         std::fs::create_dir_all(&folder).map(|()| folder)
+    }
+
+    /// Gives a program the run's own folder for temporary files, unless its `env` names another. A seed repeats the
+    /// random names of such files, so those of an earlier run would change this one.
+    pub fn export_temporary_folder(&self, env: &mut BTreeMap<String, String>) -> io::Result<()> {
+        const JAVA_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
+        let folder = self.root.path().join("tmp");
+        std::fs::create_dir_all(&folder)?;
+        // As with /tmp, a program may use it after it has changed its user.
+        std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o1777))?;
+        let folder = env.entry("TMPDIR".to_owned()).or_insert_with(|| folder.display().to_string()).clone();
+
+        // Java ignores TMPDIR. The user's options come later, and so take precedence.
+        #[expect(clippy::disallowed_methods, reason = "programs inherit the environment of simctl")]
+        let given = env.remove(JAVA_OPTIONS).or_else(|| std::env::var(JAVA_OPTIONS).ok()).unwrap_or_default();
+        env.insert(JAVA_OPTIONS.to_owned(), format!("-Djava.io.tmpdir=\"{folder}\" {given}"));
+        Ok(())
     }
 
     /// Copies what the programs have created to `files` and `work` in the folder of a run.
@@ -138,6 +155,23 @@ mod tests {
 
         drop(first);
         assert_eq!(RunFiles::new(None, key).unwrap().empty, path);
+    }
+
+    #[test]
+    fn temporary_files_end_with_their_run_unless_the_program_names_a_folder() {
+        let files = RunFiles::new(None, u64::from(std::process::id()) << 16).unwrap();
+        let mut env = BTreeMap::from([("JAVA_TOOL_OPTIONS".to_owned(), "-Xmx1g".to_owned())]);
+        files.export_temporary_folder(&mut env).unwrap();
+        assert_eq!(env["JAVA_TOOL_OPTIONS"], format!("-Djava.io.tmpdir=\"{}\" -Xmx1g", env["TMPDIR"]));
+        let leftover = Path::new(&env["TMPDIR"]).join("leftover");
+        save(&leftover, b"").unwrap();
+
+        let mut env = BTreeMap::from([("TMPDIR".to_owned(), "/var/tmp".to_owned())]);
+        files.export_temporary_folder(&mut env).unwrap();
+        assert!(env["TMPDIR"] == "/var/tmp" && env["JAVA_TOOL_OPTIONS"].contains("/var/tmp"));
+
+        drop(files);
+        assert!(!leftover.exists());
     }
 
     #[test]

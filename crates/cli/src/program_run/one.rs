@@ -146,7 +146,8 @@ impl Test<'_> {
         let day = (is_simulated && !shares_state(&self.scenario)).then(|| self.arguments.commands.day());
         let run = if day.is_some() { self.key().to_string() } else { files.id.clone() };
         let ports = Ports::new(&self.scenario, is_simulated, &run)?;
-        let mut gateway = self.gateway(unfinished.as_deref(), &files, ports, port, link, terminal)?;
+        let mut gateway = self.gateway(unfinished.as_deref(), &files, ports, day.is_some(), port, terminal)?;
+        gateway.take_commands(link);
         if is_simulated {
             let mut clock = SimulatedClock::new(self.key(), day.map(clock::midnight))?;
             clock.must_skip_time = clock::chosen_clock(self.arguments, &self.scenario) == ClockOption::Auto;
@@ -281,8 +282,8 @@ impl Test<'_> {
         folder: Option<&Path>,
         files: &RunFiles,
         mut ports: Ports,
+        shares_nothing: bool,
         port: &Port,
-        link: Link,
         terminal: &mut Terminal,
     ) -> io::Result<Gateway> {
         let plan = self.scenario.derive(self.arguments.seed);
@@ -299,6 +300,9 @@ impl Test<'_> {
             let mut env = env.clone();
             files::export(&mut env, files::VARIABLE, "{dir}", &files.empty.display().to_string());
             files::export(&mut env, "WAVETANK_RUN_ID", "{run}", &files.id);
+            if shares_nothing {
+                files.export_temporary_folder(&mut env)?;
+            }
             if *life == Life::Supporting {
                 let data = files.create_data_folder(&name.value)?;
                 files::export(&mut env, "WAVETANK_DATA_DIR", "{data}", &data.display().to_string());
@@ -325,7 +329,6 @@ impl Test<'_> {
         }
 
         let mut gateway = Gateway::new(launches, ports.services, secure);
-        gateway.take_commands(link);
         gateway.limit_memory(self.arguments.commands.memory);
         Ok(gateway)
     }
