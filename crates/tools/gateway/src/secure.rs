@@ -27,9 +27,10 @@ impl Secure {
     pub fn new(scenario: &Scenario, security: &Security) -> io::Result<Self> {
         let authority = Authority::new("wavetank throw-away authority").map_err(io::Error::other)?;
         let trusted = authority.certificate();
+        let requires_certificate = security.sasl().is_none() && security.requires_program_certificates;
         let [valid, expired] = [Authority::issue, Authority::issue_expired].map(|issue| {
             let store = issue(&authority, "broker", vec!["127.0.0.1".to_owned(), "localhost".to_owned()]);
-            Acceptor::new(&store.map_err(io::Error::other)?, security.sasl().is_none().then_some(&trusted))
+            Acceptor::new(&store.map_err(io::Error::other)?, requires_certificate.then_some(&trusted))
         });
         let secure = Self {
             security: security.clone(),

@@ -43,6 +43,8 @@ pub struct Security {
     pub protocol: Protocol,
     /// That of loads and programs, if the protocol has SASL.
     pub mechanism: Mechanism,
+    /// Whether programs need a client certificate, if the protocol has no SASL.
+    pub requires_program_certificates: bool,
     /// The users that loads and programs share. Each other one is the user of its own name.
     pub(crate) users: Vec<(String, Vec<Spanned<String>>)>,
     /// Each right, and whether it is allowed. `None` without an authorizer.

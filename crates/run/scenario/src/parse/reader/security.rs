@@ -9,7 +9,7 @@ use crate::model::security::{NEEDED, Right, Security};
 use crate::model::swarm::Kind;
 use crate::parse::key::context::Context;
 use crate::parse::key::declaration::{Place, field};
-use crate::parse::key::format::{custom, words};
+use crate::parse::key::format::{boolean, custom, words};
 use crate::parse::key::table::keys;
 use crate::parse::reader::common::{file_name, host_lists};
 use crate::syntax::diagnostic::{Spanned, code};
@@ -29,6 +29,8 @@ keys! {
     /// The SASL mechanism of loads and programs. Nodes use PLAIN.
     "mechanism": words(&Mechanism::ALL.map(|it| (it.name(), it))[..3]) => field!(mechanism), default("PLAIN"), always,
         written_if(|security| security.protocol.has_sasl()), swarm;
+    /// Whether programs need a client certificate with the protocol SSL.
+    "program_certificates": boolean() => field!(requires_program_certificates), default(true);
     /// Loads and programs that share a user. Every other load or program authenticates with its own name.
     "users": host_lists(|lines| lines.join("\n")) => field!(users), dotted;
     /// At most 100,000 entries: `allow PERMISSION`, `deny PERMISSION` or `needed`. `needed` grants each load its
@@ -44,6 +46,7 @@ pub(super) fn read(mut fields: Fields<'_>, cx: &mut Context<'_>) -> Option<Secur
     let blank = Security {
         protocol: Protocol::Plaintext,
         mechanism: Mechanism::Plain,
+        requires_program_certificates: true,
         users: Vec::new(),
         acls: None,
         grants_needed: false,

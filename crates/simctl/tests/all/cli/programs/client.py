@@ -63,15 +63,16 @@ def write() -> None:
 
 
 def write_securely() -> None:
-    """Each record has a connection of its own. The first login has a wrong password."""
+    """Each record has a connection of its own. With SASL, the first login has a wrong password."""
     context = ssl.create_default_context(cafile=os.environ["KAFKA_SSL_CA_LOCATION"])
     for number in itertools.count(-1):
         password = "hunter2" if number < 0 else os.environ["KAFKA_SASL_PASSWORD"]
         login = f"\0{os.environ['KAFKA_SASL_USERNAME']}\0{password}".encode()
         try:
             with context.wrap_socket(socket.create_connection(BROKERS[0]), server_hostname="127.0.0.1") as connection:
-                ask(connection, 17, 1, b"\0\5PLAIN")
-                print("login", ask(connection, 36, 1, struct.pack(">i", len(login)) + login)[5])
+                if "SASL" in os.environ["KAFKA_SECURITY_PROTOCOL"]:
+                    ask(connection, 17, 1, b"\0\5PLAIN")
+                    print("login", ask(connection, 36, 1, struct.pack(">i", len(login)) + login)[5])
                 ask(connection, 0, 3, produce(str(number).encode()))
                 print("wrote", number)
         except (OSError, struct.error) as error:

@@ -133,6 +133,14 @@ fn a_scenario_without_a_program_gets_one_and_a_check_at_the_end_counts() {
 }
 
 #[test]
+fn a_program_needs_a_client_certificate_unless_the_scenario_waives_it() {
+    let workdir = workdir("", "");
+    let test = "test s.toml --clock simulated --set security.protocol=SSL";
+    workdir.run(&format!("{test} -- python3 client.py secure"), 4, "app");
+    workdir.run(&format!("{test} --set security.program_certificates=false -- python3 client.py secure"), 0, "PASS");
+}
+
+#[test]
 fn a_program_meets_real_tls_and_its_own_password_reaches_no_file() {
     let workdir = workdir("", r#"{ at = "1s", expire_certificate = "b1", for = "1s" }"#);
     let printed =
