@@ -54,6 +54,9 @@ pub struct Entry {
     pub has_passed_alone: bool,
     /// Whether a violation is known to have occurred during the case.
     is_suspect: bool,
+    /// Whether another case's violation has hidden the result of this one. It then runs alone, so that a bug which
+    /// many cases show does not repeat them all.
+    was_hidden: bool,
     /// Whether the case still needs a run.
     is_waiting: bool,
     /// The number of the case's runs that had no verdict.
@@ -72,6 +75,7 @@ impl Entry {
             has_allowed_violation: false,
             has_passed_alone: false,
             is_suspect: false,
+            was_hidden: false,
             is_waiting: true,
             attempts: 0,
         }
@@ -85,7 +89,9 @@ impl Entry {
     }
 
     fn can_share_run(&self, other: &Self) -> bool {
-        needs(self.case) == needs(other.case) && self.program == other.program && self.is_core == other.is_core
+        let are_alike =
+            needs(self.case) == needs(other.case) && self.program == other.program && self.is_core == other.is_core;
+        are_alike && (self.case == other.case || !self.was_hidden && !other.was_hidden)
     }
 }
 
@@ -287,6 +293,8 @@ impl Queue {
                 }
             }
 
+            entry.was_hidden |=
+                outcome == Outcome::NotTried && place < run.rows().len() && run.violated_rule().is_some();
             entry.attempts += u32::from(outcome == Outcome::NoVerdict);
             entry.is_waiting = match outcome {
                 Outcome::NotTried | Outcome::Unconfirmed => true,

@@ -56,7 +56,7 @@ fn a_suspected_case_is_repeated_alone_and_its_neighbours_run_again() {
     use Outcome::{Failed, NoVerdict, Passed};
     let with = |check| run_queue(1, move |index, _| if index == 2 { check } else { "" });
     let outcomes = vec![Passed, Passed, Failed, Passed, Passed];
-    assert_eq!(with("skipped"), (outcomes.clone(), vec![vec![0, 1, 2], vec![2], vec![1, 3, 4]]));
+    assert_eq!(with("skipped"), (outcomes.clone(), vec![vec![0, 1, 2], vec![2], vec![1], vec![3, 4]]));
     assert_eq!(with("exit-code"), (outcomes, vec![vec![0, 1, 2], vec![0], vec![1], vec![2], vec![3, 4]]));
     assert_eq!(with("rebalance-ends").0, [Passed, Passed, NoVerdict, Passed, Passed], "a check of the cluster");
 }
