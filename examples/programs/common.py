@@ -22,10 +22,10 @@ def new_producer(settings: dict[str, Any]) -> Producer:
     return Producer(BROKERS | {"delivery.timeout.ms": 0} | settings)
 
 
-def new_consumer() -> Consumer:
+def new_consumer(offset_reset: str = "earliest") -> Consumer:
     """A member of the group `billing` that commits only when it is told to."""
     times = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
-    offsets = {"enable.auto.commit": False, "auto.offset.reset": "earliest"}
+    offsets = {"enable.auto.commit": False, "auto.offset.reset": offset_reset}
     return Consumer(BROKERS | {"group.id": "billing"} | times | offsets)
 
 

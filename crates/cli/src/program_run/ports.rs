@@ -49,7 +49,8 @@ impl Ports {
             }
         }
 
-        if let Some(External { http: Some(prefix), .. }) = &program.effects {
+        if program.calls_endpoint() {
+            let prefix = program.effects.as_ref().and_then(|effects| effects.http.as_deref());
             let port = self.services.route_to_endpoint(host, prefix)?;
             export(env, "WAVETANK_ENDPOINT", "{endpoint}", &format!("http://127.0.0.1:{port}"));
         }

@@ -84,6 +84,10 @@ const fn describe_incident(incident: Incident) -> &'static str {
         Incident::DependencyRestarts => "Each supporting program in turn is killed, and restarted after 3 s.",
         Incident::DependencyResetsThenKilled => "Those connections are reset, and then the program is killed.",
         Incident::DependencyStallsThenKilled => "Those connections stall, and then the program is killed.",
+        Incident::KilledBeforeFirstCommit => {
+            "The program is killed before its group has any committed offset. Only for a program with `copies`, \
+             `effects` or `says.done`."
+        }
     }
 }
 

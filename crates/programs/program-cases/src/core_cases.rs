@@ -28,6 +28,8 @@ pub const CORE: &[Case] = &[
     Case::Incident(Incident::Restarted),
     request(ApiKey::Produce, RequestFault::KillBefore),
     request(ApiKey::Produce, RequestFault::KillAfter),
+    // A restart without committed offsets begins at the end of the log.
+    Case::Incident(Incident::KilledBeforeFirstCommit),
     // State outlives the assignment of its partition.
     Case::Incident(Incident::Rebalances),
     Case::Incident(Incident::Zombie),

@@ -7,7 +7,7 @@ use protocol::ApiKey;
 use scenario::{Case, Incident, quoted};
 
 use crate::profile::Profile;
-use crate::script::{AWAIT_RESTART, Step, fault, keys, restarting, seconds, sleep};
+use crate::script::{AWAIT_RESTART, COMMITS, Step, fault, keys, restarting, seconds, sleep};
 
 /// Longer than the five minutes for which librdkafka tries to deliver a record.
 const MAX_OUTAGE: Duration = seconds(310);
@@ -27,6 +27,8 @@ pub enum Needs {
     SecondInstance,
     /// A load that aborts transactions.
     AbortedInputs,
+    /// The faults of [`add_early_kill`](crate::add_early_kill).
+    EarlyKill,
     /// A long phase for itself.
     Time,
 }
@@ -37,6 +39,7 @@ pub const fn needs(case: Case) -> Needs {
             Incident::SecondInstance | Incident::Rebalances | Incident::RebalanceAtFailover | Incident::Zombie,
         ) => Needs::SecondInstance,
         Case::Incident(Incident::AbortedInputs) => Needs::AbortedInputs,
+        Case::Incident(Incident::KilledBeforeFirstCommit) => Needs::EarlyKill,
         Case::Incident(Incident::LongOutage) => Needs::Time,
         _ => Needs::Nothing,
     }
@@ -82,6 +85,7 @@ pub const fn about(incident: Incident) -> &'static str {
         Incident::DependencyRestarts => "The database is killed and restarted",
         Incident::DependencyResetsThenKilled => "The program's dependencies fail, and then it is killed",
         Incident::DependencyStallsThenKilled => "The program's dependencies stall, and then it is killed",
+        Incident::KilledBeforeFirstCommit => "The program is killed before its first commit",
     }
 }
 
@@ -182,7 +186,7 @@ fn of_instances(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
         Incident::Killed => vec![Step::Fault(kill), AWAIT_RESTART],
         Incident::Restarted => vec![Step::Fault(restarting("stop", &first)), AWAIT_RESTART],
         Incident::KilledAfterCommit if profile.activity.commit_interval_ms.is_some() => {
-            let commit = keys("late_message", &profile.responses("{OffsetCommit, TxnOffsetCommit}"), r#"by = "1ms""#);
+            let commit = keys("late_message", &profile.responses(COMMITS), r#"by = "1ms""#);
             vec![
                 // Computing takes no simulated time, so an effect in a file would always overtake the commit before it.
                 Step::Dependencies(DependencyFault::SlowFiles),
@@ -193,10 +197,11 @@ fn of_instances(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
                 AWAIT_RESTART,
             ]
         }
+        Incident::KilledBeforeFirstCommit if profile.commits_required_inputs() => vec![Step::AwaitEffect],
         Incident::WritesFailThenKilled => {
             vec![refuse_writes(profile, ALL)?, Step::AwaitEffect, Step::Sleep(beyond_commit), Step::Fault(kill)]
         }
-        Incident::DependencyErrors if profile.calls_endpoint() => {
+        Incident::DependencyErrors if profile.program.calls_endpoint() => {
             disturb(profile, DependencyFault::Errors, [Step::AwaitStart(DEPENDENCY_OUTAGE)])?
         }
         Incident::DependencyResets => disturb(profile, DependencyFault::Resets, [Step::AwaitStart(DEPENDENCY_OUTAGE)])?,

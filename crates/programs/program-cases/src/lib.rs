@@ -8,6 +8,7 @@
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
 mod core_cases;
+mod early_kill;
 mod errors;
 mod fitting;
 mod incidents;
@@ -17,6 +18,7 @@ mod script;
 mod trial;
 
 pub use core_cases::CORE;
+pub use early_kill::add_early_kill;
 pub use fitting::fitting;
 pub use incidents::{Needs, about, needs};
 pub use profile::Profile;

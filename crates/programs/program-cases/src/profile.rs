@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use protocol::ApiKey;
 use report::{Activity, ApiUsed, GroupProtocol, GroupUsed};
-use scenario::{Life, Program, Scenario};
+use scenario::{Case, Incident, Life, Program, Scenario};
 
 /// A case waits for a session timeout of at most this length.
 const MAX_AWAITED_SESSION: Duration = Duration::from_secs(10);
@@ -16,6 +16,8 @@ pub struct Profile {
     pub(crate) brokers: Vec<String>,
     /// Whether a load aborts transactions.
     pub(crate) has_aborted_inputs: bool,
+    /// The label of the dropped commit, if the scenario has the faults of `killed-before-first-commit`.
+    pub(crate) dropped_first_commit: Option<String>,
     /// The hosts of the supporting programs.
     pub(crate) supporting: Vec<String>,
 }
@@ -23,7 +25,9 @@ pub struct Profile {
 impl Profile {
     pub fn new(scenario: &Scenario, program: &Program, activity: Activity) -> Self {
         let supporting = scenario.programs.iter().filter(|it| it.life == Life::Supporting);
+        let first_label = Case::Incident(Incident::KilledBeforeFirstCommit).label(1);
         Self {
+            dropped_first_commit: scenario.faults.iter().map(|it| &it.label).find(|it| **it == first_label).cloned(),
             supporting: supporting.flat_map(Program::hosts).collect(),
             activity,
             program: program.clone(),
@@ -60,13 +64,17 @@ impl Profile {
         Duration::from_millis(self.activity.commit_interval_ms.unwrap_or(0))
     }
 
-    pub(crate) fn calls_endpoint(&self) -> bool {
-        self.program.effects.as_ref().is_some_and(|effects| effects.http.is_some())
+    /// Whether it must process every input, and a commit says that it has.
+    pub(crate) fn commits_required_inputs(&self) -> bool {
+        let Program { copies, effects, says, .. } = &self.program;
+        let has_guarantee = copies.is_some() || effects.is_some() || says.done.is_some();
+        let commits = self.activity.commit_interval_ms.is_some() && !self.program.keeps_offsets_elsewhere;
+        has_guarantee && commits && !self.has_share_group()
     }
 
     /// Whether it may use a server that `simctl` has started. Other servers are never touched.
     pub(crate) fn has_dependencies(&self) -> bool {
-        self.calls_endpoint() || !self.supporting.is_empty()
+        self.program.calls_endpoint() || !self.supporting.is_empty()
     }
 
     pub(crate) fn transacts(&self) -> bool {

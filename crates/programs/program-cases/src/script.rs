@@ -64,5 +64,8 @@ pub(crate) fn restarting(word: &str, host: &str) -> String {
     keys(word, host, r#"restart_after = "1s""#)
 }
 
+/// The requests that commit offsets, as a fault names them.
+pub(crate) const COMMITS: &str = "{OffsetCommit, TxnOffsetCommit}";
+
 /// A program may take 30 s to end after SIGTERM.
 pub(crate) const AWAIT_RESTART: Step = Step::AwaitStart(seconds(35));

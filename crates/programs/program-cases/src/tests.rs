@@ -7,7 +7,7 @@ use scenario::{Case, Scenario};
 use serde_json::{Value, json};
 
 use crate::script::seconds;
-use crate::{Next, Observed, Profile, Trial, fitting};
+use crate::{Next, Observed, Profile, Trial, add_early_kill, fitting};
 
 fn scenario() -> Scenario {
     scenario::good(
@@ -136,6 +136,25 @@ fn a_trial_tells_a_fault_in_vain_and_a_program_that_stands_still() {
 }
 
 #[test]
+fn the_first_commit_is_dropped_only_for_a_program_that_must_process_every_input() {
+    let case = Case::read("killed-before-first-commit").unwrap();
+    assert!(!fitting(&pipeline()).contains(&case));
+
+    let mut scenario = scenario::good("topics.in = {}\nprogram.app.says.done = 'done (.+)'");
+    let program = scenario.programs[0].clone();
+    let without_faults = Profile::new(&scenario, &program, pipeline().activity);
+    assert!(fitting(&without_faults).contains(&case));
+    assert!(Trial::new(without_faults, case, Time::ZERO, Time::NEVER, 0).is_none());
+
+    add_early_kill(&mut scenario, &program);
+    assert_eq!(scenario::good(&scenario.resolved()).faults.len(), 2);
+    let profile = Profile::new(&scenario, &program, pipeline().activity);
+    for (hits, end) in [(1, CaseEnd::Recovered), (0, CaseEnd::NoEffect)] {
+        assert_eq!(course(&profile, case, &Run { hits, works: true }).pop(), Some(Next::Done(end)));
+    }
+}
+
+#[test]
 fn each_broker_stays_down_in_turn() {
     let asked = course(&pipeline(), Case::read("killed-destination").unwrap(), &Run { hits: 1, works: true });
     for (index, broker) in ["b1", "b2", "b3"].into_iter().enumerate() {
@@ -153,6 +172,8 @@ fn only_dependencies_that_simctl_has_started_fail_and_each_is_healed() {
     let outside = with("program.app.effects = { topic = 'in', match = 'key', rows = 'rows' }");
     let endpoint = with("program.app.effects = { topic = 'in', match = 'key', http = '/' }");
     let database = with("program.app = {}\nprogram.db.supporting = true");
+    let caller = with("program.app.env.URL = '{endpoint}/charges'");
+    assert!(fitting(&caller).contains(&Case::read("dependency-errors").unwrap()));
     for (name, fits) in [
         ("dependency-resets", [false, true, true]),
         ("dependency-stalls-then-killed", [false, true, true]),

@@ -76,7 +76,9 @@ pub struct Trial {
 impl Trial {
     /// `None` if the case does not fit the program or its scenario. `faults`: how many the run has had.
     pub fn new(profile: Profile, case: Case, now: Time, phase_end: Time, faults: usize) -> Option<Self> {
+        let mut labels = Vec::new();
         match needs(case) {
+            Needs::EarlyKill => labels.push(profile.dropped_first_commit.clone()?),
             Needs::SecondInstance if profile.program.instances < 2 => return None,
             Needs::AbortedInputs if !profile.has_aborted_inputs => return None,
             _ => {}
@@ -95,7 +97,7 @@ impl Trial {
             starting_at: now,
             phase_end,
             first_number: faults + 1,
-            labels: Vec::new(),
+            labels,
             has_dependency_fault: false,
             end: CaseEnd::Recovered,
         })

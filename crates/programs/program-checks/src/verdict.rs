@@ -117,6 +117,7 @@ fn check_program(view: ProgramView<'_>, standing: Option<&Standing>, is_checked:
     let mut findings = Findings::default();
     findings.row.name = view.name().to_owned();
     findings.row.hosts = view.instances.of(view.index).map(|instance| instance.host.to_string()).collect();
+    findings.row.is_auxiliary = view.subject().life == Life::Supporting || view.instances.is_lister(view.name());
     findings.row.activity = activity::of(view);
     findings.row.activity.copies = links::find(view);
     findings.row.cases.clone_from(&view.program().cases);
@@ -145,6 +146,9 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
         if view.subject().guarantees(Guarantee::Order) {
             outputs::order(copies, findings);
         }
+    }
+    if view.ending.is_cut_short && findings.row.is_auxiliary {
+        return;
     }
     if view.ending.is_cut_short {
         return findings.unchecked("stalled", "the run ended early, so unfinished work was not checked");

@@ -8,9 +8,9 @@ use local_machine::interrupt;
 use local_machine::job_limit::JobLimit;
 use local_machine::machine::Stopwatch;
 use local_machine::pool::{self, Jobs};
-use program_cases::{Needs, needs};
+use program_cases::{Needs, add_early_kill, needs};
 use protocol::run_time::nanos;
-use report::columns;
+use report::layout::paragraph;
 use scenario::{Allow, Case, Cases, Guarantee, Scenario, Work};
 use seed_search::child::{ChildRun, Report, limit_with_programs};
 use seed_search::sweep::record;
@@ -31,8 +31,6 @@ const BUDGET_SHARE_FOR_NEW_CASES: f64 = 0.7;
 const BATCH_TIME: Duration = Duration::from_secs(30);
 /// Without a time limit, a run has this long to begin its cases.
 const UNLIMITED_BATCH_TIME: Duration = Duration::from_secs(600);
-/// The width of the line that announces a finding.
-const MAX_COLUMNS: usize = 100;
 
 struct Runs<'a> {
     arguments: &'a TestArguments,
@@ -151,7 +149,7 @@ impl Jobs for Runs<'_> {
                     for violation in self.queue.run_of(entry).into_iter().flat_map(Run::failures) {
                         if self.announced.insert(violation.rule.clone()) {
                             let line = format!("found {} in {}: {}", violation.check, entry.name(), violation.claim);
-                            self.terminal.error(columns::truncate(&line, MAX_COLUMNS));
+                            self.terminal.error(&paragraph("", &line));
                         }
                     }
                 }
@@ -186,6 +184,7 @@ impl Runs<'_> {
         let mut length = left.map_or(UNLIMITED_BATCH_TIME, |left| left.min(BATCH_TIME.max(3 * self.calm.warmup)));
         match needs(cases[0]) {
             Needs::Nothing => {}
+            Needs::EarlyKill => add_early_kill(&mut scenario, &program),
             Needs::Time if self.calm.is_in_simulated_time() => length = UNLIMITED_BATCH_TIME,
             Needs::Time => length = self.time.map_or(length, |time| (time / 2).max(BATCH_TIME)),
             Needs::SecondInstance => {

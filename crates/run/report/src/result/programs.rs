@@ -25,6 +25,9 @@ pub struct ProgramRow {
     /// The input records that the program lost, duplicated or reordered: the first thousand for each check.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub affected: Vec<AffectedInput>,
+    /// Whether the program only serves the test, as a supporting program or a command that lists rows does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_auxiliary: bool,
 }
 
 /// An input for which a guarantee was violated.

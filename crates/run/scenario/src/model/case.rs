@@ -134,6 +134,7 @@ pub enum Incident {
     DependencyRestarts,
     DependencyResetsThenKilled,
     DependencyStallsThenKilled,
+    KilledBeforeFirstCommit,
 }
 
 impl Incident {
@@ -177,6 +178,7 @@ impl Incident {
         ("dependency-restarts", Self::DependencyRestarts),
         ("dependency-resets-then-killed", Self::DependencyResetsThenKilled),
         ("dependency-stalls-then-killed", Self::DependencyStallsThenKilled),
+        ("killed-before-first-commit", Self::KilledBeforeFirstCommit),
     ];
 }
 

@@ -59,6 +59,12 @@ impl Program {
         self.externals().any(|external| external.is_listed_by(name))
     }
 
+    /// Whether it gets an HTTP endpoint, for its effects or only as a dependency.
+    pub fn calls_endpoint(&self) -> bool {
+        let has_calls_as_effects = self.effects.as_ref().is_some_and(|effects| effects.http.is_some());
+        has_calls_as_effects || self.env.values().any(|value| value.contains("{endpoint}"))
+    }
+
     /// The hosts of its instances.
     pub fn hosts(&self) -> impl Iterator<Item = String> {
         (1..=self.instances).map(|number| format!("{}-{number}", self.name.value))

@@ -9,7 +9,7 @@ pub(super) enum Peer {
     /// Our connection to a supporting program.
     Server(Stream),
     /// The gateway answers one HTTP request. Those below `prefix` are effects.
-    Endpoint { prefix: String, has_responded: bool },
+    Endpoint { prefix: Option<String>, has_responded: bool },
 }
 
 pub(super) struct Link {
@@ -70,7 +70,7 @@ impl Link {
                     // Only a call that succeeds is an effect. So a program may repeat one that got no response.
                     if let Ok(request) = &request
                         && !is_refusing
-                        && request.path.starts_with(&**prefix)
+                        && prefix.as_ref().is_some_and(|prefix| request.path.starts_with(prefix))
                     {
                         let text = text_of(request);
                         inputs.push(Input::Http { host: self.host.clone(), direction: Direction::Effect, text });
@@ -125,7 +125,7 @@ mod tests {
     /// Serves a call with each of these faults in turn. Returns the status of the response, and the number of effects.
     fn call(faults: &[Option<DependencyFault>], gives_up: bool) -> (String, usize) {
         let (mut program, client) = pair();
-        let peer = Peer::Endpoint { prefix: "/charges".to_owned(), has_responded: false };
+        let peer = Peer::Endpoint { prefix: Some("/charges".to_owned()), has_responded: false };
         let mut link = Link { host: "app-1".to_owned(), client, peer };
         program.write_all(CALL).unwrap();
         if gives_up {

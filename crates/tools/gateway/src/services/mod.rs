@@ -35,8 +35,8 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 enum Target {
     /// With the host of the program.
     Server(String),
-    /// With the path below which calls are effects.
-    Endpoint(String),
+    /// With the path below which calls are effects, if any are.
+    Endpoint(Option<String>),
 }
 
 /// The address at which one instance reaches one dependency.
@@ -97,8 +97,8 @@ impl Services {
     }
 
     /// Returns the port of an endpoint that reports the calls below `prefix` as effects of the instance on `host`.
-    pub fn route_to_endpoint(&mut self, host: &str, prefix: &str) -> io::Result<u16> {
-        self.add_route(host, Target::Endpoint(prefix.to_owned()), ENDPOINT_PORT)
+    pub fn route_to_endpoint(&mut self, host: &str, prefix: Option<&str>) -> io::Result<u16> {
+        self.add_route(host, Target::Endpoint(prefix.map(str::to_owned)), ENDPOINT_PORT)
     }
 
     fn add_server(&mut self, host: &str) -> io::Result<u16> {

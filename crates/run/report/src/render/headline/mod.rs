@@ -110,8 +110,9 @@ fn explain_verdict(result: &RunResult) -> String {
 
     // The run passed, so the reason counts what was verified. If programs were checked, only their checks count.
     let met = result.evaluation.slo.iter().filter(|row| row.verdict == SloVerdict::Met).count();
+    let tested = programs.iter().filter(|program| !program.is_auxiliary);
     let (unchecked, checked): (Vec<_>, Vec<_>) =
-        programs.iter().partition(|program| program.held.is_empty() && program.broken.is_empty());
+        tested.partition(|program| program.held.is_empty() && program.broken.is_empty());
     let [unchecked, names] = [unchecked, checked].map(|list| Vec::from_iter(list.iter().map(|it| it.name.as_str())));
     let checks = result.findings.checks.iter().filter(|row| names.is_empty() || row.is_of_programs());
     let held = counted(checks.filter(|row| matches!(row.outcome, CheckOutcome::Held { .. })).count(), "check");

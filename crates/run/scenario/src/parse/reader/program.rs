@@ -218,7 +218,8 @@ pub(super) fn add_listers(programs: &mut Vec<Program>, cx: &mut Context<'_>) {
 fn read_external(fields: &mut Fields<'_>, _: &Fields<'_>, cx: &mut Context<'_>) -> Option<External> {
     let external = EXTERNAL.read_all(External::default(), fields, cx)?;
     if external.rows.is_some() && external.http.is_some() {
-        cx.conflict(fields.place_of("http")?, "`rows` and `http` exclude each other", "remove one of them");
+        let advice = "remove one of them; `{endpoint}` in `env` also works without `http`";
+        cx.conflict(fields.place_of("http")?, "`rows` and `http` exclude each other", advice);
     }
     if matches!(external.item_by, Some(Identity::Key | Identity::Header(_))) {
         cx.conflict(fields.place_of("as")?, "only a record has this part", "use `value`, `json:/id` or `number:1`");

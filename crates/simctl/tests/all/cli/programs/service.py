@@ -38,6 +38,11 @@ def query(row: bytes) -> bytes:
     return rows
 
 
+def charge_and_book(order: bytes) -> None:
+    charge(order)
+    query(order)
+
+
 def sink(store: Callable[[bytes], object]) -> None:
     """With `drops`, it gives an order up after a failure. With `late`, it stores each order 5 s after it has read it."""
     waiting: list[tuple[float, bytes]] = []
@@ -86,6 +91,8 @@ if sys.argv[1] == "charges":
     sink(charge)
 elif sys.argv[1] == "books":
     sink(query)
+elif sys.argv[1] == "charges-and-books":
+    sink(charge_and_book)
 elif sys.argv[1] == "rows":
     print(query(b"").decode())
 elif sys.argv[1] == "database":

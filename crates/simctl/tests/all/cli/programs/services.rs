@@ -65,10 +65,21 @@ fn a_row_that_is_given_up_while_the_database_is_down_is_lost() {
 }
 
 #[test]
+fn an_endpoint_that_only_the_environment_names_is_served_and_fails() {
+    let keys = ROWS.replace("env = {", r#"env = { URL = "{endpoint}","#);
+    let workdir = workdir(&format!(r#"{keys}, patience = "5s""#), "");
+    remove_timeline(&workdir);
+    let test = format!("test s.toml --case dependency-errors {DATABASE} -- python3 service.py charges-and-books");
+    workdir.run(&format!("{test} drops"), 1, "have no row");
+    workdir.run(&test, 0, "1 passed");
+}
+
+#[test]
 fn a_run_with_a_database_repeats_and_waits_for_late_rows() {
     let workdir = workdir(ROWS, r#"{ at = "1s", kill = "db-1", restart_after = "1s" }"#);
     let test = format!("test s.toml {DATABASE} -- python3 service.py books late");
     workdir.run(&test, 0, "simulated and repeatable");
+    assert!(!workdir.read("results/runs/latest/summary.txt").contains("not checked: db"));
     let first = latest_trace(&workdir);
     workdir.run(&test, 0, "input-lost");
     assert_eq!(latest_trace(&workdir), first);
