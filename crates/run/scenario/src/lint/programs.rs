@@ -2,12 +2,14 @@
 
 use crate::derived::index::Index;
 use crate::derived::setup::setup;
-use crate::lint::context::Lint;
+use crate::fault::Action;
+use crate::lint::context::{Lint, terms};
 use crate::model::case::Cases;
 use crate::model::program::{Life, Program};
 use crate::model::shape::RateSource;
 use crate::model::{Keys, Load, Phase, Work};
 use crate::syntax::diagnostic::{Spanned, Suggest, code};
+use crate::syntax::term::NodeTerm;
 
 impl Lint<'_> {
     pub(super) fn check_programs(&mut self) {
@@ -32,6 +34,9 @@ impl Lint<'_> {
                 self.topic_of_load(topic, &by_name);
             }
             self.check_ports(program);
+            if program.life == Life::Supporting {
+                self.check_network_faults(program);
+            }
         }
         for phase in self.scenario.phases.iter().filter(|phase| phase.pacing.follows_program()) {
             self.phase_of_program(phase);
@@ -53,6 +58,22 @@ impl Lint<'_> {
                 self.problems
                     .error(code::NO_SUCH_HOST, span, format!("there is no program `{name}` with `supporting = true`"))
                     .suggest(name, "supporting programs", known.iter().copied());
+            }
+        }
+    }
+
+    /// The connections to a supporting program do not use the simulated network.
+    fn check_network_faults(&mut self, supporting: &Program) {
+        let hosts = Vec::from_iter(supporting.hosts().map(NodeTerm::Host));
+        for fault in self.scenario.faults.iter().filter(|fault| matches!(fault.action, Action::Network(_))) {
+            if let Some((host, span)) = terms(&fault.action).into_iter().find(|(term, _)| hosts.contains(term)) {
+                self.problems
+                    .warning(
+                        code::IN_VAIN,
+                        span,
+                        format!("network faults do not reach the supporting program `{host}`"),
+                    )
+                    .label("use `pause` or `kill`, or a phase with `cases = [\"dependency-resets\"]`");
             }
         }
     }

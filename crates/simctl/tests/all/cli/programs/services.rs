@@ -87,6 +87,12 @@ fn a_run_with_a_database_repeats_and_waits_for_late_rows() {
 }
 
 #[test]
+fn a_network_fault_of_a_database_gets_a_warning() {
+    let workdir = workdir(ROWS, r#"{ at = "1s", cut = "app-1 | db-1", for = "1s" }"#);
+    workdir.run("check s.toml", 0, "network faults do not reach the supporting program `db-1`");
+}
+
+#[test]
 fn a_database_works_on_the_wall_clock_and_must_listen() {
     let workdir = workdir(ROWS, "");
     workdir.run(&format!("test s.toml --clock wall {DATABASE} -- python3 service.py books"), 0, "input-lost");
