@@ -10,17 +10,22 @@ const MAX_LINE_CHARS: usize = 300;
 pub struct LastLines {
     lines: VecDeque<String>,
     is_in_stack_trace: bool,
+    is_in_goroutine: bool,
 }
 
 impl LastLines {
     /// Takes whole lines. Java and Node print the frames of a stack behind the error, and Node then prints the error's
-    /// fields. They would push the error out, so all that is indented from the first frame on is left out.
+    /// fields. They would push the error out, so all that is indented from the first frame on is left out. So are the
+    /// stacks of a Go panic.
     pub fn add(&mut self, lines: &str) {
         for line in lines.lines().filter(|line| !line.trim().is_empty()) {
             let is_indented = line.starts_with([' ', '\t']);
             let is_frame = is_indented && line.trim_start().starts_with("at ");
             self.is_in_stack_trace = is_frame || self.is_in_stack_trace && (is_indented || line == "}");
-            if self.is_in_stack_trace {
+            let is_go_frame = is_indented || line.ends_with(')') || line.starts_with("created by ");
+            self.is_in_goroutine =
+                line.starts_with("goroutine ") && line.ends_with("]:") || self.is_in_goroutine && is_go_frame;
+            if self.is_in_stack_trace || self.is_in_goroutine {
                 continue;
             }
 
@@ -47,5 +52,13 @@ mod tests {
         last.add("    ^\n\nError: connect ECONNREFUSED\n    at connect (node:net:1:2)\n");
         last.add("    at main (app.js:3:4) {\n  errno: -111,\n  port: 5432\n}\n\nNode.js v20.20.2\n");
         assert_eq!(last.to_vec(), ["    ^", "Error: connect ECONNREFUSED", "Node.js v20.20.2"]);
+    }
+
+    #[test]
+    fn a_go_panic_outlasts_its_stacks() {
+        let mut last = LastLines::default();
+        last.add("panic: nil map\n\ngoroutine 15 [running]:\nmain.(*Sink).Call(0x1)\n\t/app/sink.go:42 +0x314\n");
+        last.add("created by main.main in goroutine 1\n\t/app/main.go:9 +0xf6\nexit status 2\n");
+        assert_eq!(last.to_vec(), ["panic: nil map", "exit status 2"]);
     }
 }
