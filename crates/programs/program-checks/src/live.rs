@@ -8,10 +8,12 @@ use report::{Activity, CaseRow, Commits, GroupProtocol};
 
 use crate::checks::external_inputs;
 use crate::model::fetches::Fetched;
+use crate::model::groups::Group;
 use crate::model::instances::Standstill;
 use crate::model::log::Log;
 use crate::model::logs::LogId;
 use crate::model::traffic::Traffic;
+use crate::progress::group::COMMITS_MIN;
 use crate::view::{Ending, ProgramView};
 use crate::{activity, last_requests};
 
@@ -125,8 +127,13 @@ impl<'a> Live<'a> {
         }
         for (_, group) in view.groups.of(view.index).filter(|(_, group)| group.protocol != GroupProtocol::Other) {
             let Some(read_at) = read_at else { return false };
+            if self.has_nothing_to_read(group) {
+                continue;
+            }
+
             let is_committed = |(log, _): (LogId, &Fetched)| group.shares.get(&log).is_none_or(|it| it.highest > 0);
-            let shows_interval = group.advances.len() > 1 || group.advances.first() > Some(&(read_at + EARLY_COMMIT));
+            let shows_interval =
+                group.advances.len() >= COMMITS_MIN || group.advances.last() > Some(&(read_at + EARLY_COMMIT));
             let never_commits = view.subject().keeps_offsets_elsewhere || self.now - read_at > FIRST_COMMIT_MAX;
             if !(never_commits || shows_interval && self.inputs().all(is_committed)) {
                 return false;
@@ -190,6 +197,12 @@ impl<'a> Live<'a> {
             let ends = self.view.instances.requests[&send.by].by_api.get(&ApiKey::EndTxn);
             !with_commit || send.transaction.is_none() || ends.is_some_and(|ends| ends.succeeded_at > Some(send.at))
         })
+    }
+
+    /// Whether all topics of a group are empty, as retry topics are before the first fault.
+    fn has_nothing_to_read(self, group: &Group) -> bool {
+        let Some(topics) = &group.subscription else { return false };
+        self.view.logs.all.iter().all(|log| log.writes.is_empty() || !topics.contains(log.topic()))
     }
 
     fn has_load(self) -> bool {

@@ -262,7 +262,7 @@ pub fn sentences(program: &Program, activity: &Activity) -> String {
     }
     for it in &activity.groups {
         let commits = match it.commits {
-            Commits::Never => "never commits",
+            Commits::Never => "made no commit",
             Commits::InTransactions => "commits in transactions",
             Commits::Acknowledgements => "acknowledges single records",
             _ => "commits offsets",

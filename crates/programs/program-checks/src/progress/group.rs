@@ -33,7 +33,7 @@ history_checks::rules! {
 }
 
 /// So many commits show how a group commits.
-const COMMITS_MIN: usize = 3;
+pub(crate) const COMMITS_MIN: usize = 3;
 /// So many responses with records show that a member polls.
 const POLLS_MIN: u64 = 3;
 /// A little more than the interval of automatic commits.

@@ -3,9 +3,13 @@
 use std::time::Duration;
 
 use program_host::BridgeEvent;
-use protocol::ErrorCode;
-use protocol::messages::{ApiVersionsRequest, LeaveGroupRequest, OffsetFetchRequest, OffsetFetchResponse};
+use protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use protocol::messages::{
+    ApiVersionsRequest, ConsumerProtocolSubscription, JoinGroupRequest, LeaveGroupRequest, OffsetFetchRequest,
+    OffsetFetchResponse,
+};
 use protocol::run_time::{SECOND, Time};
+use protocol::{ErrorCode, versioned};
 
 use crate::findings::Findings;
 use crate::model::log::Log;
@@ -87,6 +91,30 @@ fn a_program_that_fails_at_each_start_has_stalled() {
     let mut lab = writer();
     lab.wait(|lab| lab.exit(1, false));
     lab.assert_broken("stalled/crash-loop", "written nothing");
+}
+
+#[test]
+fn cases_begin_once_the_commits_can_show_a_stall_and_do_not_wait_for_a_group_without_records() {
+    let mut lab = Lab::new("");
+    let subscription = ConsumerProtocolSubscription { topics: vec!["invoices".into()], ..Default::default() };
+    let metadata = versioned::write(&subscription, 0).unwrap();
+    let protocols = vec![JoinGroupRequestProtocol { metadata, ..Default::default() }];
+    let join = JoinGroupRequest {
+        group_id: "retries".into(),
+        protocol_type: "consumer".into(),
+        protocols,
+        ..Default::default()
+    };
+    lab.request("orders", 5, &join);
+    lab.assign("app-2");
+    lab.assign("app-1");
+
+    for (offset, has_begun) in [(0, false), (1, false), (2, true)] {
+        lab.load("a");
+        lab.fetch(offset..offset + 1, true);
+        lab.commit(offset + 1);
+        assert_eq!(lab.traffic.live("app", Time(lab.now)).has_begun(), has_begun);
+    }
 }
 
 #[test]
