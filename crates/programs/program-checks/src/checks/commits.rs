@@ -5,8 +5,10 @@
 
 use std::ops::Range;
 
+use history_checks::Rule;
 use wording::counted;
 
+use crate::checks::positions::restart_around;
 use crate::checks::reading::Reading;
 use crate::findings::Findings;
 use crate::model::groups::Owner;
@@ -15,10 +17,10 @@ use crate::view::{Effective, ProgramView, StoredRecord};
 use crate::words::{Evidence, line, offsets, share, shown};
 
 history_checks::rules! {
-    pub(crate) OFFSET_RESET = "skipped/offset-reset",
+    OFFSET_RESET = "skipped/offset-reset",
         "Set auto.offset.reset=earliest. Without a committed offset, `latest` skips the records that are already in \
          the partition.", tags: [DataLoss], also_in: ["input-lost"];
-    pub(crate) SEEK = "skipped/seek",
+    SEEK = "skipped/seek",
         "Resume from the committed offset, and commit only the offset after the last processed record. If the program \
          seeks forward on purpose, allow `skipped` in [expect].", tags: [DataLoss], also_in: ["input-lost"];
     REVOKED_PARTITION = "foreign-commit/revoked-partition",
@@ -127,11 +129,16 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
     );
     let never = format!("; no member fetched {}", offsets(gap.start, gap.end - 1));
     let mut story = vec![view.commit_line(*commit, reading.log, &never)];
-    story.extend(reading.goes_on(view, record.write.at, record.offset));
-    let evidence = Evidence { claim, count: skipped.len(), at: commit.at, story: view.with_incidents(story) };
-    if record.offset < reading.reset_to {
-        findings.report("skipped", evidence.fix(OFFSET_RESET));
-    } else {
-        findings.report("skipped", evidence.fix(SEEK));
+    let restart = restart_around(view, record);
+    if restart.is_empty() {
+        story.extend(reading.goes_on(view, record.write.at, record.offset));
     }
+    story.extend(restart);
+    let evidence = Evidence { claim, count: skipped.len(), at: commit.at, story: view.with_incidents(story) };
+    findings.report("skipped", evidence.fix(rule_of_skip(reading, record.offset).unwrap_or(SEEK)));
+}
+
+/// The rule that the group has violated if it moved its position past this offset.
+pub(crate) fn rule_of_skip(reading: &Reading<'_>, offset: i64) -> Option<&'static Rule> {
+    if offset < reading.reset_to { Some(OFFSET_RESET) } else { reading.gap_with(offset).and(Some(SEEK)) }
 }

@@ -6,6 +6,7 @@ use program_host::Direction;
 use protocol::run_time::Time;
 
 use crate::checks::accepts::Accepted;
+use crate::checks::commits::rule_of_skip;
 use crate::checks::external::{Items, Medium, Name};
 use crate::checks::guarantees::{self, Handled};
 use crate::checks::positions::{self, EARLY_POSITION};
@@ -325,6 +326,13 @@ fn report_loss(items: &Items<'_>, findings: &mut Findings, lost: &[&Input<'_>], 
     let claim = format!("{} {verb} {records} that {lack}, the first is {}", view.name(), view.place(&first.record));
     let story = view.with_incidents(first.story_of_loss(items));
     let evidence = Evidence { claim, count: lost.len(), at: first.at(), story };
+    if let Completion::Commit(reading) = first.settled
+        && slug == "input-lost"
+        && let Some(rule) = rule_of_skip(reading, first.record.offset)
+    {
+        return findings.report(slug, evidence.fix(rule));
+    }
+
     let violation = match (first.settled, items.medium) {
         (Completion::Passed, _) => evidence.fix(EARLY_POSITION),
         (Completion::Commit(_), Medium::Lines) => evidence.fix(EARLY_COMMIT),

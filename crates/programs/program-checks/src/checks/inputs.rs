@@ -6,7 +6,7 @@ use protocol::run_time::Time;
 use wording::counted;
 
 use crate::checks::acked::successor;
-use crate::checks::commits::{OFFSET_RESET, SEEK};
+use crate::checks::commits::rule_of_skip;
 use crate::checks::copies::{Copies, visible};
 use crate::checks::reading::Reading;
 use crate::checks::retries::why_failed;
@@ -204,10 +204,10 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
         (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.fix(ABORTED_OUTPUT),
         (Some(send), _) if send.done_at().is_some() => evidence.fix(ACKS),
         (Some(_), _) => evidence.fix(FAILED_SEND),
-        _ if input.offset < reading.reset_to => evidence.fix(OFFSET_RESET),
-        _ if reading.gap_with(input.offset).is_some() => evidence.fix(SEEK),
-        _ if later_commits >= 2 => evidence.fix(NEVER_SENT),
-        _ => evidence.fix(EARLY_COMMIT),
+        _ => {
+            let otherwise = if later_commits >= 2 { NEVER_SENT } else { EARLY_COMMIT };
+            evidence.fix(rule_of_skip(reading, input.offset).unwrap_or(otherwise))
+        }
     }
 }
 

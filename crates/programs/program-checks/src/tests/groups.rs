@@ -1,5 +1,7 @@
 //! Programs that read in a group.
 
+use history_checks::Judgement;
+use program_host::{BridgeEvent, Direction};
 use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use protocol::messages::offset_fetch_response::{OffsetFetchResponsePartition, OffsetFetchResponseTopic};
 use protocol::messages::{
@@ -88,10 +90,13 @@ fn a_commit_past_what_nobody_has_got_skips_it() {
 #[test]
 fn the_first_position_is_free_until_a_reset_loses_records() {
     let seek = |is_reset: bool| {
-        let mut lab = Lab::new("");
+        let mut lab = Lab::new("effects = { topic = 'orders', match = 'value', http = '/' }");
         lab.load("a b c d e f");
         lab.assign("app-1");
         lab.fetch(1..2, true);
+        for value in ["b", "e", "f"] {
+            lab.note(&BridgeEvent::Http(Direction::Effect, value.to_owned()));
+        }
         let partitions = vec![OffsetFetchResponsePartition {
             committed_offset: if is_reset { -1 } else { 0 },
             ..Default::default()
@@ -106,6 +111,9 @@ fn the_first_position_is_free_until_a_reset_loses_records() {
     };
     seek(false).assert_clean("(skipped, 2)");
     seek(true).assert_broken("skipped/offset-reset", "skipped 2 of 5 records");
+
+    let loss = seek(true).verdict().findings.into_iter().find(|finding| finding.slug == "input-lost").unwrap();
+    assert!(matches!(loss.judgement, Judgement::Violated(it) if it.rule_name() == "skipped/offset-reset"));
 }
 
 #[test]
