@@ -30,7 +30,7 @@ keys! {
     "mechanism": words(&Mechanism::ALL.map(|it| (it.name(), it))[..3]) => field!(mechanism), default("PLAIN"), always,
         written_if(|security| security.protocol.has_sasl()), swarm;
     /// Whether programs need a client certificate with the protocol SSL.
-    "program_certificates": boolean() => field!(requires_program_certificates), default(true);
+    "mutual_tls": boolean() => field!(requires_program_certificates), default(true);
     /// Loads and programs that share a user. Every other load or program authenticates with its own name.
     "users": host_lists(|lines| lines.join("\n")) => field!(users), dotted;
     /// At most 100,000 entries: `allow PERMISSION`, `deny PERMISSION` or `needed`. `needed` grants each load its

@@ -137,7 +137,7 @@ fn a_program_needs_a_client_certificate_unless_the_scenario_waives_it() {
     let workdir = workdir("", "");
     let test = "test s.toml --clock simulated --set security.protocol=SSL";
     workdir.run(&format!("{test} -- python3 client.py secure"), 4, "app");
-    workdir.run(&format!("{test} --set security.program_certificates=false -- python3 client.py secure"), 0, "PASS");
+    workdir.run(&format!("{test} --set security.mutual_tls=false -- python3 client.py secure"), 0, "PASS");
 }
 
 #[test]
