@@ -1,4 +1,4 @@
-//! The types in the methods of `Env` and `Host` keep their paths. They have no pages, so `scripts/api` cannot see them.
+//! The types in the methods of `Env` and `Host` keep their paths.
 
 #![expect(unused_imports, reason = "that they can be imported is the test")]
 

@@ -1,4 +1,4 @@
-//! Every public path of the release 2a76ed6. Written by `scripts/api --paths 2a76ed6`.
+//! Every public path of the release 2a76ed6.
 
 #[expect(unused_imports, reason = "that they can be imported is the test")]
 #[rustfmt::skip]

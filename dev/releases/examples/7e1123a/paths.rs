@@ -1,4 +1,4 @@
-//! Every public path of the release 7e1123a. Written by `scripts/api --paths 7e1123a`.
+//! Every public path of the release 7e1123a.
 
 #[expect(unused_imports, reason = "that they can be imported is the test")]
 #[rustfmt::skip]

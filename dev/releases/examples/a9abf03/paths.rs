@@ -1,4 +1,4 @@
-//! Every documented path of the release a9abf03. Written by `scripts/api --paths a9abf03`.
+//! Every documented path of the release a9abf03.
 
 #[expect(unused_imports, reason = "that they can be imported is the test")]
 #[rustfmt::skip]

@@ -1,4 +1,4 @@
-//! Every documented path of the release b572886. Written by `scripts/api --paths b572886`.
+//! Every documented path of the release b572886.
 
 #[expect(unused_imports, reason = "that they can be imported is the test")]
 #[rustfmt::skip]
