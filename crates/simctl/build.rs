@@ -67,9 +67,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let commit = git(&["rev-parse", "--short=7", "HEAD"]).unwrap_or_default();
     println!("cargo:rustc-env=WAVETANK_COMMIT={commit}");
     // PROFILE knows `release` and `debug` only; the folder has the name of every profile:
-    // target/PROFILE/build/PACKAGE/out.
+    // target/PROFILE/build/…/out.
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
-    let profile = out.ancestors().nth(3).and_then(Path::file_name).unwrap_or_default();
+    let profile = out.iter().rev().skip_while(|folder| *folder != "build").nth(1).unwrap_or_default();
     println!("cargo:rustc-env=WAVETANK_PROFILE={}", profile.display());
     println!("cargo:rerun-if-changed=build.rs");
     if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]) {

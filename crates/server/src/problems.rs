@@ -38,8 +38,7 @@ impl Problems {
     }
 
     fn add(&mut self, severity: Severity, place: Option<Place>, title: String) -> &mut Problem {
-        self.list.push(Problem::new((), severity, place, title));
-        self.list.last_mut().expect("just pushed")
+        self.list.push_mut(Problem::new((), severity, place, title))
     }
 
     /// Whether a problem prevents the start.

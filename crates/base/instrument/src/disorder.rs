@@ -29,11 +29,21 @@ fn planted<T, K: Hash + Eq>(list: &mut Vec<T>, key: impl Fn(&T) -> K, address: i
         list.extend(map.into_values());
     });
     inject!(stray_entropy, {
-        let mut byte = [0];
-        getrandom::getrandom(&mut byte).expect("the kernel has entropy");
-        let by = usize::from(byte[0]) % list.len();
+        let by = usize::from(read_kernel_entropy()) % list.len();
         list.rotate_left(by);
     });
+}
+
+/// Reads the device, because the simulator intercepts the C library's `getrandom`.
+#[cfg(feature = "planted")]
+#[expect(clippy::disallowed_types, reason = "the injected bug is to bypass the runtime interface")]
+fn read_kernel_entropy() -> u8 {
+    use std::io::Read as _;
+
+    let mut byte = [0];
+    let mut device = std::fs::File::open("/dev/urandom").expect("the kernel has this device");
+    device.read_exact(&mut byte).expect("the device has no end");
+    byte[0]
 }
 
 #[cfg(test)]

@@ -142,7 +142,7 @@ pub fn toml_error(text: &str, at: usize, message: &str) -> (String, Option<Strin
 
 /// Says why the line of a TOML file around this byte may not be what it looks like.
 pub fn toml_hint(text: &str, at: usize) -> Option<String> {
-    let at = (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
+    let at = text.floor_char_boundary(at);
     let start = text[..at].rfind('\n').map_or(0, |end| end + 1);
     let line = text[start..].lines().next().unwrap_or_default();
     let backslash = || line.contains('\\').then(|| "use single quotes to keep a backslash: 'C:\\data'".to_owned());

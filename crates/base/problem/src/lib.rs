@@ -215,10 +215,9 @@ fn shown<'a>(problem: &'a Problem<Option<&'static str>>, sources: &[Text<'a>]) -
 /// The span with all characters that it touches. An empty one gets the character behind it, because the renderer marks
 /// the next byte, which may be a part of a character.
 fn whole_characters(text: &str, span: Range<usize>) -> Range<usize> {
-    let is_boundary = |at: &usize| text.is_char_boundary(*at);
-    let start = (0..=span.start.min(text.len())).rev().find(is_boundary).unwrap_or(0);
+    let start = text.floor_char_boundary(span.start);
     let end = if span.end > span.start { span.end } else { start + 1 };
-    start..(end..text.len()).find(is_boundary).unwrap_or(text.len())
+    start..text.ceil_char_boundary(end)
 }
 
 /// The known word that is most similar to `word`, if its similarity (0 to 1) is at least `least`. `plain` removes

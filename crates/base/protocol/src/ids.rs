@@ -36,23 +36,28 @@ macro_rules! id {
 
 id!(
     /// A broker or a controller: `node.id`.
-    NodeId(i32), none = -1
+    NodeId(i32),
+    none = -1
 );
 id!(
     /// A position in a partition's log, counted in records.
-    Offset(i64), none = -1
+    Offset(i64),
+    none = -1
 );
 id!(
     /// Rises with every change of a partition's leader. For the quorum's leader it is the controller epoch.
-    LeaderEpoch(i32), none = -1
+    LeaderEpoch(i32),
+    none = -1
 );
 id!(
     /// Rises with every change of a partition's state.
-    PartitionEpoch(i32), none = -1
+    PartitionEpoch(i32),
+    none = -1
 );
 id!(
     /// One registration of a broker, identified by the offset of its registration record.
-    BrokerEpoch(i64), none = -1
+    BrokerEpoch(i64),
+    none = -1
 );
 
 impl Offset {

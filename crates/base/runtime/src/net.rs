@@ -33,7 +33,7 @@ impl Address {
     /// Reads `host:port`, with an IPv6 address in brackets. `None` if the text has another form.
     pub fn parse(text: &str) -> Option<Self> {
         let (host, port) = text.rsplit_once(':')?;
-        let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+        let bare = host.strip_circumfix('[', ']');
         Some(Self::new(bare.unwrap_or(host), port.parse().ok()?))
     }
 

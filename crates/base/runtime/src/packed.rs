@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use lz4_flex::block::{compress_prepend_size, decompress_size_prepended};
 use protocol::hash::splitmix64;
 use protocol::{Chunks, FilePart};
 
@@ -83,12 +84,12 @@ impl Packed {
         if 2 * stretches.len() >= bytes.len() {
             return None;
         }
-        Some(Arc::new(Self { compressed: lz4_flex::compress_prepend_size(&stretches)[..].into() }))
+        Some(Arc::new(Self { compressed: compress_prepend_size(&stretches)[..].into() }))
     }
 
     /// The original bytes at these positions.
     pub fn unpack(&self, wanted: Range<usize>) -> Bytes {
-        let stretches = lz4_flex::decompress_size_prepended(&self.compressed).expect("it was compressed so");
+        let stretches = decompress_size_prepended(&self.compressed).expect("it was compressed so");
         let mut rest = &stretches[..];
         // The position of the first stretch that is wanted.
         let mut start = 0;

@@ -14,7 +14,7 @@ pub fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[derive(Debug, Default)]
 pub struct SpinLock<T>(spin::mutex::SpinMutex<T, spin::relax::Yield>);
 
-pub type SpinGuard<'a, T> = spin::mutex::SpinMutexGuard<'a, T>;
+pub type SpinGuard<'a, T> = spin::mutex::SpinMutexGuard<'a, T, spin::relax::Yield>;
 
 impl<T> SpinLock<T> {
     pub const fn new(value: T) -> Self {

@@ -148,11 +148,10 @@ impl Hasher for Trace {
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        let mut pieces = bytes.chunks_exact(8);
-        for piece in &mut pieces {
-            self.word(u64::from_le_bytes(piece.try_into().expect("eight bytes")));
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.word(u64::from_le_bytes(*word));
         }
-        let rest = pieces.remainder();
         if !rest.is_empty() {
             let mut last = [0; 8];
             last[..rest.len()].copy_from_slice(rest);

@@ -227,8 +227,9 @@ impl<O: Output> Journal<O> {
         }
         assert!(high_watermark <= self.next, "committed {high_watermark}, written was {}", self.next);
         self.high_watermark = high_watermark;
-        while self.waiting.front().is_some_and(|waiting| waiting.needs <= high_watermark) {
-            let Waiting { token, response, .. } = self.waiting.pop_front().expect("there is a first one");
+        while let Some(Waiting { token, response, .. }) =
+            self.waiting.pop_front_if(|waiting| waiting.needs <= high_watermark)
+        {
             self.reply_now(token, response);
         }
         true

@@ -104,7 +104,7 @@ impl BrokerConfig {
             Some(words) => (true, words),
             None => (false, self.valid),
         };
-        let Some(words) = words.strip_prefix('[').and_then(|words| words.strip_suffix(']')) else { return Ok(()) };
+        let Some(words) = words.strip_circumfix('[', ']') else { return Ok(()) };
         let known = |word: &&str| words.split(", ").any(|it| it == *word || any_case && it.eq_ignore_ascii_case(word));
         if texts.iter().all(known) { Ok(()) } else { Err(ValueError::UnknownWord { known: words.to_owned() }) }
     }

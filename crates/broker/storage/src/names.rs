@@ -198,10 +198,7 @@ pub fn renamed_dir(dir: &str, id: Uuid, suffix: &str) -> String {
     let hex: String = id.0.iter().map(|byte| format!("{byte:02x}")).collect();
     let (topic, partition) = dir.rsplit_once('-').unwrap_or((dir, "0"));
     let tail = format!("-{partition}.{hex}-{suffix}");
-    let mut topic_len = topic.len().min(MAX_NAME_BYTES - tail.len());
-    while !topic.is_char_boundary(topic_len) {
-        topic_len -= 1;
-    }
+    let topic_len = topic.floor_char_boundary(MAX_NAME_BYTES - tail.len());
     format!("{}{tail}", &topic[..topic_len])
 }
 

@@ -157,8 +157,7 @@ impl<K: Ord + Clone, V> TimelineMap<K, V> {
             return;
         }
         self.committed = offset;
-        while self.journal.front().is_some_and(|(at, _)| *at <= offset) {
-            let (_, key) = self.journal.pop_front().expect("looked at just now");
+        while let Some((_, key)) = self.journal.pop_front_if(|(at, _)| *at <= offset) {
             let Some(versions) = self.entries.get_mut(&key) else {
                 continue; // an earlier round of this loop dropped the removed key
             };
@@ -180,8 +179,7 @@ impl<K: Ord + Clone, V> TimelineMap<K, V> {
     /// If `to` is below the committed offset.
     pub fn revert(&mut self, to: Offset) {
         assert!(to >= self.committed, "revert to offset {to}, below what is committed: {}", self.committed);
-        while self.journal.back().is_some_and(|(at, _)| *at > to) {
-            let (at, key) = self.journal.pop_back().expect("looked at just now");
+        while let Some((at, key)) = self.journal.pop_back_if(|(at, _)| *at > to) {
             let versions = self.entries.get_mut(&key).expect("a write in the journal has a version");
             let (version, value) = versions.0.pop().expect("a write in the journal has a version");
             assert_eq!(version, at, "the journal and the versions of a key disagree");

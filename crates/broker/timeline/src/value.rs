@@ -53,8 +53,8 @@ impl<T> TimelineValue<T> {
     /// Makes everything at or below `offset` final. An offset below the committed one changes nothing.
     pub fn commit(&mut self, offset: Offset) {
         self.committed = self.committed.max(offset);
-        while self.pending.front().is_some_and(|(at, _)| *at <= offset) {
-            self.stable = self.pending.pop_front().expect("looked at just now").1;
+        while let Some((_, value)) = self.pending.pop_front_if(|(at, _)| *at <= offset) {
+            self.stable = value;
         }
     }
 

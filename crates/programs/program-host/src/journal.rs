@@ -51,7 +51,7 @@ impl<'a, W: Write> Recording<'a, W> {
     }
 
     fn write(&mut self, entry: &Entry) {
-        let bytes = postcard::to_extend(entry, Vec::new()).expect("plain data");
+        let bytes = postcard::to_vec(entry).expect("plain data");
         let head = [bytes.len() as u32, crc32c::crc32c(&bytes)].map(u32::to_le_bytes);
         self.with_file(|file| file.write_all(head.as_flattened()).and_then(|()| file.write_all(&bytes)));
     }

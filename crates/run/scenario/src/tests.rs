@@ -521,7 +521,7 @@ proptest::proptest! {
     #[test]
     fn changed_bytes_never_make_the_reader_panic(at in 0usize..1200, with in "\\PC{0,3}", cut in 0usize..6) {
         let mut text = GOOD.to_owned();
-        let at = (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
+        let at = text.floor_char_boundary(at);
         let end = (at + cut).min(text.len());
         text.replace_range(at..end, &with);
         let _ = problems(&text);

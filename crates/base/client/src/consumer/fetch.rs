@@ -45,7 +45,7 @@ struct Key<'a> {
 }
 
 /// The partitions of a response, sorted. If it has one twice, the first counts.
-struct Responses<'a>(SmallVec<[(Key<'a>, &'a PartitionData); 4]>);
+struct Responses<'a>(SmallVec<(Key<'a>, &'a PartitionData), 4>);
 
 impl<'a> Responses<'a> {
     fn new(response: &'a FetchResponse) -> Self {

@@ -393,8 +393,7 @@ impl Accumulator {
         let mut expired = Vec::new();
         let mut bytes = 0;
         for topic in self.topics.values_mut() {
-            while topic.waiting.front().is_some_and(|waiting| expired_since(waiting.since)) {
-                let waiting = topic.waiting.pop_front().expect("there is a front");
+            while let Some(waiting) = topic.waiting.pop_front_if(|waiting| expired_since(waiting.since)) {
                 bytes += waiting.size;
                 expired.push(waiting.completion);
             }

@@ -222,8 +222,7 @@ impl Encoder {
     pub fn string(&mut self, flexible: bool, value: &Str) -> Written {
         let mut text = value.as_str();
         if self.cuts {
-            let cut = (0..=text.len().min(STRING_BYTES_MAX)).rev().find(|end| text.is_char_boundary(*end));
-            text = &text[..cut.unwrap_or(0)];
+            text = &text[..text.floor_char_boundary(STRING_BYTES_MAX)];
         }
         self.length(flexible, true, Some(text.len()))?;
         self.buffer.extend_from_slice(text.as_bytes());

@@ -221,10 +221,10 @@ fn key(seed: Option<u64>) -> [u8; 32] {
         return ChaCha8Rng::seed_from_u64(seed).get_seed();
     }
     let mut key = [0; 32];
-    for (index, part) in key.chunks_exact_mut(8).enumerate() {
+    for (index, part) in key.as_chunks_mut().0.iter_mut().enumerate() {
         let mut hasher = RandomState::new().build_hasher();
         hasher.write_usize(index);
-        part.copy_from_slice(&hasher.finish().to_le_bytes());
+        *part = hasher.finish().to_le_bytes();
     }
     key
 }

@@ -159,8 +159,7 @@ impl Challenged {
 
 fn bearer(message: &str, users: &dyn Users, now: Timestamp) -> Result<(String, Progress), AuthenticationError> {
     let (acts_as, pairs) = after_header(message).ok_or(AuthenticationError::Malformed)?;
-    let pairs =
-        pairs.strip_prefix('\x01').and_then(|it| it.strip_suffix("\x01\x01")).ok_or(AuthenticationError::Malformed)?;
+    let pairs = pairs.strip_circumfix('\x01', "\x01\x01").ok_or(AuthenticationError::Malformed)?;
     let mut auth = None;
     for pair in pairs.split('\x01') {
         let (name, value) = extension(pair)?;

@@ -132,7 +132,7 @@ fn first_user(entry: &str, mut salt: Vec<u8>) -> Result<Credential, UserError> {
     let mut iterations = *ITERATIONS.start();
     for field in list.split(',') {
         let (key, value) = field.split_once('=').ok_or(UserError::NoEqualsSign)?;
-        let value = value.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(value);
+        let value = value.strip_circumfix('"', '"').unwrap_or(value);
         let bytes = || STANDARD.decode(value).map_err(|_| UserError::NotBase64);
         match key.trim() {
             "name" => name = value,

@@ -49,7 +49,7 @@ fn find_host(authority: &str) -> Option<&str> {
 }
 
 fn is_host(host: &str) -> bool {
-    if let Some(address) = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+    if let Some(address) = host.strip_circumfix('[', ']') {
         return address.parse::<Ipv6Addr>().is_ok();
     }
     if host.split('.').count() == 4 && parse_ipv4(host).is_some() {

@@ -282,9 +282,7 @@ impl Driver {
     fn complete_written(&mut self, cx: &mut Context<'_>) -> Result<(), Reason> {
         let written = self.written_bytes();
         let UnwrittenRequests { requests, is_congested, timer } = &mut self.unwritten;
-        while requests.front().is_some_and(|request| request.end_position <= written)
-            && let Some(request) = requests.pop_front()
-        {
+        while let Some(request) = requests.pop_front_if(|request| request.end_position <= written) {
             *timer = None;
             request.done.call(Ok(Chunks::new()));
         }

@@ -116,9 +116,9 @@ struct Producing {
     broker: HandlerContext,
     context: RequestContext,
     acks: i16,
-    partitions: SmallVec<[ProducedPartition; 1]>,
+    partitions: SmallVec<ProducedPartition, 1>,
     /// For each request to a shard, the index of its partition in `partitions`.
-    sent: SmallVec<[usize; 4]>,
+    sent: SmallVec<usize, 4>,
     transaction: Option<Transactional>,
     /// The batches that take too long to check on the task of the connection.
     slow: Vec<SlowBatch>,
@@ -167,7 +167,7 @@ impl Producing {
         let joins = self.context.api_version >= 12;
         self.transaction = request.transactional_id.and_then(|id| to_verify(&self.broker, &image, id, joins));
         let count: usize = request.topic_data.iter().map(|topic| topic.partition_data.len()).sum();
-        let mut batches = SmallVec::<[_; 1]>::with_capacity(count);
+        let mut batches = SmallVec::<_, 1>::with_capacity(count);
         self.partitions.reserve_exact(count);
         for topic in request.topic_data {
             for data in topic.partition_data {

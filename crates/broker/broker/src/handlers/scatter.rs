@@ -9,7 +9,7 @@ use super::lookup::Named;
 use crate::shard::{ShardMessage, Shards};
 
 /// Requests about partitions, sorted by the shards that own them.
-pub(super) struct ShardRequests<Q>(SmallVec<[Vec<Q>; 2]>);
+pub(super) struct ShardRequests<Q>(SmallVec<Vec<Q>, 2>);
 
 impl<Q> ShardRequests<Q> {
     pub(super) fn new(shards: &Shards) -> Self {

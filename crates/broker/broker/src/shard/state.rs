@@ -88,7 +88,7 @@ pub struct Shard {
     pub admission: Admission,
     pub timers: SortedSet<(Monotonic, TopicIdPartition)>,
     /// The watches of each waiting fetch.
-    pub watching: SortedMap<RequestId, SmallVec<[(TopicIdPartition, Token); 2]>>,
+    pub watching: SortedMap<RequestId, SmallVec<(TopicIdPartition, Token), 2>>,
     pub kept: SortedMap<FetchTicket, Box<dyn KeptFetch>>,
     /// Invariant: not after a deadline that a kept fetch waits for.
     pub next_fetch_deadline: Monotonic,

@@ -179,8 +179,7 @@ impl ProducerStates {
 
     /// Undoes the appends from `from` on, which have failed. None of them has completed.
     pub fn undo_from(&mut self, from: Offset) {
-        while self.undo.back().is_some_and(|last| last.base >= from) {
-            let Some(Undo { id, before, .. }) = self.undo.pop_back() else { break };
+        while let Some(Undo { id, before, .. }) = self.undo.pop_back_if(|last| last.base >= from) {
             let to = start(before.as_ref());
             let undone = match before {
                 Some(before) => self.producers.insert(id, before),

@@ -9,7 +9,7 @@
 //! A partition sets its watch in the same step as its first read, so that no change in between is missed.
 
 use protocol::{Monotonic, Now};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// Whether the read of a partition lets the request wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,7 +67,7 @@ pub struct FetchGather {
     min_bytes: usize,
     deadline: Monotonic,
     phase: Phase,
-    parts: SmallVec<[ReadState; 2]>,
+    parts: SmallVec<ReadState, 2>,
     /// Invariant: the number of `parts` that have not been read in this phase.
     unread: usize,
     /// Invariant: the sum of the readable bytes of `parts`.
@@ -100,7 +100,7 @@ impl FetchGather {
             min_bytes,
             deadline,
             phase: if parts > 0 { Phase::FirstReads } else { Phase::Parked },
-            parts: smallvec![ReadState::default(); parts],
+            parts: std::iter::repeat_n(ReadState::default(), parts).collect(),
             unread: parts,
             readable: 0,
             at_once: false,

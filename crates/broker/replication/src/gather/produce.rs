@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use instrument::{Timer, TimerKind};
 use protocol::{ErrorCode, Monotonic, Now, Offset};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 const REPLICATION: Timer =
     Timer::of(TimerKind::Timeout, "request.timeout.ms", "a Produce request to time out at the leader");
@@ -26,7 +26,7 @@ pub struct ProduceOutcome {
 pub struct ProduceGather {
     timeout: Duration,
     deadline: Option<Monotonic>,
-    parts: SmallVec<[AppendState; 1]>,
+    parts: SmallVec<AppendState, 1>,
     /// Invariant: the number of parts that are not `Done`.
     open: usize,
     /// Invariant: the number of parts that are `Sent`.
@@ -46,7 +46,13 @@ impl ProduceGather {
     /// Waits for `parts` partitions. As in Kafka, the timeout begins when all of them have refused or appended, because
     /// there is nothing to report before.
     pub fn new(parts: usize, timeout: Duration) -> Self {
-        Self { timeout, deadline: None, parts: smallvec![AppendState::Sent; parts], open: parts, sent: parts }
+        Self {
+            timeout,
+            deadline: None,
+            parts: std::iter::repeat_n(AppendState::Sent, parts).collect(),
+            open: parts,
+            sent: parts,
+        }
     }
 
     /// The partition has appended the batch and waits for replication.

@@ -345,8 +345,7 @@ impl Partition {
         }
         assert!(end <= replica.next_offset, "the log completed {end}, assigned was {}", replica.next_offset);
         replica.log_end_offset = end;
-        while replica.appends.front().is_some_and(|append| append.next <= end) {
-            let append = replica.appends.pop_front().expect("there is a first one");
+        while let Some(append) = replica.appends.pop_front_if(|append| append.next <= end) {
             replica.acknowledge(append, out);
         }
         let mut repeats = std::mem::take(&mut replica.repeats);

@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 use super::event::{Token, WatchKind};
 
 /// The requests whose watches have ended. There is seldom more than one.
-type Tokens = SmallVec<[Token; 2]>;
+type Tokens = SmallVec<Token, 2>;
 
 /// A request that waits for an offset.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -19,7 +19,7 @@ use crate::io::OpKind;
 use crate::segment::{FileOp, FileState, Segment};
 
 /// The batches of one append with their bytes. Most appends have a single batch.
-type Batches = SmallVec<[(BatchSpan, Chunks); 1]>;
+type Batches = SmallVec<(BatchSpan, Chunks), 1>;
 
 /// The largest value of `segment.bytes`.
 const MAX_SEGMENT_BYTES: u64 = (1 << 31) - 1;

@@ -250,7 +250,7 @@ fn parse_snapshot(bytes: &[u8]) -> Option<SortedMap<i64, LastBatch>> {
 
     let (_count, entries) = rest.split_first_chunk::<4>()?;
     let mut producers = SortedMap::new();
-    for entry in entries.chunks_exact(SNAPSHOT_ENTRY_SIZE) {
+    for entry in entries.as_chunks::<SNAPSHOT_ENTRY_SIZE>().0 {
         let (id, entry) = entry.split_first_chunk()?;
         let (epoch, entry) = entry.split_first_chunk()?;
         let (sequence, entry) = entry.split_first_chunk()?;

@@ -67,7 +67,7 @@ impl<'a> Fields<'a> {
         let whole = Field { number, line, name: "", json: line };
         let mut json = serde_json::Deserializer::from_str(line);
         let fields = json.deserialize_map(Object).and_then(|fields| json.end().map(|()| fields)).map_err(|error| {
-            let at = (0..error.column().min(line.len() + 1)).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0);
+            let at = line.floor_char_boundary(error.column().saturating_sub(1));
             let text = error.to_string();
             let what = text.rsplit_once(" at line ").map_or(&*text, |(what, _)| what);
             let what = if error.is_data() { "this line is not a JSON object" } else { what };

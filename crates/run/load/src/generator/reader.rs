@@ -66,7 +66,7 @@ impl ConsumerTask {
 
     /// While it pauses, it is not in its group.
     async fn read_in_group(mut self, env: &Env, shared: &Shared) {
-        for earlier in 0.. {
+        for earlier in 0..u32::MAX {
             self.wait_out_pause(env, shared).await;
             let member =
                 GroupConsumer::new(env, self.config.clone(), [self.topic.clone()]).with_assignor(self.assignor);

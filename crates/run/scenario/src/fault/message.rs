@@ -115,7 +115,7 @@ fn apis(text: &str, at: Range<usize>) -> Result<Vec<ApiKey>, ParseError> {
         return Ok(Vec::new());
     }
     let start = at.start + (part.len() - part.trim_start().len());
-    let Some(inner) = whole.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) else {
+    let Some(inner) = whole.strip_circumfix('{', '}') else {
         return Ok(vec![api(text, start..start + whole.len())?]);
     };
     let mut from = start + 1;

@@ -183,8 +183,7 @@ impl Problems {
     }
 
     fn add(&mut self, code: &'static str, severity: Severity, place: Place, title: String) -> &mut Problem {
-        self.list.push(Problem::new(code, severity, Some(place), title));
-        self.list.last_mut().expect("just pushed")
+        self.list.push_mut(Problem::new(code, severity, Some(place), title))
     }
 
     /// Whether there is an error, so that the scenario cannot run.

@@ -227,7 +227,7 @@ pub fn link(text: &str) -> Result<LinkTerm, ParseError> {
 fn side(whole: &str, range: Range<usize>) -> Result<Vec<NodeTerm>, ParseError> {
     let range = trim(whole, range);
     let text = &whole[range.clone()];
-    let Some(inner) = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) else {
+    let Some(inner) = text.strip_circumfix('{', '}') else {
         return Ok(vec![node_within(whole, range)?]);
     };
     let mut at = range.start + 1;

@@ -98,7 +98,7 @@ pub async fn create(env: &Env, server: &Address, topic: NewTopic) {
 }
 
 /// Cargo's variable for this path has a hyphen in its name, so the shell that runs `.cargo/rustc-wrapper` may drop it.
+/// Cargo sets it again when it runs the test.
 pub fn broker_program() -> std::path::PathBuf {
-    let test = std::env::current_exe().expect("the test has a path");
-    test.parent().expect("the test is in `deps`").with_file_name("wavetank-broker")
+    std::env::var_os("CARGO_BIN_EXE_wavetank-broker").expect("cargo runs the test").into()
 }

@@ -2,6 +2,7 @@
 
 mod answers;
 mod applications;
+mod binary;
 mod causes;
 mod cluster;
 mod control;

@@ -87,9 +87,8 @@ fn the_tutorial_prints_what_its_page_shows_and_ends_with_a_pass() {
     let mut stale = Vec::new();
     let mut last = None;
     let pieces: Vec<&str> = page.split("```").collect();
-    for pair in pieces.chunks_exact(2) {
-        let prose = pair[0];
-        let (language, block) = pair[1].split_once('\n').expect("a block has lines");
+    for &[prose, fenced] in pieces.as_chunks().0 {
+        let (language, block) = fenced.split_once('\n').expect("a block has lines");
         edit(&workdir, prose);
         if language == "toml" {
             save(&workdir, prose, block);

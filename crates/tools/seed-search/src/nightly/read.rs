@@ -76,8 +76,7 @@ struct Reader {
 
 impl Reader {
     fn error(&mut self, span: Range<usize>, title: impl Into<String>) -> &mut Problem {
-        self.problems.push(Problem::new((), Severity::Error, Some(Place::at(0, span)), title.into()));
-        self.problems.last_mut().expect("it was just added")
+        self.problems.push_mut(Problem::new((), Severity::Error, Some(Place::at(0, span)), title.into()))
     }
 
     fn file(&mut self, table: &DeTable<'_>) {

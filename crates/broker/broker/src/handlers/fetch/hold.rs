@@ -10,7 +10,7 @@ use crate::shard::{Sessions, ShardMessage, Shards};
 
 /// Some shards, in rising order.
 #[derive(Default)]
-pub(super) struct ShardSet(SmallVec<[usize; 2]>);
+pub(super) struct ShardSet(SmallVec<usize, 2>);
 
 impl ShardSet {
     pub(super) fn insert(&mut self, shard: usize) {

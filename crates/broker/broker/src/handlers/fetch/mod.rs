@@ -91,9 +91,9 @@ struct Fetching {
     context: RequestContext,
     limits: Option<Box<Limits>>,
     session: Option<SessionHold>,
-    partitions: SmallVec<[FetchedPartition; 2]>,
+    partitions: SmallVec<FetchedPartition, 2>,
     /// For each request to a shard, the index of its partition in `partitions`.
-    sent: SmallVec<[usize; 4]>,
+    sent: SmallVec<usize, 4>,
     /// The requests for each shard.
     requests: ShardRequests<FetchPart>,
     /// The shard that keeps the request.
@@ -254,7 +254,7 @@ impl Fetching {
         // A right may have been revoked since the last request.
         let is_restricted = self.limits.as_ref().is_some_and(|limits| limits.rights.are_restricted());
         let all = self.min_bytes > 1 || self.context.api_version <= 10 || is_restricted;
-        let mut due = SmallVec::<[_; 2]>::new();
+        let mut due = SmallVec::<_, 2>::new();
         hold.sessions.cache(|cache| {
             cache.set_isolation_level(id, self.read_committed);
             cache.visit(id, all, |part| due.push(part));
@@ -348,7 +348,7 @@ impl Fetching {
 }
 
 /// The partitions that a request names.
-type Listed = SmallVec<[(SessionKey, PartitionFetch); 2]>;
+type Listed = SmallVec<(SessionKey, PartitionFetch), 2>;
 
 /// A partition that is named several times keeps its first place and its last values, as in Kafka.
 fn once_each(listed: Listed) -> Listed {

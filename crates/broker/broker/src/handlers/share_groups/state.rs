@@ -42,8 +42,7 @@ fn ask(
 
 /// Adds an entry with default values to a list of a response.
 fn new_entry<T: Default>(entries: &mut Vec<T>) -> &mut T {
-    entries.push(T::default());
-    entries.last_mut().expect("pushed just now")
+    entries.push_mut(T::default())
 }
 
 /// Defines a handler. The five requests have the same shape and no type in common. `$operation` is what a partition of

@@ -44,8 +44,8 @@ struct Producer<'a> {
 impl Producer<'_> {
     /// Asks any live broker for the target.
     async fn find(&self, to: To) -> Option<i32> {
-        for requested in 0..3 {
-            let Ok(connection) = self.cluster.channels[requested].connection().await else { continue };
+        for channel in &self.cluster.channels {
+            let Ok(connection) = channel.connection().await else { continue };
             let found = match to {
                 To::Coordinator => {
                     let coordinator_keys = vec![Str::from_static(ID)];

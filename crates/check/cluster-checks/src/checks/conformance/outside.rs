@@ -173,8 +173,10 @@ mod tests {
 
     #[test]
     fn a_possible_leader_change_explains_only_failover_effects_in_an_overlapping_interval() {
-        let leader_change_during =
-            |from: u64, to: u64| ClusterChanges { unsettled_ns: vec![from * MS..=to * MS], ..Default::default() };
+        let leader_change_during = |from: u64, to: u64| {
+            let unsettled = from * MS..=to * MS;
+            ClusterChanges { unsettled_ns: vec![unsettled], ..Default::default() }
+        };
         assert!(is_violation(&[Excuse::Failover], 1, &leader_change_during(1_001, 2_000)));
         assert!(!is_violation(&[Excuse::Failover], 1, &leader_change_during(1_000, 2_000)));
         assert!(is_violation(&[Excuse::Failover], 1, &leader_change_during(0, 299)));

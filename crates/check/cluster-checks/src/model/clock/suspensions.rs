@@ -97,9 +97,7 @@ impl Suspensions {
     /// Adds a suspension whose end is known. It must include the current instant.
     pub fn add(&mut self, from: Time, until: Time, cause: Cause) {
         let mut new = Suspension { from, until, causes: Causes::only(cause) };
-        while self.ended.back().is_some_and(|last| last.until >= new.from)
-            && let Some(last) = self.ended.pop_back()
-        {
+        while let Some(last) = self.ended.pop_back_if(|last| last.until >= new.from) {
             new.from = new.from.min(last.from);
             new.until = new.until.max(last.until);
             new.causes.0 |= last.causes.0;

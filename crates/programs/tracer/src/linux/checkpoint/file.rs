@@ -73,7 +73,7 @@ pub struct ReadFile {
 
 impl SavedProcess {
     pub fn write(&self, file: &File, position: u64) -> io::Result<()> {
-        let mut bytes = postcard::to_extend(self, Vec::new()).map_err(io::Error::other)?;
+        let mut bytes = postcard::to_vec(self).map_err(io::Error::other)?;
         bytes.extend(position.to_le_bytes());
         file.write_all_at(&bytes, position)
     }

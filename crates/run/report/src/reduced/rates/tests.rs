@@ -24,7 +24,7 @@ fn samples(rates: &[(u64, f64)]) -> Vec<Sample> {
     let mut samples = Vec::new();
     for client in 0..CLIENTS {
         let own = Vec::from_iter((usize::from(client)..).step_by(CLIENTS.into()).map_while(due_ns));
-        for batch in own.chunks_exact(BATCH) {
+        for batch in own.as_chunks::<BATCH>().0 {
             let sample = Sample { at_ns: *batch[BATCH - 1], client, window: Some(0), ..Sample::default() };
             samples.extend([Sample { nanos: 400 * MILLISECOND, ..sample }; BATCH]);
         }

@@ -197,7 +197,7 @@ fn parse_topic(order: TopicOrder, keys: &mut Keys<'_>) -> Option<Action> {
 fn parse_alter_config(keys: &mut Keys<'_>) -> Option<Action> {
     let target = keys.text(keys.name);
     // The name of a topic has no parentheses.
-    let broker = keys.fields.peek(keys.name).strip_prefix("broker(").and_then(|rest| rest.strip_suffix(')'));
+    let broker = keys.fields.peek(keys.name).strip_circumfix("broker(", ')');
     let config = match broker {
         Some(_) => configs::dynamic_properties(&mut keys.fields, keys.problems),
         None => configs::properties(&mut keys.fields, PropertyOf::Topic, keys.problems),

@@ -3,7 +3,7 @@
 
 use integer_encoding::VarInt;
 use serde_json::{Map, Value};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::decimal::format_decimal;
 use super::schema::{DURATION_UNITS, Field, Schema, Type};
@@ -119,7 +119,7 @@ impl<'a> Decoder<'a> {
     /// Moves past a value. Only what determines its length must be valid, so a string may have any bytes, and an enum
     /// may have a symbol of a newer schema.
     fn skip(&mut self, kind: &'a Type) -> Decoded<()> {
-        let mut stack: SmallVec<[Pending<'a>; 16]> = smallvec![Pending::Value(kind)];
+        let mut stack: SmallVec<Pending<'a>, 16> = SmallVec::from([Pending::Value(kind)]);
         while let Some(pending) = stack.pop() {
             if stack.len() > SKIPPED_DEPTH_MAX {
                 return Err(AvroDecodeError::TooLarge);

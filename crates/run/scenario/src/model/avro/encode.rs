@@ -91,7 +91,7 @@ fn write_record(
 /// The indexes of the branches that may take a union's value, best first, each with the value to write.
 ///
 /// The value is either plain, or wrapped as in Avro's JSON form: `{"long": 7}`.
-fn union_candidates<'a>(schema: &Schema, branches: &[Type], value: &'a Value) -> SmallVec<[(usize, &'a Value); 4]> {
+fn union_candidates<'a>(schema: &Schema, branches: &[Type], value: &'a Value) -> SmallVec<(usize, &'a Value), 4> {
     let mut candidates = SmallVec::new();
     if let Some(wrapper) = value.as_object().filter(|object| object.len() == 1) {
         for (index, branch) in branches.iter().enumerate() {

@@ -210,7 +210,7 @@ const KEYS: Place<Load, (Keys, Option<u64>)> = Place::Computed(
 );
 
 fn parse_keys(text: &str) -> Result<(Keys, Option<u64>), ParseError> {
-    let uniform = text.strip_prefix("uniform(").and_then(|rest| rest.strip_suffix(')'));
+    let uniform = text.strip_circumfix("uniform(", ')');
     match (text, uniform.and_then(|count| count.trim().replace('_', "").parse().ok())) {
         ("none", _) => Ok((Keys::None, None)),
         ("seq", _) => Ok((Keys::Seq, None)),

@@ -115,7 +115,7 @@ fn setting(at: usize, line: &str) -> Option<Entry> {
     if is_table || key.contains('.') || closest(key, &keys::KEYS).is_none() {
         return None;
     }
-    let quoted = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    let quoted = word.strip_circumfix('"', '"');
     let value = quoted.map_or_else(|| yaml::plain(word), |text| TomlValue::Text(text.to_owned()));
     let node = TomlNode { span: at + written.len() + 1..at + line.len(), value };
     Some(Entry { key: key.to_owned(), key_span: at..at + written.len(), node })
