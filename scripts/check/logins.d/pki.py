@@ -143,18 +143,18 @@ class Certificate:
     key: Any
     serial: int
     der: bytes
-    issuer: "Certificate | None"
+    issuer: Certificate | None
     # Replaces the algorithm of the private key, since `cryptography` cannot restrict an RSA key to PSS.
     key_algorithm: bytes = b""
 
     def pem(self) -> str:
         return pem("CERTIFICATE", self.der)
 
-    def chain(self) -> list["Certificate"]:
+    def chain(self) -> list[Certificate]:
         """It and its authorities, without the root."""
         return [self, *self.issuer.chain()] if self.issuer and self.issuer.issuer else [self]
 
-    def key_store(self, chain: list["Certificate"] | None = None) -> str:
+    def key_store(self, chain: list[Certificate] | None = None) -> str:
         form = serialization.PrivateFormat.PKCS8
         key = self.key.private_bytes(serialization.Encoding.DER, form, serialization.NoEncryption())
         version, algorithm, secret = split(key)
