@@ -29,6 +29,7 @@ jobs:
         run: |
           checks=$(.ci/nightly --list | jq --raw-input --null-input --compact-output '[inputs]')
           echo "checks=$checks" >>"$GITHUB_OUTPUT"
+      - uses: ./.github/actions/rust
       - uses: Swatinem/rust-cache@v2
       # One command for both packages would compile simctl's injected bugs into the broker.
       - run: |
@@ -56,6 +57,8 @@ jobs:
       BROKER: ${{ github.workspace }}/target/programs/wavetank-broker
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/rust
+      - uses: ./.github/actions/toolchains
       - uses: actions/download-artifact@v8
         with:
           name: programs

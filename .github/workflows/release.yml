@@ -23,6 +23,10 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: ./.github/actions/rust
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.15"
       - name: Check that the tag matches the version
         if: ${{ github.ref_type == 'tag' }}
         run: |
@@ -37,11 +41,11 @@ jobs:
       - run: scripts/check/licences
       - run: |
           sudo apt-get update -qq
-          sudo apt-get install -y -qq umoci skopeo busybox-static python3-venv
+          sudo apt-get install -y -qq umoci skopeo busybox-static
           rustup component add llvm-tools
       - run: scripts/package
-      # Root can run the image as the image's own user.
-      - run: sudo scripts/check/packages target/package
+      # Root can run the image as the image's own user. sudo would reset the PATH, and the wheel needs this Python.
+      - run: sudo env "PATH=$PATH" scripts/check/packages target/package
       - uses: actions/upload-artifact@v7
         with:
           name: packages

@@ -28,6 +28,7 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/rust
       - uses: Swatinem/rust-cache@v2
       - run: |
           mkdir program
@@ -51,6 +52,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/rust
       - uses: Swatinem/rust-cache@v2
       - uses: actions/download-artifact@v8
         with:

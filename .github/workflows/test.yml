@@ -20,13 +20,10 @@ jobs:
     runs-on: ubuntu-latest
     # On two cores, a gate with every slow step takes nearly as long as `--all`.
     timeout-minutes: ${{ contains(fromJSON('["push", "pull_request"]'), github.event_name) && 75 || 120 }}
-    env:
-      # The gate denies all of clippy's warnings, and each new release of Rust adds some. A rust-toolchain.toml would
-      # force this version on machines that cannot download it.
-      RUSTUP_TOOLCHAIN: "1.95.0"
     steps:
       - uses: actions/checkout@v7
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: ./.github/actions/rust
+      - uses: ./.github/actions/toolchains
       - uses: Swatinem/rust-cache@v2
         with:
           cache-on-failure: true
