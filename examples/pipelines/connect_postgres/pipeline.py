@@ -15,13 +15,13 @@ from harness.orders import ORDERS, Order
 from harness.outage import write_through_outage
 from harness.run import LOOPBACK, Run
 
-WORKER = ["org.apache.kafka:connect-runtime:4.3.1", *install.LOG4J]
-SOURCE = ["io.debezium:debezium-connector-postgres:3.6.0.Final"]
+WORKER = ["org.apache.kafka:connect-runtime:4.4.0", *install.LOG4J]
+SOURCE = ["io.debezium:debezium-connector-postgres:3.8.0.Final"]
 # With a Hibernate of our choice in place of the one that the sink names.
 SINK = [
     "io.debezium:debezium-connector-jdbc:3.6.0.Final",
-    "org.hibernate.orm:hibernate-core:7.2.19.Final",
-    "org.hibernate.orm:hibernate-agroal:7.2.19.Final",
+    "org.hibernate.orm:hibernate-core:7.4.10.Final",
+    "org.hibernate.orm:hibernate-agroal:7.4.10.Final",
 ]
 JARS_OF_THE_WORKER = ("connect-", "jackson-", "kafka-clients-", "slf4j-")
 TOPIC = "shop.public.orders"

@@ -12,7 +12,7 @@ from harness.run import Run
 
 HERE = Path(__file__).parent
 MODULES = ["clients", "connector-base", "json", "table-api-java-bridge", "table-planner-loader", "table-runtime"]
-FLINK = [f"org.apache.flink:flink-{module}:2.2.1" for module in MODULES]
+FLINK = [f"org.apache.flink:flink-{module}:2.3.0" for module in MODULES]
 CONNECTOR = "org.apache.flink:flink-connector-kafka:5.0.0-2.2"
 
 

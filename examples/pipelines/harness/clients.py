@@ -3,15 +3,13 @@
 import json
 import urllib.request
 from collections.abc import Callable, Iterable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from harness.cluster import PARTITIONS, REQUEST_SECONDS, Cluster
 from harness.orders import Order
 from harness.run import Failure
-
-Item = TypeVar("Item")
 
 
 def as_json(order: Order) -> bytes:
@@ -37,7 +35,7 @@ class Writer:
             raise Failure(f"a record for {self._topic} was not accepted: {error}")
 
 
-class Reader(Generic[Item]):
+class Reader[Item]:
     """A consumer of the committed records of a topic, from its start. No rebalance makes it read a record twice."""
 
     def __init__(self, cluster: Cluster, topic: str, decode: Callable[[bytes], Item]) -> None:

@@ -4,9 +4,9 @@ import fcntl
 import functools
 import hashlib
 import os
+import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
@@ -16,10 +16,11 @@ REPOSITORY = Path(__file__).resolve().parents[3]
 USER_CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
 CACHE = Path(os.environ.get("PIPELINES_CACHE") or USER_CACHE / "wavetank" / "pipelines").resolve()
 INSTALL_SECONDS = 1800
-JAVA_17 = (17,)
-JAVA_21 = (21, 25)
-COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
-LOG4J = [f"org.apache.logging.log4j:log4j-{part}:2.25.1" for part in ("api", "core", "slf4j-impl")]
+PYTHON_VERSION = "3.15"
+JAVA_VERSION = 25
+MAVEN_VERSION = (3, 10)
+COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
+LOG4J = [f"org.apache.logging.log4j:log4j-{part}:2.26.1" for part in ("api", "core", "slf4j-impl")]
 LOG4J_OPTION = f"-Dlog4j2.configurationFile={Path(__file__).with_name('log4j2.properties')}"
 
 
@@ -49,14 +50,24 @@ def _cached(kind: str, packages: Sequence[str], install: Callable[[Path], None])
     return folder
 
 
-def python_environment(packages: Sequence[str]) -> Path:
-    """A virtual environment with these packages of PyPI."""
+def python_version(pipeline: Path) -> str:
+    """The version in the `.python-version` of a pipeline's folder, or else the default."""
+    file = pipeline / ".python-version"
+    return file.read_text().strip() if file.exists() else PYTHON_VERSION
+
+
+def python_environment(version: str, packages: Sequence[str]) -> Path:
+    """A virtual environment of this version of Python, with these packages of PyPI."""
+    python = f"python{version}"
 
     def install(folder: Path) -> None:
-        _call(folder, [sys.executable, "-m", "venv", folder])
+        if shutil.which(python) is None:
+            raise Failure(f"Python {version} is needed: put `{python}` on the PATH")
+        # A shim of pyenv runs only a selected version.
+        _call(folder, [python, "-m", "venv", folder], PYENV_VERSION=version)
         _call(folder, [folder / "bin" / "python", "-m", "pip", "install", "--no-compile", *packages])
 
-    return _cached(f"python{sys.version_info.major}{sys.version_info.minor}", packages, install)
+    return _cached(python.replace(".", ""), packages, install)
 
 
 def _program(name: str, found: Iterable[Path], conda_package: str, debian_package: str) -> Path:
@@ -80,16 +91,16 @@ def _search(name: str, *patterns: str) -> list[Path]:
 
 
 @functools.cache
-def java_home(versions: tuple[int, ...]) -> Path:
-    """A JDK of one of these major versions. If the machine has none, the first is installed."""
+def java_home(version: int = JAVA_VERSION) -> Path:
+    """A JDK of this major version. If the machine has none, it is installed."""
 
     def fits(javac: Path) -> bool:
         release = javac.parents[1] / "release"
-        return release.exists() and any(f'JAVA_VERSION="{version}' in release.read_text() for version in versions)
+        return release.exists() and f'JAVA_VERSION="{version}' in release.read_text()
 
     chosen = os.environ.get("JAVA_HOME", "").strip("/")
     found = filter(fits, _search("javac", *([f"{chosen}/bin"] if chosen else []), "usr/lib/jvm/*/bin"))
-    return _program("javac", found, f"openjdk={versions[0]}", f"openjdk-{versions[0]}-jdk-headless").parents[1]
+    return _program("javac", found, f"openjdk={version}", f"openjdk-{version}-jdk-headless").parents[1]
 
 
 def jvm_options(run: Run) -> list[str]:
@@ -97,14 +108,26 @@ def jvm_options(run: Run) -> list[str]:
     return ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", f"-Djava.io.tmpdir={run.folder}"]
 
 
-def java(run: Run, heap: str, versions: tuple[int, ...] = JAVA_17) -> list[str | Path]:
-    return [java_home(versions) / "bin" / "java", f"-Xmx{heap}", *jvm_options(run)]
+def java(run: Run, heap: str, version: int = JAVA_VERSION) -> list[str | Path]:
+    return [java_home(version) / "bin" / "java", f"-Xmx{heap}", *jvm_options(run)]
 
 
 def postgres_programs() -> Path:
     """The folder with `initdb` and `postgres`."""
     found = _search("postgres", "usr/lib/postgresql/*/bin")
-    return _program("postgres", found, "postgresql=17", "postgresql").parent
+    return _program("postgres", found, "postgresql=18", "postgresql").parent
+
+
+@functools.cache
+def _maven() -> Path:
+    """The first Maven on the PATH that is new enough."""
+    env = os.environ | {"JAVA_HOME": str(java_home())}
+    for program in _search("mvn"):
+        about = subprocess.run([program, "--version"], env=env, capture_output=True, text=True, check=False).stdout
+        version = re.search(r"Apache Maven (\d+)\.(\d+)", about)
+        if version and tuple(map(int, version.groups())) >= MAVEN_VERSION:
+            return program
+    raise Failure(f"Maven {MAVEN_VERSION[0]}.{MAVEN_VERSION[1]} or later is needed: put its `mvn` on the PATH")
 
 
 def maven_artifacts(*artifacts: str, without_group: str | None = None) -> Path:
@@ -126,11 +149,11 @@ def maven_artifacts(*artifacts: str, without_group: str | None = None) -> Path:
             "<groupId>wavetank</groupId><artifactId>pipeline</artifactId><version>1</version>"
             f"<dependencies>{''.join(map(dependency, artifacts))}</dependencies></project>"
         )
-        maven = _program("mvn", _search("mvn"), "maven=3.9", "maven")
+        maven = _maven()
         settings = Path(__file__).with_name("maven-settings.xml")
         command: Command = [maven, "--batch-mode", "--update-snapshots", "--file", pom, "--global-settings", settings]
         properties = [f"-Dmaven.repo.local={CACHE / 'repository'}", "-DincludeScope=runtime", "-DoutputDirectory=lib"]
-        _call(folder, [*command, *properties, COPY_DEPENDENCIES], JAVA_HOME=str(java_home(JAVA_17 + JAVA_21)))
+        _call(folder, [*command, *properties, COPY_DEPENDENCIES], JAVA_HOME=str(java_home()))
 
     return _cached("maven", artifacts, install) / "lib"
 

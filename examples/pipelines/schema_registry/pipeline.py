@@ -33,7 +33,7 @@ def start_registry(run: Run, cluster: Cluster) -> SchemaRegistryClient:
         "APICURIO_KAFKASQL_BOOTSTRAP_SERVERS": cluster.bootstrap,
         "APICURIO_KAFKASQL_TOPIC": JOURNAL,
     }
-    run.start("registry", [*install.java(run, "384m", install.JAVA_21), "-jar", "apicurio/quarkus-run.jar"], settings)
+    run.start("registry", [*install.java(run, "384m"), "-jar", "apicurio/quarkus-run.jar"], settings)
     url = f"http://{LOOPBACK}:{port}/apis/ccompat/v7"
     run.wait_until(f"the registry serves at {url}", lambda: http(f"{url}/subjects"), OSError)
     return SchemaRegistryClient({"url": url, "timeout": 60})

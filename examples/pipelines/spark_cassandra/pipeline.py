@@ -18,7 +18,9 @@ from harness.run import LOOPBACK, Run
 from spark_cassandra.store import Store
 
 HERE = Path(__file__).parent
-CASSANDRA = "org.apache.cassandra:cassandra-all:5.0.6"
+CASSANDRA = "org.apache.cassandra:cassandra-all:5.0.9"
+# Cassandra 5.0 installs a security manager, which Java 25 does not have.
+CASSANDRA_JAVA_VERSION = 17
 KAFKA_SOURCE = f"org.apache.spark:spark-sql-kafka-0-10_2.13:{spark_version}"
 JARS_THAT_SPARK_LACKS = ("spark-sql-kafka-", "spark-token-provider-kafka-", "kafka-clients-", "commons-pool2-")
 # The internals of the JDK that Cassandra uses, by module.
@@ -45,7 +47,7 @@ def start_cassandra(run: Run, jars: Path, port: int) -> None:
         "-Dcassandra-foreground=yes",
     ]
     main_class = "org.apache.cassandra.service.CassandraDaemon"
-    run.start("cassandra", [*install.java(run, "512m"), *options, "-cp", jars / "*", main_class])
+    run.start("cassandra", [*install.java(run, "512m", CASSANDRA_JAVA_VERSION), *options, "-cp", jars / "*", main_class])
 
 
 def start_module(run: Run, name: str, *arguments: object, **env: str) -> None:
@@ -66,7 +68,7 @@ def start_spark(run: Run, jars: Path, cluster: Cluster, cassandra_port: int) -> 
     }
     options = [word for name, value in properties.items() for word in ("--conf", f"{name}={value}")]
     env = {
-        "JAVA_HOME": str(install.java_home(install.JAVA_17)),
+        "JAVA_HOME": str(install.java_home()),
         "SPARK_LOCAL_IP": LOOPBACK,
         "PYSPARK_PYTHON": sys.executable,
         "PYSPARK_SUBMIT_ARGS": shlex.join([*options, "pyspark-shell"]),
