@@ -67,7 +67,7 @@ def report(what: str, expected: object, control: object, observed: object) -> bo
 class Client:
     """A JVM that runs Client.java."""
 
-    def __init__(self, cluster: "Cluster", node: int, bootstrap: str = "bootstrap.servers") -> None:
+    def __init__(self, cluster: Cluster, node: int, bootstrap: str = "bootstrap.servers") -> None:
         port = cluster.port(node, "PLAINTEXT" if bootstrap == "bootstrap.servers" else "CONTROLLER")
         command = [*cluster.java, str(HERE / "Client.java"), bootstrap, f"127.0.0.1:{port}"]
         self.process = cluster.spawn(command, "client.log", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -106,7 +106,7 @@ class Node:
     """A broker, a controller or both. Node 1 is the only voter, unless the properties say otherwise."""
 
     def __init__(
-        self, cluster: "Cluster", number: int, roles: str, properties: dict[str, Any] | None = None, relay: bool = False
+        self, cluster: Cluster, number: int, roles: str, properties: dict[str, Any] | None = None, relay: bool = False
     ) -> None:
         self.cluster = cluster
         self.number = number
@@ -129,7 +129,7 @@ class Node:
             "controller.quorum.voters": f"1@127.0.0.1:{cluster.port(1, 'CONTROLLER')}",
         } | (properties or {})
 
-    def start(self, environment: dict[str, str] | None = None, initial_controllers: str = "") -> "Node":
+    def start(self, environment: dict[str, str] | None = None, initial_controllers: str = "") -> Node:
         cluster = self.cluster
         file = cluster.directory / f"node{self.number}.properties"
         file.write_text("".join(f"{key}={value}\n" for key, value in self.properties.items() if value is not None))
