@@ -1,13 +1,6 @@
 // Reads `orders` as the group `billing`, which commits each second. It ends if the stream fails.
 import { Consumer } from "@platformatic/kafka";
 
-// Node 20 lacks this, and releases from 2.0 on use it.
-Promise.withResolvers ??= () => {
-  const parts = {};
-  parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
-  return parts;
-};
-
 process.on("uncaughtException", (error) => {
   console.error("program gives up:", error);
   process.exit(1);

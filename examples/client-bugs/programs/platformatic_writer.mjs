@@ -2,13 +2,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Producer, stringSerializers } from "@platformatic/kafka";
 
-// Node 20 lacks this, and releases from 2.0 on use it.
-Promise.withResolvers ??= () => {
-  const parts = {};
-  parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
-  return parts;
-};
-
 process.on("uncaughtException", (error) => {
   console.error("program gives up:", error);
   process.exit(1);
