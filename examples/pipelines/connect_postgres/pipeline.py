@@ -17,7 +17,8 @@ from harness.run import LOOPBACK, Run
 
 WORKER = ["org.apache.kafka:connect-runtime:4.4.0", *install.LOG4J]
 SOURCE = ["io.debezium:debezium-connector-postgres:3.8.0.Final"]
-# With a Hibernate of our choice in place of the one that the sink names.
+# With a Hibernate of our choice in place of the one that the sink names. Each plugin has its own class loader, so the
+# releases of the source and the sink may differ.
 SINK = [
     "io.debezium:debezium-connector-jdbc:3.6.0.Final",
     "org.hibernate.orm:hibernate-core:7.4.10.Final",
