@@ -19,15 +19,16 @@ PASSWORD = "not-a-secret"
 PREFIX = "team."
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
 # kfake has no releases, and names an older franz-go than it needs.
-KFAKE = ["github.com/twmb/franz-go@v1.22.5", "github.com/twmb/franz-go/pkg/kfake@v0.0.0-20260918054303-01f206a7e32c"]
+KFAKE = ["github.com/twmb/franz-go@v1.22.6", "github.com/twmb/franz-go/pkg/kfake@v0.0.0-20260918054303-01f206a7e32c"]
 START_SECONDS_MAX = 180
 FETCH, LIST_OFFSETS, METADATA, OFFSET_FETCH, FIND_COORDINATOR, DELETE_TOPICS = 1, 2, 3, 9, 10, 20
 REDPANDA = {METADATA: 8, FETCH: 11, LIST_OFFSETS: 4, FIND_COORDINATOR: 3, OFFSET_FETCH: 7, DELETE_TOPICS: 5}
 EVENT_HUBS = {METADATA: 5, FETCH: 6}
+# SLF4J comes first, so that Maven takes its version of slf4j-api and not Kafka's.
 POM = """<project><modelVersion>4.0.0</modelVersion><groupId>local</groupId><artifactId>kafka</artifactId>
 <version>1</version><dependencies>
+<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>2.0.20</version></dependency>
 <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>{}</version></dependency>
-<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
 </dependencies></project>"""
 
 UNUSED_PORTS = iter(range(25100, 29000))
