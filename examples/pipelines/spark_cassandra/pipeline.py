@@ -47,7 +47,8 @@ def start_cassandra(run: Run, jars: Path, port: int) -> None:
         "-Dcassandra-foreground=yes",
     ]
     main_class = "org.apache.cassandra.service.CassandraDaemon"
-    run.start("cassandra", [*install.java(run, "512m", CASSANDRA_JAVA_VERSION), *options, "-cp", jars / "*", main_class])
+    java = install.java(run, "512m", CASSANDRA_JAVA_VERSION)
+    run.start("cassandra", [*java, *options, "-cp", jars / "*", main_class])
 
 
 def start_module(run: Run, name: str, *arguments: object, **env: str) -> None:
