@@ -36,7 +36,7 @@ fn linker_script(list: &str) -> String {
     let mut script = "SECTIONS {\n  .text.frequent : {\n".to_owned();
     for group in list.split("\n\n") {
         let names = group.lines().filter(|line| !line.starts_with('#'));
-        // Each function has a section of its own, whose name ends with a hash.
+        // Each function has a section of its own, whose name may have a suffix.
         let sections: Vec<String> = names.map(|name| format!(".text.{name}*")).collect();
         if !sections.is_empty() {
             script += &format!("    *({})\n", sections.join("\n      "));
