@@ -216,17 +216,27 @@ pub fn own_frames(backtrace: &str) -> Vec<String> {
             }
             continue;
         }
-        let name = line.split_once(": ").map_or(line, |(_, name)| name).replace("::{{closure}}", "");
-        // A method is named by its module, without the type that it belongs to.
-        let name = match name.split_once("::<impl ").zip(name.rsplit_once(">::")) {
-            Some(((module, _), (_, function))) => format!("{module}::{function}"),
-            None => name,
-        };
-        let first = name.trim_start_matches('<').split("::").next().unwrap_or_default();
+        let name = simplify_symbol(line.split_once(": ").map_or(line, |(_, symbol)| symbol));
+        let first = name.split("::").next().unwrap_or_default();
         is_own = OWN_CRATES.contains(&first) && frames.last() != Some(&name);
         frames.extend(is_own.then_some(name));
     }
     frames
+}
+
+/// The path of a function, without generic arguments and closures: `<a::Type<T>>::run::{closure#0}` is `a::Type::run`.
+fn simplify_symbol(symbol: &str) -> String {
+    let mut path = String::new();
+    let mut depth = 0_usize;
+    for letter in symbol.strip_prefix('<').unwrap_or(symbol).replace("->", "").chars() {
+        match letter {
+            '<' => depth += 1,
+            '>' => depth = depth.saturating_sub(1),
+            _ if depth == 0 => path.push(letter),
+            _ => {}
+        }
+    }
+    Vec::from_iter(path.split("::").filter(|part| !part.is_empty() && !part.starts_with('{'))).join("::")
 }
 
 /// All lists are in order of time.

@@ -128,14 +128,14 @@ fn an_offset_is_reused_if_two_leaders_have_committed_it() {
 
 #[test]
 fn a_backtrace_has_the_own_frames_without_the_machines_paths() {
-    let backtrace = "   0: world::executor::install_panic_hook::{{closure}}
+    let backtrace = "   0: world::executor::install_panic_hook::{closure#0}
              at /home/ann/wavetank/crates/base/world/src/executor.rs:260:30
    1: core::panicking::panic_fmt
    2: log::cleaning::range::dirty
              at /home/ann/wavetank/crates/broker/log/src/cleaning/range.rs:80:5
-   3: broker::shard::task::<impl broker::shard::state::Shard>::run::{{closure}}
+   3: <broker::shard::Shard<fn() -> u8>>::run::<core::option::Option<u8>>::{closure#0}
    4: <unknown>";
     let expected =
-        ["log::cleaning::range::dirty (crates/broker/log/src/cleaning/range.rs:80:5)", "broker::shard::task::run"];
+        ["log::cleaning::range::dirty (crates/broker/log/src/cleaning/range.rs:80:5)", "broker::shard::Shard::run"];
     assert_eq!(own_frames(backtrace), expected);
 }

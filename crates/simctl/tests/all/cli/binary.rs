@@ -29,7 +29,8 @@ fn the_allocator_asks_for_no_huge_pages_and_leaves_the_setting_that_children_inh
     // A second thread shows that `main` has begun, and has allocated memory.
     let id = simctl.id().to_string();
     crate::cli::support::wait_until(|| !read(&id, "status").contains("Threads:\t1\n"));
-    let (status, mappings) = (read(&id, "status"), read(&id, "smaps"));
+    let status = read(&id, "status");
+    let mappings = read(&id, "smaps");
     simctl.kill().unwrap();
     simctl.wait().unwrap();
 
