@@ -35,6 +35,13 @@ func TestATestThatHasAskedIsNotFailedAgain(t *testing.T) {
 	}
 }
 
-func TestAnUnusedClusterFailsNoTest(t *testing.T) {
-	Start(t)
+func TestAnUnusedClusterFailsItsTest(t *testing.T) {
+	var test recorder
+	t.Run("unused", func(t *testing.T) {
+		test.TB = t
+		Start(&test)
+	})
+	if len(test.errors) != 1 || !strings.Contains(test.errors[0], "INCONCLUSIVE") {
+		t.Fatal(test.errors)
+	}
 }

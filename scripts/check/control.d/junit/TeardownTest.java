@@ -18,9 +18,10 @@ class TeardownTest {
         assertTrue(assertThrows(AssertionError.class, () -> wavetank.afterEach(null)).getMessage().contains("FAIL"));
     }
 
-    @Test void anUnusedClusterFailsNoTest() throws Exception {
+    @Test void anUnusedClusterFailsItsTest() throws Exception {
         var wavetank = new Wavetank();
         wavetank.beforeEach(null);
-        wavetank.afterEach(null);
+        var failure = assertThrows(AssertionError.class, () -> wavetank.afterEach(null));
+        assertTrue(failure.getMessage().contains("INCONCLUSIVE"));
     }
 }

@@ -33,7 +33,12 @@ test("a test that has asked is not failed again", async (t) => {
   assert.match(await cluster.verdict(), /FAIL/);
 });
 
-test("an unused cluster fails no test, and has a scenario", async (t) => {
+test("an unused cluster fails its test", () => {
+  assert.match(fails(`await start(t);`), /INCONCLUSIVE/);
+});
+
+test("a cluster has a scenario", async (t) => {
   const cluster = await start(t);
   assert.match(await cluster.request("GET", "scenario"), /\[cluster\]/);
+  assert.match(await cluster.verdict(), /INCONCLUSIVE/);
 });

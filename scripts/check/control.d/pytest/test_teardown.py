@@ -20,20 +20,19 @@ def test_a_failure_is_reported_unasked(pytester: pytest.Pytester) -> None:
 
         def test_killed(wavetank):
             wavetank.process.kill()
+
+        def test_unused(wavetank):
+            assert wavetank.bootstrap
     """)
     result = pytester.runpytest("-p", "pytest_wavetank", "--show-capture=no")
-    result.assert_outcomes(passed=2, errors=2)
-    result.stdout.fnmatch_lines(["*FAIL*", "simctl ended with code -9*"])
+    result.assert_outcomes(passed=3, errors=3)
+    result.stdout.fnmatch_lines(["*FAIL*", "simctl ended with code -9*", "*INCONCLUSIVE*"])
 
 
 @pytest.mark.wavetank(BROKEN)
 def test_a_test_that_has_asked_is_not_failed_again(wavetank: Cluster) -> None:
     wavetank.wait("phases_ended")
     assert wavetank.request("POST", "verdict")["exit_code"] == 1
-
-
-def test_an_unused_cluster_fails_no_test(wavetank: Cluster) -> None:
-    assert wavetank.bootstrap
 
 
 def test_close_does_not_wait_for_a_forked_worker() -> None:
