@@ -18,6 +18,7 @@ use scenario::{Action, Scenario};
 use scenario_runner::budget::{Budget, BudgetRefusal, Config, Harm, Impact};
 use scenario_runner::{Fault, SkipReason};
 
+use super::other_topics::OtherTopics;
 use super::partitions::SeenState;
 
 /// What the target knows when a fault is due.
@@ -45,10 +46,12 @@ pub(super) struct RealBudget {
     /// The faults that act, each with whether it is a drawn one.
     acting: SortedMap<usize, bool>,
     last_ended: Time,
+    /// `None` if the run has started the cluster itself.
+    pub other_topics: Option<OtherTopics>,
 }
 
 impl RealBudget {
-    pub fn new(plan: &Scenario) -> Self {
+    pub fn new(plan: &Scenario, is_shared: bool) -> Self {
         let mut config = Config::of(plan, scenario::setup::setup(plan));
         config.setup.elr = false;
         Self {
@@ -63,6 +66,7 @@ impl RealBudget {
             down: BTreeSet::new(),
             acting: SortedMap::new(),
             last_ended: Time::ZERO,
+            other_topics: is_shared.then(OtherTopics::default),
         }
     }
 
@@ -142,7 +146,12 @@ impl RealBudget {
         };
         let is_whole = self.budget.do_all_serve() && self.partitions.values().all(PartitionState::is_whole);
         let takes_data = !impact.harm.is_empty();
-        if self.keep == Keep::Nothing {
+        let harmed = impact.harm.iter().map(|(node, _)| *node).collect();
+        let calm_since = is_calm.then_some(self.last_ended);
+        // `keep` is only about the run's own records.
+        if takes_data && self.other_topics.as_ref().is_some_and(|it| !it.survive_loss_of(&harmed, calm_since)) {
+            Some("the fault could destroy records of a topic that does not belong to this run")
+        } else if self.keep == Keep::Nothing {
             None
         } else if fault.line.details.unclean {
             Some("an unclean leader may lack committed records")

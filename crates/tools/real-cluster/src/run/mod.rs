@@ -27,6 +27,7 @@ mod machines;
 mod names;
 mod observer;
 mod old_shards;
+mod other_topics;
 mod partitions;
 mod premises;
 mod proxy;

@@ -17,10 +17,12 @@ use report::gauges::PartitionState;
 use runtime::{Env, lock};
 use transport::client::{Channel, ClientOptions, Connection};
 
+use super::budget::RealBudget;
 use super::cluster_view::ClusterView;
 use super::kills::StandingConnection;
 use super::machines::Node;
 use super::names::Names;
+use super::other_topics::OtherTopics;
 
 /// How long a broker may take for a response before another one is asked, beside the round trip.
 const TIMEOUT: Duration = Duration::from_millis(700);
@@ -241,14 +243,22 @@ impl Observer {
         }
     }
 
-    /// While a roll waits for a broker: whether its replicas are in sync, also those of other people's topics.
+    /// Follows the replicas of all topics, also of other people's, while a roll waits for a broker or random faults
+    /// could destroy them.
     async fn follow_replicas(&self) {
         let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+        let guards_other_topics = lock(&self.view).budget.as_ref().is_some_and(|it| it.other_topics.is_some());
         loop {
+            let asked_at = self.now();
             let awaited = lock(&self.view).catching_up.clone();
-            if !awaited.is_empty()
+            if (guards_other_topics || !awaited.is_empty())
                 && let Some(response) = self.ask(&request).await
             {
+                let seen = OtherTopics::of(&response, asked_at, &self.topics, &|id| self.shown(id));
+                if let Some(RealBudget { other_topics: Some(known), .. }) = &mut lock(&self.view).budget {
+                    *known = seen;
+                }
+
                 for node in awaited {
                     let is_among = |ids: &[i32]| ids.iter().any(|id| self.shown(*id) == node);
                     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);

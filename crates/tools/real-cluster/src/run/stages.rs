@@ -92,7 +92,8 @@ pub(crate) async fn play(
     let admin = Arc::new(Admin::new(env, config(real, &site.names.real("admin"), site.bootstrap())));
     let offered = recorder.clone();
     let mut view = ClusterView::default();
-    view.budget = plan.faults.iter().any(|fault| fault.within_budget).then(|| RealBudget::new(plan));
+    let is_shared = site.abilities.takes_hooks;
+    view.budget = plan.faults.iter().any(|fault| fault.within_budget).then(|| RealBudget::new(plan, is_shared));
     let mut target = RealCluster {
         env,
         plan,
