@@ -23,6 +23,7 @@ use crate::arguments::commands::CommandArguments;
 use crate::arguments::values::{at_least_one, time};
 use crate::shared::commands;
 use crate::shared::error::CommandError;
+use crate::shared::named_brokers;
 use crate::shared::subject::{Subject, SubjectArguments};
 use crate::shared::terminal::Terminal;
 
@@ -93,6 +94,7 @@ pub fn shrink_run(arguments: &ShrinkArguments, terminal: &mut Terminal, print: P
 
     let mut child =
         ChildRun { plant: subject.plant.clone(), out, ..ChildRun::new(&file, subject.seed, Duration::from_secs(300)) };
+    child.sets = named_brokers::sets_of(&subject.plan);
     let mut at_once = pool::jobs(arguments.jobs);
     if has_programs {
         child.commands = Some(arguments.commands.words());

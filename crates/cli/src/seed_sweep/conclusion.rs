@@ -226,7 +226,8 @@ impl Conclusion<'_> {
         if interrupt::is_requested() {
             return None;
         }
-        let subject = SubjectArguments { run: self.out.join(run.folder()), ..SubjectArguments::default() };
+        let sets = run.broker_sets();
+        let subject = SubjectArguments { run: self.out.join(run.folder()), sets, ..SubjectArguments::default() };
         let arguments =
             ShrinkArguments { subject, budget, jobs: self.jobs, verbose: self.verbose, ..ShrinkArguments::default() };
         let shrunk = shrinking::smallest(&arguments, terminal);

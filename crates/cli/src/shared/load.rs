@@ -11,6 +11,7 @@ use user_files::input;
 use wavetank::Beside;
 
 use crate::shared::estimate::{reduce, within_limits};
+use crate::shared::named_brokers::require_named;
 
 /// Reads a scenario, and reduces or refuses it if it is too large. Also refuses a scenario with a `[program]` table.
 pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
@@ -19,12 +20,18 @@ pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
 
 /// Like [`load`], but accepts a scenario with programs.
 pub fn load_any(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
-    load_with(scenario::read_with, path, sets).map(reduce).and_then(within_limits)
+    load_of_token(path, &[], sets)
+}
+
+/// Like [`load_any`], with the options of a token before those of the command line.
+pub fn load_of_token(path: &Path, token_sets: &[String], sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    let reading = load_with(scenario::read_with, path, &[token_sets, sets].concat())?;
+    require_named(reading, sets).map(reduce).and_then(within_limits)
 }
 
 /// Reads the resolved scenario of a stored run. That file already says whether the run was reduced.
-pub fn load_stored(path: &Path) -> Result<Reading, Box<Rejection>> {
-    load_with(scenario::read_with, path, &[]).and_then(within_limits)
+pub fn load_stored(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    require_named(load_with(scenario::read_with, path, sets)?, sets).and_then(within_limits)
 }
 
 fn without_programs(mut reading: Reading) -> Result<Reading, Box<Rejection>> {

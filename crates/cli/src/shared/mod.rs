@@ -7,6 +7,7 @@ pub mod error;
 pub mod estimate;
 pub mod injected_bug;
 pub mod load;
+pub mod named_brokers;
 pub mod nightly;
 pub mod other_broker;
 pub mod output;

@@ -13,6 +13,7 @@ use report::{
 };
 use seed_search::token::Token;
 
+use crate::shared::named_brokers;
 use crate::shared::terminal::Terminal;
 
 /// The full text report of a run. With `lists_unreached_probes`, a verbose report also lists the probes that were never
@@ -102,6 +103,7 @@ impl Printer<'_> {
         let mut lines = Vec::new();
 
         if result.identity.real.is_none() && !result.findings.was_interrupted {
+            let run = run.clone() + &named_brokers::options_of(&self.played.plan);
             if let Some(diagnosis) = self.diagnosis {
                 lines.push(diagnosis.next(&run));
             } else if is_brief && result.verdict() == Verdict::Slo && !result.measurements.outages.is_empty() {

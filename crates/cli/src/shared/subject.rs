@@ -9,12 +9,14 @@ use explain::played::{PlayError, RecordedRun, RecordingOptions};
 use local_machine::folder;
 use local_machine::program::build;
 use report::{command_options, shell_word};
+use scenario::traced::is_broker_set;
 use scenario::{Rejection, Scenario};
 use seed_search::token::{PREFIX, Token, build_name, digest};
 use sim::Detail;
 use user_files::paths::typed;
 
-use super::load::{load_any, load_stored, simulation_options};
+use super::load::{load_any, load_of_token, load_stored, simulation_options};
+use super::named_brokers;
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::values::set;
 
@@ -102,10 +104,6 @@ fn is_real(folder: &Path) -> bool {
     report::read_result(&file, &text).is_ok_and(|result| result.real().is_some())
 }
 
-fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, SubjectError> {
-    Ok(load_any(path, sets).map_err(SubjectError::Scenario)?.scenario.derive(seed))
-}
-
 impl Subject {
     /// Finds the run. A seed or options that are given along with a stored run must match that run.
     pub fn find(arguments: &SubjectArguments) -> Result<Self, SubjectError> {
@@ -113,7 +111,7 @@ impl Subject {
         let name = run.display().to_string();
         if !is_run(&run) {
             let Some(seed) = seed else { return Err(SubjectError::NoSeed { name }) };
-            let plan = plan_of(&run, &sets, seed)?;
+            let plan = load_any(&run, &sets).map_err(SubjectError::Scenario)?.scenario.derive(seed);
             return Ok(Self {
                 path: name,
                 seed,
@@ -142,24 +140,33 @@ impl Subject {
         {
             return Err(SubjectError::OtherSeed { own: token.seed, given });
         }
-        let given = command_options(&sets, plant.as_deref());
-        if !given.is_empty() && given != token.options() {
+
+        // Another broker must be named again, so its options may be given without the others.
+        let (brokers, others): (Vec<String>, Vec<String>) = sets.into_iter().partition(|set| is_broker_set(set));
+        let stored_others = Vec::from_iter(token.sets.iter().filter(|set| !is_broker_set(set)).cloned());
+        let given = command_options(&others, plant.as_deref());
+        if !given.is_empty() && given != command_options(&stored_others, token.plant.as_deref()) {
             return Err(SubjectError::OtherOptions { own: token.options(), given });
         }
-        Self::of_token(token, folder)
+        Self::of_token(token, folder, &brokers)
     }
 
-    fn of_token(token: Token, folder: Option<PathBuf>) -> Result<Self, SubjectError> {
+    /// `brokers` has the `--set` options of the command line that name a broker.
+    fn of_token(token: Token, folder: Option<PathBuf>, brokers: &[String]) -> Result<Self, SubjectError> {
         if token.has_programs && folder.is_none() {
             return Err(SubjectError::NeedsFolder);
         }
 
-        let Token { path, seed, sets, plant, .. } = token;
+        let Token { path, seed, mut sets, plant, .. } = token;
         let file = folder.as_ref().map_or_else(|| PathBuf::from(&path), |it| it.join("scenario.resolved.toml"));
-        let plan = match folder {
-            Some(_) => load_stored(&file).map_err(SubjectError::Scenario)?.scenario.derive(seed),
-            None => plan_of(&file, &sets, seed)?,
+        let reading = match folder {
+            Some(_) => load_stored(&file, brokers),
+            None => load_of_token(&file, &sets, brokers),
         };
+        let plan = reading.map_err(SubjectError::Scenario)?.scenario.derive(seed);
+        if !brokers.iter().all(|broker| sets.contains(broker)) {
+            sets.extend_from_slice(brokers);
+        }
 
         let mut differences = Vec::new();
         let old_build = &token.build;
@@ -238,7 +245,7 @@ impl Subject {
     /// The command-line arguments that name this run for commands such as `simctl replay`.
     pub fn words(&self) -> String {
         match &self.folder {
-            Some(folder) => shell_word(&folder.display().to_string()),
+            Some(folder) => shell_word(&folder.display().to_string()) + &named_brokers::options_of(&self.plan),
             None => self.scenario_words(),
         }
     }

@@ -16,7 +16,7 @@ use user_files::paths::typed;
 use crate::arguments::values::{at_least_one, time};
 use crate::shared::error::CommandError;
 use crate::shared::terminal::Terminal;
-use crate::shared::{estimate, output};
+use crate::shared::{estimate, named_brokers, output};
 
 /// How the runs of a command are made.
 #[derive(Args, Debug)]
@@ -177,7 +177,11 @@ impl BatchArguments {
     /// A run of a generated scenario. The scenario is saved to `file` only if [`FinishedRun::save_for_rerun`] is
     /// called.
     pub fn child(&self, file: &Path, plan: &Scenario, seed: u64) -> ChildRun {
-        ChildRun { text: Some(plan.resolved()), ..ChildRun::new(file, seed, self.timeout) }
+        ChildRun {
+            text: Some(plan.resolved()),
+            sets: named_brokers::sets_of(plan),
+            ..ChildRun::new(file, seed, self.timeout)
+        }
     }
 
     /// Makes all runs, and returns them in their order. `step` names them in the progress line.

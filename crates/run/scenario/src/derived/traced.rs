@@ -123,6 +123,11 @@ impl Scenario {
     }
 }
 
+/// Whether a `--set` option names a broker. A command that runs a stored run again must repeat such an option.
+pub fn is_broker_set(set: &str) -> bool {
+    set.split_once('=').is_some_and(|(key, _)| matches!(key.trim(), "cluster.broker" | "cluster.next_broker"))
+}
+
 /// Removes the faults that cannot apply, and returns their labels.
 pub fn remove_unsupported_faults(plan: &mut Scenario) -> Vec<String> {
     let has_next_broker = plan.next_broker().is_some();

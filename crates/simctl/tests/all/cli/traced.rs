@@ -39,7 +39,7 @@ fn a_seed_repeats_a_failover_and_the_result_says_what_was_not_seen() {
     assert!(words(&workdir.read("results/runs/latest/summary.txt")).contains("unjudged high-watermark-safe"));
     assert_eq!(workdir.read("results/runs/latest/nodes.log").matches("WARN starting").count(), 4);
     workdir.run("judge h.jsonl", 0, "PASS");
-    workdir.run("replay results/runs/latest --trace b1", 0, "WARN starting");
+    workdir.run("replay results/runs/latest --trace b1,b2,b3 --broker broker.toml", 0, "WARN starting");
 }
 
 #[test]
@@ -50,9 +50,10 @@ fn a_program_that_loses_records_fails_and_its_scenario_shrinks() {
     let workdir = prepare(&scenario, forget);
     let printed = workdir.run(RUN, 1, message("acked-durable/gone"));
     assert!(printed.contains("ERROR forgot"), "{printed}");
+    assert!(printed.contains("simctl shrink results/runs/t/") && printed.contains(" --broker /"), "{printed}");
 
     workdir.run(
-        "shrink results/runs/latest --budget 3s --jobs 1 -o small.toml",
+        "shrink results/runs/latest --broker broker.toml --budget 3s --jobs 1 -o small.toml",
         0,
         "it fails twice with the same trace",
     );
@@ -162,42 +163,41 @@ fn a_roll_moves_the_nodes_to_the_next_broker() {
 }
 
 #[test]
-fn a_broker_file_is_found_beside_its_scenario_and_gets_the_thread_pools() {
+fn a_broker_file_gets_the_thread_pools() {
     let workdir = Workdir::new();
-    let cluster = "cluster = { broker = 'mine.toml', config = { 'num.io.threads' = 9 }, ";
-    std::fs::create_dir(workdir.path("sub")).unwrap();
-    workdir.write("sub/t.toml", &SCENARIO.replace("cluster = { ", cluster));
-    workdir.run("check sub/t.toml", 0, "a run cannot start here");
+    workdir.write("t.toml", &SCENARIO.replace("cluster = { ", "cluster = { config = { 'num.io.threads' = 9 }, "));
+    workdir.run("check t.toml --broker broker.toml", 0, "a run cannot start here");
 
-    workdir.write("sub/mine.toml", r#"start = 'grep threads "$WAVETANK_PROPERTIES_FILE"'"#);
-    workdir.run("run sub/t.toml --seed 1", 6, "num.io.threads=9");
+    workdir.write("broker.toml", r#"start = 'grep threads "$WAVETANK_PROPERTIES_FILE"'"#);
+    workdir.run(RUN, 6, "num.io.threads=9");
 }
 
 #[test]
-fn a_program_is_checked_by_what_the_nodes_write() {
-    let scenario = r#"schema = 2
-name = "t"
-about = "A program beside a traced node."
-cluster = { brokers = 1, controllers = 1, timers = "fast" }
-topics.orders = { partitions = 1, replicas = 1 }
-program.app = {}
-timeline.phases = [{ name = "work", for = "3s" }]
-expect.safety = "all"
-"#;
-    let workdir = prepare(scenario, ":");
-    workdir.write("client.py", include_str!("programs/client.py"));
-    let test = "test t.toml --broker broker.toml -- python3 client.py write";
-    workdir.run(test, 0, "simulated and repeatable");
-    workdir.run(&test.replace("t.toml", "t.toml --clock wall"), 2, "only in simulated time");
+fn only_the_command_line_can_name_a_broker_file() {
+    const REFUSAL: &str = "names a program, which only the command line may do";
+    let workdir = prepare(SCENARIO, ":");
+    workdir.run(RUN, 0, "PASS");
+    let token = workdir.read("results/runs/latest/token.txt");
 
-    let lost = r#"timeline.faults = [{ at = "0s", lost_message = "Produce answers b1 -> app-1" }]"#;
-    workdir.write("t.toml", &format!("{scenario}{lost}"));
-    workdir.run(test, 1, "retry-duplicate");
-    workdir.run("replay results/runs/latest", 1, "retry-duplicate");
-}
+    let marker = workdir.path("started");
+    workdir.write("broker.toml", &format!("start = 'touch {}'", marker.display()));
+    workdir.write("own.toml", &SCENARIO.replace("cluster = { ", "cluster = { broker = 'broker.toml', "));
+    workdir.write("next.toml", &SCENARIO.replace("cluster = { ", "cluster = { next_broker = 'broker.toml', "));
+    for command in [
+        "check own.toml",
+        "run own.toml --seed 1",
+        "run own.toml --on local",
+        "sweep own.toml --seeds 2",
+        "survive own.toml",
+        "run next.toml --seed 1 --broker broker.toml",
+        "replay results/runs/latest --force",
+        &format!("replay {token} --force"),
+        &format!("shrink {token}"),
+    ] {
+        workdir.run(command, 2, REFUSAL);
+    }
+    assert!(!marker.exists());
 
-#[test]
-fn a_sweep_names_the_broker_that_it_has_tested() {
-    let printed = prepare(SCENARIO, ":").run("sweep t.toml --seeds 2 --broker broker.toml", 0, "2 passed");
-    assert!(words(&printed).contains("broker.toml, checked from outside"), "{printed}");
+    workdir.run("run own.toml --seed 1 --broker broker.toml", 6, "");
+    assert!(marker.exists());
 }

@@ -7,8 +7,9 @@
 use std::path::Path;
 
 use collections::StableSort;
-use report::shell_word;
 use report::symptom::{PROGRESS, SLO, Symptom};
+use report::{command_options, shell_word};
+use scenario::traced::is_broker_set;
 use serde_json::{Value, json};
 
 use super::part::Part;
@@ -36,14 +37,19 @@ impl<'a> Member<'a> {
         format!("{}/{}", self.part.head.scenario, self.part.run_name(self.record))
     }
 
+    /// The `--set` options of the sweep that name a broker.
+    pub fn broker_sets(self) -> Vec<String> {
+        self.part.head.order.sets.iter().filter(|set| is_broker_set(set)).cloned().collect()
+    }
+
     /// The command with which to go on. `out` is the folder for reports.
     pub fn next(self, shrunk: Option<&Shrunk>, out: &Path) -> String {
-        let (command, folder) = match shrunk {
-            Some(shrunk) => ("explain", shrunk.folder.clone()),
-            None => ("shrink", self.folder()),
+        let (command, folder, options) = match shrunk {
+            Some(shrunk) => ("explain", shrunk.folder.clone(), String::new()),
+            None => ("shrink", self.folder(), command_options(&self.broker_sets(), None)),
         };
         let places = self.part.head.order.command_places.as_deref().unwrap_or_default();
-        format!("simctl {command} {}{places}", shell_word(&out.join(folder).display().to_string()))
+        format!("simctl {command} {}{options}{places}", shell_word(&out.join(folder).display().to_string()))
     }
 
     /// The run in `report.json`.

@@ -65,7 +65,7 @@ keys! {
     /// writes this key.
     "ignored" as IGNORED_FACTS<Phrases>: phrases(), unset("none");
     /// [Another broker](docs/guides/apache-kafka.md) for the nodes: `"apache-kafka"`, the folder of a Kafka release,
-    /// or a broker file, whose commands are run. `--broker` sets this key.
+    /// or a broker file. `--broker` sets this key. A scenario itself may only name `"apache-kafka"`.
     "broker" as BROKER<String>: broker_name(), unset("Wavetank's");
     /// The broker to which a `roll` with `to = "next"` moves such nodes. `--next-broker` sets this key.
     "next_broker" as NEXT_BROKER<String>: string(), unset("none");
