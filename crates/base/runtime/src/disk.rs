@@ -137,6 +137,11 @@ pub trait RawDisk: Send + Sync {
         None
     }
 
+    /// Takes all permissions on a file or directory from everyone but its owner. A simulated disk has no other users.
+    fn restrict_to_owner(&self, _path: &str) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Whether the disk keeps the very pieces that are written and read, as a simulated one does. To hold such a piece
     /// then costs nothing; otherwise it keeps the whole buffer alive from which it was cut.
     fn shares_pieces(&self) -> bool {

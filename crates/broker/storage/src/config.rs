@@ -105,6 +105,8 @@ pub struct Opening {
     pub redundancy: Redundancy,
     /// Whether no replica of the log is ever compacted, so that any gap between its offsets is corruption.
     pub is_never_compacted: bool,
+    /// Whether opening fails at a corrupt batch, and leaves the segment as it is. A torn tail is still truncated.
+    pub refuses_corruption: bool,
     /// The stored index checksums. Index files that do not match them are rebuilt.
     pub(crate) checksums: Vec<SegmentChecksums>,
     /// The highest recovery point that the checkpoint on disk may contain.
@@ -120,6 +122,7 @@ impl Opening {
             how,
             redundancy: Redundancy::Unmanaged,
             is_never_compacted: false,
+            refuses_corruption: false,
             checksums,
             checkpointed_recovery_point,
             has_wrong_epochs: false,

@@ -25,7 +25,7 @@ pub enum Redundancy {
     /// The log is never repaired, like the metadata log. No marker files are written.
     #[default]
     Unmanaged,
-    /// The partition has no other replica.
+    /// The partition has no other replica. A corrupt batch stays unreadable, and the later batches are served.
     OnlyReplica,
     /// The partition has other replicas, so recovery keeps a corrupt batch and all later batches for a repair.
     OtherReplicas,

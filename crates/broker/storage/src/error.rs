@@ -137,6 +137,9 @@ pub enum OpenError {
         /// The end offset of the first segment.
         end: Offset,
     },
+    /// A log that must not lose batches has a corrupt one.
+    #[error("{path}: the batch at position {position} is corrupt: {why}")]
+    Corrupt { path: String, position: u64, why: String },
     /// A file that the log needs cannot be read.
     #[error("{path}: {why}")]
     Malformed { path: String, why: String },

@@ -108,6 +108,23 @@ pub(crate) struct CorruptRange {
 }
 
 impl CorruptRange {
+    /// Whether a crash can have left these bytes. A write that did not reach the disk leaves a short file or zeros.
+    pub(crate) const fn may_be_torn_write(&self) -> bool {
+        self.has_zeroed_sector || self.next_epoch.is_none() && self.is_cut_short()
+    }
+
+    /// Whether the file ends before the first batch does.
+    pub(crate) const fn is_cut_short(&self) -> bool {
+        matches!(self.flaw, Flaw::Batch(BadBatch::Torn { .. })) && !self.matches_crc
+    }
+
+    /// Whether the bytes before a file position are known to be right, because they belong to the expected base offset.
+    /// Its high bytes are zeros.
+    fn is_intact_before(&self, position: u64) -> bool {
+        let is_in_base_offset = position - self.positions.start <= size_of::<Offset>() as u64;
+        is_in_base_offset && self.header.is_some_and(|span| span.base == self.offsets.start)
+    }
+
     /// The first header, if its size and offsets match the range exactly, so that the range is a single corrupt batch.
     pub(crate) fn matching_header(&self) -> Option<BatchSpan> {
         let bytes = self.positions.end - self.positions.start;
@@ -340,7 +357,8 @@ impl Verifier {
             open_range.is_sector_zeroed &= *byte == 0;
             position += 1;
             if position.is_multiple_of(SECTOR_BYTES) {
-                open_range.range.has_zeroed_sector |= std::mem::replace(&mut open_range.is_sector_zeroed, true);
+                let is_zeroed = std::mem::replace(&mut open_range.is_sector_zeroed, true);
+                open_range.range.has_zeroed_sector |= is_zeroed && !open_range.range.is_intact_before(position);
             }
         }
     }
@@ -349,7 +367,8 @@ impl Verifier {
     fn end_range(&mut self, next: Option<BatchSpan>) -> VerifierStep {
         let OpenCorruptRange { mut range, stated_crc, checksum, is_sector_zeroed, .. } =
             self.open_range.take().expect("a corrupt range has begun");
-        range.has_zeroed_sector |= is_sector_zeroed && !self.position.is_multiple_of(SECTOR_BYTES);
+        // A sector in which a valid batch begins has reached the disk.
+        range.has_zeroed_sector |= is_sector_zeroed && next.is_none() && !self.position.is_multiple_of(SECTOR_BYTES);
         range.matches_crc = stated_crc == Some(checksum.value());
 
         match next {

@@ -1,6 +1,6 @@
 //! What a real node makes of its log directories at startup.
 
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
 use crate::common::{Program, free_ports};
@@ -55,5 +55,43 @@ fn a_node_does_not_start_while_its_metadata_log_is_a_broken_link() {
     assert!(!status.success() && errors.contains("is a symbolic link"), "{errors}");
 
     std::fs::rename(&unmounted, &target).expect("the start has not created the target");
+    start_and_stop(root.path(), &settings);
+}
+
+#[test]
+fn only_its_owner_may_enter_the_metadata_folder_of_a_new_or_an_older_node() {
+    let root = tempfile::tempdir().expect("a temporary directory");
+    let folder = root.path().join("data/__cluster_metadata-0");
+    let permissions_after_start = || {
+        start_and_stop(root.path(), &["log.dirs=data"]);
+        folder.metadata().expect("the folder exists").permissions().mode() & 0o777
+    };
+    assert_eq!(permissions_after_start(), 0o700);
+
+    std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o755)).expect("the test owns the folder");
+    assert_eq!(permissions_after_start(), 0o700);
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "damages and repairs a file of a real node")]
+fn a_controller_leaves_a_corrupt_metadata_log_alone_until_the_operator_accepts_the_loss() {
+    let root = tempfile::tempdir().expect("a temporary directory");
+    let settings = ["log.dirs=data"];
+    start_and_stop(root.path(), &settings);
+    start_and_stop(root.path(), &settings);
+
+    let segment = root.path().join("data/__cluster_metadata-0/00000000000000000000.log");
+    let mut bytes = std::fs::read(&segment).expect("the log has one segment");
+    let listener = bytes.windows(9).rposition(|it| it == b"PLAINTEXT").expect("the broker has registered");
+    bytes[listener] ^= 1;
+    std::fs::write(&segment, &bytes).expect("a sound disk");
+
+    let (status, errors) = start(root.path(), &settings).end();
+    assert!(!status.success() && errors.contains("00000000000000000000.log"), "{errors}");
+    assert_eq!(std::fs::read(&segment).expect("the segment stays"), bytes);
+
+    let (_, advice) = errors.split_once("truncate the file to ").expect("the message has a way out");
+    let length: usize = advice.split(' ').next().and_then(|it| it.parse().ok()).expect("a number of bytes");
+    std::fs::write(&segment, &bytes[..length]).expect("a sound disk");
     start_and_stop(root.path(), &settings);
 }

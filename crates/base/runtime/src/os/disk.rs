@@ -10,6 +10,7 @@
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
@@ -80,6 +81,17 @@ impl RawDisk for OsDisk {
 
     fn root(&self) -> Option<String> {
         std::path::absolute(&*self.root).ok()?.into_os_string().into_string().ok()
+    }
+
+    fn restrict_to_owner(&self, path: &str) -> io::Result<()> {
+        const OF_OTHERS: u32 = 0o077;
+
+        let path = place(&self.root, path)?;
+        let mode = std::fs::metadata(&path)?.permissions().mode();
+        if mode & OF_OTHERS == 0 {
+            return Ok(());
+        }
+        std::fs::set_permissions(path, PermissionsExt::from_mode(mode & !OF_OTHERS))
     }
 
     fn shares_pieces(&self) -> bool {

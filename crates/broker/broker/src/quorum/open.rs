@@ -25,6 +25,9 @@ use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
 use crate::file_budget::FileBudget;
 
+/// The file that `kafka-storage format` writes for a new cluster, with feature levels and users.
+const BOOTSTRAP_FILE: &str = "bootstrap.checkpoint";
+
 /// Why a quorum cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
@@ -43,6 +46,15 @@ pub enum OpenError {
         /// The first offset of the log.
         start: Offset,
     },
+    /// A controller's log has a corrupt batch. Without the batches from there on, the node would forget committed
+    /// metadata, and could help to elect a leader that lacks them.
+    #[error(
+        "the metadata log is corrupt at position {position} of {path}: {why}. If the other controllers have the metadata, \
+         move the file's directory away: this node then copies it from them. Otherwise restore that directory from a \
+         broker or a backup; or accept the loss of all later changes, truncate the file to {position} bytes, and remove \
+         the later segments"
+    )]
+    Corrupt { path: String, position: u64, why: String },
     /// The log contains something that this version does not support.
     #[error("{dir}: {what}. {}", what.advice())]
     Unknown {
@@ -109,6 +121,7 @@ pub async fn open(
     let (post, mut inbox) = inbox(usize::MAX);
     let partition = TopicPartition::new(METADATA_TOPIC, 0);
     let dir = log_dir.create_partition(&partition, Uuid::METADATA_TOPIC).await?;
+    protect_credentials(log_dir, &dir);
     let file = QuorumStateFile::new(log_dir.disk().clone(), &dir);
     let state = match file.read().await {
         // No other node relies on this node's vote, and the log contains the epoch.
@@ -134,8 +147,12 @@ pub async fn open(
     let epoch_max = election.map_or(OpenHow::UNKNOWN.epoch_max, |election: Election| election.epoch);
     let mut opening = Opening::new(OpenHow { epoch_max, ..OpenHow::UNKNOWN }, Vec::new());
     opening.is_never_compacted = true;
-    let (mut log, recovery) =
-        Log::open_partition(log_dir.disk().clone(), &dir, log_config, &opening, completions).await?;
+    opening.refuses_corruption = config.is_controller;
+    let opened = Log::open_partition(log_dir.disk().clone(), &dir, log_config, &opening, completions).await;
+    let (mut log, recovery) = opened.map_err(|error| match error {
+        storage::OpenError::Corrupt { path, position, why } => OpenError::Corrupt { path, position, why },
+        error => error.into(),
+    })?;
     // The descriptors are its own, so that it never waits for the logs of partitions.
     let budget = FileBudget::of(config);
     log.limit_files(&Descriptors::new(budget.segments.div_ceil(8), budget.at_once));
@@ -228,21 +245,32 @@ pub async fn open(
     })
 }
 
-/// Reads the file that `kafka-storage format` writes for a new cluster: feature levels and users.
+/// Keeps the machine's other users from reading the SCRAM keys and passwords in the metadata.
+fn protect_credentials(log_dir: &LogDir, metadata_dir: &str) {
+    for path in [metadata_dir, BOOTSTRAP_FILE] {
+        // Only the owner may change permissions, and some file systems have none. Neither may keep the node down.
+        if let Err(error) = log_dir.disk().0.restrict_to_owner(path)
+            && error.kind() != std::io::ErrorKind::NotFound
+        {
+            tracing::warn!(path, %error, "failed to make the metadata private; other users may read its credentials");
+        }
+    }
+}
+
+/// Reads the records of [`BOOTSTRAP_FILE`], if it exists.
 async fn formatted(log_dir: &LogDir) -> Result<Option<Vec<MetadataRecord>>, OpenError> {
-    const FILE: &str = "bootstrap.checkpoint";
-    let bytes = match log_dir.disk().read_all(FILE).await {
+    let bytes = match log_dir.disk().read_all(BOOTSTRAP_FILE).await {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(OpenError::Format { path: FILE.to_owned(), why: error.to_string() }),
+        Err(error) => return Err(OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why: error.to_string() }),
     };
-    let damaged = |why: String| OpenError::Format { path: FILE.to_owned(), why };
+    let damaged = |why: String| OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why };
     let values =
         snapshots::read(SnapshotId::NOTHING, bytes).map_err(|damage| damaged(damage.to_string()))?.state.records;
     match check_snapshot(Offset::NONE, &values) {
         Ok(true) => Ok(Some(values.iter().map(|value| records::decode_record(Offset::NONE, value)).collect())),
         Ok(false) => Err(damaged("it has no level of metadata.version".to_owned())),
-        Err(what) => Err(OpenError::Unknown { dir: FILE.to_owned(), what }),
+        Err(what) => Err(OpenError::Unknown { dir: BOOTSTRAP_FILE.to_owned(), what }),
     }
 }
 

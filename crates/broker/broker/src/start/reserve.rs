@@ -268,6 +268,10 @@ impl RawDisk for Guarded {
         self.disk.0.root()
     }
 
+    fn restrict_to_owner(&self, path: &str) -> std::io::Result<()> {
+        self.disk.0.restrict_to_owner(path)
+    }
+
     fn shares_pieces(&self) -> bool {
         self.disk.0.shares_pieces()
     }

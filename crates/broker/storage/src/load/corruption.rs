@@ -2,7 +2,8 @@
 //!
 //! Recovery truncates a torn tail. But truncating at a corrupt batch would remove committed records, and the other
 //! replicas would remove them too if this replica were elected. The two cases are distinguished by their bytes: a write
-//! that did not reach the disk leaves a short file or zeroed sectors.
+//! that did not reach the disk leaves a short file or zeroed sectors. A partition's only replica keeps corrupt bytes
+//! too, because it would otherwise drop the intact batches after them, and assign their offsets again.
 
 use std::io;
 use std::ops::Range;
@@ -62,7 +63,7 @@ impl Loader<'_> {
 
     /// Whether a corrupt batch in this segment may stay in the log, rather than being truncated.
     pub(super) fn may_keep_corruption(&self, loading: &LoadingSegment) -> bool {
-        loading.is_closed_and_durable() || self.corruption.redundancy == Redundancy::OtherReplicas
+        loading.is_closed_and_durable() || self.corruption.redundancy != Redundancy::Unmanaged
     }
 
     /// Moves the walk past the invalid batch that it has reached, and marks the segment as corrupt. Returns `false` if
@@ -73,7 +74,7 @@ impl Loader<'_> {
         bad: BadBatch,
         unread: Chunks,
     ) -> Result<bool, OpenError> {
-        if !self.may_keep_corruption(loading) {
+        if !self.may_keep_corruption(loading) && !self.refuses_corruption {
             return Ok(false);
         }
         inject!(damaged_length_is_torn_end if matches!(bad, BadBatch::Torn { .. }), return Ok(false));
@@ -89,6 +90,12 @@ impl Loader<'_> {
         let Some(Verified::Corrupt(range)) = verified.map_err(disk_error_at("read", &path, position))? else {
             unreachable!("the batch was rejected")
         };
+        if self.refuses_corruption {
+            if range.may_be_torn_write() {
+                return Ok(false);
+            }
+            return Err(OpenError::Corrupt { path, position, why: range.flaw.to_string() });
+        }
         let Some(end) = self.end_of_kept_range(loading, &range) else { return Ok(false) };
 
         instrument::sometimes!("log_opened_with_corruption");
@@ -116,8 +123,7 @@ impl Loader<'_> {
             return is_in_order.then_some(range.offsets.end);
         }
 
-        let is_torn = matches!(range.flaw, Flaw::Batch(BadBatch::Torn { .. })) && !range.matches_crc;
-        if is_torn || loading.is_closed_and_durable() {
+        if range.is_cut_short() || loading.is_closed_and_durable() {
             return None;
         }
         // No valid batch follows, so the range is only kept if other evidence shows that the log reached further.

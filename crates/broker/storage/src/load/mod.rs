@@ -79,6 +79,7 @@ impl Log {
             config: &config,
             how,
             is_never_compacted: opening.is_never_compacted,
+            refuses_corruption: opening.refuses_corruption,
             checksums: &opening.checksums,
             corruption: Corruption { redundancy: opening.redundancy, ..Corruption::default() },
             marker_files: SortedSet::new(),
@@ -106,6 +107,7 @@ struct Loader<'a> {
     config: &'a LogConfig,
     how: OpenHow,
     is_never_compacted: bool,
+    refuses_corruption: bool,
     checksums: &'a [SegmentChecksums],
     corruption: Corruption,
     /// The corruption marker files that exist in the directory.

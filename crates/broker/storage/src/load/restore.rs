@@ -38,7 +38,7 @@ impl Loader<'_> {
 
     /// Restores a batch's leader epoch from the checkpoint, if the batch's epoch is out of order among its neighbours
     /// and the checkpoint's epoch is not. Above the recovery point the checkpoint may be older than the batch, so there
-    /// it is only used if another replica can confirm the result.
+    /// the following batch must confirm it.
     pub(super) async fn restore_epoch(
         &mut self,
         loading: &LoadingSegment,
@@ -47,7 +47,7 @@ impl Loader<'_> {
         let span = batch.span;
         let is_durable = loading.is_trusted || span.end() <= self.how.recovery_point;
         let stored = self.stored_epochs.as_ref().and_then(|epochs| epochs.epoch_of(span.base));
-        let may_restore = is_durable || self.corruption.redundancy == Redundancy::OtherReplicas;
+        let may_restore = is_durable || self.corruption.redundancy != Redundancy::Unmanaged;
         let Some(expected) =
             stored.filter(|expected| may_restore && ![*expected, LeaderEpoch::NONE].contains(&span.epoch))
         else {

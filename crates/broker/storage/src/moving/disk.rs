@@ -264,6 +264,10 @@ impl RawDisk for MovableDisk {
         self.current_disk().0.root()
     }
 
+    fn restrict_to_owner(&self, path: &str) -> std::io::Result<()> {
+        self.current_disk().0.restrict_to_owner(path)
+    }
+
     fn shares_pieces(&self) -> bool {
         self.current_disk().0.shares_pieces()
     }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use protocol::batch::{BatchBuilder, BatchHeader, Codec, ControlRecord, HEADER_SIZE};
 use protocol::{Chunks, LeaderEpoch, Offset};
 use storage::{
-    Copied, Fetching, LogConfig, LogError, LogEvent, OpenHow, Opening, Redundancy, Repair, RepairError, RepairHow,
-    RepairSource, SourceError,
+    Copied, Fetching, LogConfig, LogError, LogEvent, OpenError, OpenHow, Opening, Redundancy, Repair, RepairError,
+    RepairHow, RepairSource, SourceError,
 };
 
 use crate::support::disk::{MemDisk, sent_bytes};
@@ -405,6 +405,45 @@ fn a_corrupted_higher_log_start_checkpoint_deletes_no_records_on_the_only_replic
 
         assert_eq!((driver.log.log_start_offset(), driver.log.log_end_offset()), (Offset(2), Offset(END)));
     }
+}
+
+/// Opens a copy of the plain log after a crash, once for a flipped bit in each byte of its fourth and fifth batch.
+fn open_with_each_flipped_byte(opening: &Opening, check: impl Fn(usize, &[u8], &MemDisk, Result<Driver, OpenError>)) {
+    let source = SourceReplica::plain();
+    for byte in 3 * BATCH_BYTES..5 * BATCH_BYTES {
+        let mut replica = Replica::copy_of(&source, 1 << 20);
+        replica.close();
+        replica.flip_bit(0, byte, (byte % 7) as u8);
+
+        let disk = replica.driver.disk.clone();
+        let corrupt = disk.read_file(&segment_path(0)).expect("the segment exists");
+        check(byte, &corrupt, &disk, Driver::open_partition(&disk, &mut replica.random, &replica.config, opening));
+    }
+}
+
+#[test]
+fn an_only_replica_keeps_the_batches_after_a_corrupt_one() {
+    let mut opening = Opening::new(OpenHow::UNKNOWN, Vec::new());
+    opening.redundancy = Redundancy::OnlyReplica;
+
+    open_with_each_flipped_byte(&opening, |byte, _, _, opened| {
+        assert_eq!(opened.expect("it opens").log.log_end_offset(), Offset(END), "byte {byte}");
+    });
+}
+
+#[test]
+fn a_log_that_refuses_corruption_opens_whole_or_stays_unchanged() {
+    let mut opening = Opening::new(OpenHow { epoch_max: LeaderEpoch(3), ..OpenHow::UNKNOWN }, Vec::new());
+    opening.is_never_compacted = true;
+    opening.refuses_corruption = true;
+
+    open_with_each_flipped_byte(&opening, |byte, corrupt, disk, opened| match opened {
+        Ok(driver) => assert_eq!(driver.log.log_end_offset(), Offset(END), "byte {byte}"),
+        Err(error) => {
+            assert!(matches!(error, OpenError::Corrupt { .. }), "byte {byte}: {error}");
+            assert_eq!(disk.read_file(&segment_path(0)).as_deref(), Some(corrupt), "byte {byte}");
+        }
+    });
 }
 
 #[test]
