@@ -156,7 +156,12 @@ pub fn add(document: &mut Document, scenario: &Scenario, cases: &[Case<'_>]) -> 
         }
         _ => ("ONE HOST CAN STOP IT", "bad"),
     };
-    set_verdict(document, verdict, tone, &scenario.availability_conditions());
+    let mut conditions = scenario.availability_conditions();
+    let mut risks = cases.iter().flat_map(Case::runs).flat_map(|run| &run.line.kafka_risks);
+    if risks.any(|risk| risk.hides_loss()) {
+        conditions.push("a guard against data loss that Kafka lacks".to_owned());
+    }
+    set_verdict(document, verdict, tone, &conditions);
     add_screen_table(document, scenario, cases)
 }
 

@@ -9,6 +9,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "the controller elects a broker that restarted without proof of a clean shutdown",
     },
     Plant {
+        name: "logs_not_compared",
+        source: "KIP-966",
+        about: "after all replicas have crashed, the controller elects the last leader although its log is the shortest",
+    },
+    Plant {
         name: "two_fencings_one_state",
         source: "KAFKA-13173",
         about: "of two brokers that are fenced together, the first stays in its ISRs",

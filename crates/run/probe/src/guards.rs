@@ -69,6 +69,8 @@ pub enum Condition {
     LeadsAfterPowerLoss,
     /// Like the last, if the replica has lost records below the offset.
     LeadsWithoutRecords,
+    /// The record at the offset is committed already.
+    IsCommitted,
 }
 
 const fn guard(name: &'static str, risk: Risk, about: &'static str) -> Guard {
@@ -102,6 +104,13 @@ pub const GUARDS: &[Guard] = &[
          records that its eligible leader replicas lack, and loses them if that leader fails",
     )
     .reproduced(),
+    guard(
+        "short-log",
+        Risk::Loss,
+        "The last in-sync replica had lost committed records, so a replica that had them was elected. Kafka does not \
+         compare logs: it elects the short one, and the others truncate",
+    )
+    .counts_if(Condition::IsCommitted),
     guard(
         "missing-log",
         Risk::Loss,

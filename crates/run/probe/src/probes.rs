@@ -172,6 +172,8 @@ pub const PROBES: &[Probe] = &[
     probe("future_promoted", "startup promoted a future log to be the current log"),
     probe("missing_log_offline", "a replica stayed offline because its log was missing at startup"),
     probe("missing_log_loss_accepted", "an unclean election restarted a partition whose logs were all missing"),
+    probe("longer_log_elected", "a replica was elected because its log continued that of the last in-sync replica"),
+    probe("log_comparison_expired", "a replica with a log in doubt was elected without the reports of all others"),
     probe("standby_elected", "a former in-sync replica was elected because the log of the last one was missing"),
     probe("empty_voter_abstained", "a controller with an empty metadata log took no part in an election"),
     probe("log_broken", "a log went offline after a disk error"),

@@ -456,10 +456,7 @@ fn an_empty_leader_on_an_unmounted_disk_is_found() {
 
 #[test]
 fn a_start_that_destroys_the_evidence_of_a_missing_log_is_found() {
-    const OLD_LEVEL: &[&str] = &[
-        "cluster.config.'wavetank.metadata.version'=14",
-        "cluster.config.'wavetank.eligible.leader.replicas.version'=0",
-    ];
+    const OLD_LEVEL: &[&str] = &["cluster.config.'wavetank.metadata.version'=14"];
     // At the old level the first start is refused once the former session has expired. The second follows the refusal.
     for (plant, mistake, after, settings) in [
         ("start_forgets_missing_log", "removed", "200ms", &[][..]),
@@ -468,7 +465,7 @@ fn a_start_that_destroys_the_evidence_of_a_missing_log_is_found() {
     ] {
         for (seed, how) in [("1", "stop"), ("2", "kill"), ("3", "power_off")] {
             let faults = format!(
-                "timeline.faults=[{{ at = '1s', kill = ['b1', 'b2'], restart_after = '4s' }}, {{ at = '2s', bad_start = \
+                "timeline.faults=[{{ at = '1s', kill = ['b1', 'b2'], restart_after = '7s' }}, {{ at = '2s', bad_start = \
                  'b3', mistake = '{mistake}', interrupt = '{how}', interrupt_after = '{after}', for = '6s' }}]"
             );
             let sets = [&[faults.as_str()], settings].concat();

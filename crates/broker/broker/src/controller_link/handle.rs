@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use config::Config;
+use metadata::controller::LogReport;
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::{BrokerEpoch, Decoder, ErrorCode, Message as _, Request, Str, TopicIdPartition, Uuid};
 use runtime::{Env, Observation, Post, inbox};
@@ -77,6 +78,10 @@ impl Handle {
     /// Lists a replica as corrupt in all further heartbeats, or stops doing so.
     pub(crate) fn report_corruption(&self, replica: TopicIdPartition, is_corrupt: bool) {
         self.broker.post(registration::Message::Corruption(replica, is_corrupt));
+    }
+
+    pub(crate) fn report_log(&self, replica: TopicIdPartition, report: Option<LogReport>) {
+        self.broker.post(registration::Message::LogReport(replica, report));
     }
 
     /// Sends a client's request to the active controller in an Envelope. The response is the controller's response, or

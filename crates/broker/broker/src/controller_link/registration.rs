@@ -25,7 +25,7 @@ use config::Config;
 use config::release::Release;
 use config::secure::Protocol;
 use instrument::{Timer, TimerKind};
-use metadata::controller::{CorruptReplicas, ReplicaLimit};
+use metadata::controller::{CorruptReplicas, LogReport, LogReports, ReplicaLimit};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use protocol::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
@@ -91,6 +91,8 @@ pub enum Message {
     Cordon(Vec<Uuid>),
     /// The log of a replica is corrupt, or is no longer.
     Corruption(TopicIdPartition, bool),
+    /// The report for the log of a replica has changed, or is no longer needed.
+    LogReport(TopicIdPartition, Option<LogReport>),
     /// Begin a controlled shutdown, and respond when it has ended.
     Shutdown(oneshot::Sender<()>),
 }
@@ -115,6 +117,7 @@ pub struct Life {
     unreported: Vec<oneshot::Sender<()>>,
     cordoned: Option<Vec<Uuid>>,
     corrupt: CorruptReplicas,
+    logs: LogReports,
     ready: bool,
     /// Whether the registration must be repeated.
     amends: bool,
@@ -189,6 +192,7 @@ impl Life {
             unreported: Vec::new(),
             cordoned: None,
             corrupt: CorruptReplicas::default(),
+            logs: LogReports::default(),
             ready: false,
             amends: false,
             caught_up: false,
@@ -361,6 +365,11 @@ impl Life {
                 self.corrupt.set(replica, is_corrupt);
                 false
             }
+            Message::LogReport(replica, report) => {
+                let may_be_awaited = report.as_ref().is_some_and(|report| !report.leaderless_in.is_none());
+                self.logs.set(replica, report);
+                may_be_awaited && self.ready && self.shutdown.is_none()
+            }
             Message::Shutdown(done) => {
                 let since = self.env.mono();
                 let first = self.shutdown.is_none();
@@ -386,6 +395,7 @@ impl Life {
                 .map(ReplicaLimit::field)
                 .into_iter()
                 .chain(self.corrupt.field())
+                .chain(self.logs.field())
                 .collect(),
             ..Default::default()
         };

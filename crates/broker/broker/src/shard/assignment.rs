@@ -294,6 +294,7 @@ impl Shard {
         let brokers = Arc::clone(&self.brokers);
         let make = |facts| Partition::new(node, config, brokers, facts);
         let mut hosted = HostedPartition::new(id, name, opening, (log, place), upkeep, make, high_watermark);
+        hosted.assess_opened_log(&self.ctx.directories.all[directory].storage.startup.how(&hosted.name));
         // The configuration may have changed since the opening began.
         hosted.log.configure(rules::log_config(&image, &self.ctx.config, &hosted.name.topic));
         if let Some(reopening) = self.reopenings.remove(&id) {
@@ -495,6 +496,9 @@ impl Shard {
         self.gone += hosted.traffic;
         hosted.run(&mut self.ctx, event);
         hosted.end_repair(&self.ctx);
+        if hosted.log_report.take().is_some() {
+            self.ctx.lifecycle.report_log(hosted.id, None);
+        }
         hosted.forget_deletions();
         hosted.refuse_reads(&mut self.ctx);
         if let Some(source) = hosted.following.and_then(|from| self.sources.get_mut(&from)) {

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use config::Config;
+use metadata::controller::LogReport;
 use protocol::{BrokerEpoch, NodeId, Now, TopicIdPartition};
 use replication::{Effects, SessionEntry, Token};
 use runtime::cause::{self, Cause};
@@ -40,6 +41,9 @@ pub trait Lifecycle: Send + Sync + 'static {
     /// Tells the controller that the log of a replica is corrupt, or is no longer.
     fn report_corruption(&self, _replica: TopicIdPartition, _is_corrupt: bool) {}
 
+    /// Tells the controller the state of a log. `None` if no election needs it.
+    fn report_log(&self, _replica: TopicIdPartition, _report: Option<LogReport>) {}
+
     /// Reports that all logs which the first image assigns are open.
     fn ready(&self);
 }
@@ -59,6 +63,10 @@ impl Lifecycle for controller_link::Handle {
 
     fn report_corruption(&self, replica: TopicIdPartition, is_corrupt: bool) {
         Self::report_corruption(self, replica, is_corrupt);
+    }
+
+    fn report_log(&self, replica: TopicIdPartition, report: Option<LogReport>) {
+        Self::report_log(self, replica, report);
     }
 
     fn ready(&self) {

@@ -265,6 +265,7 @@ impl Shard {
                 self.unmark_if_copied(id);
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
+                hosted.update_log_report(&self.ctx);
                 self.tails.note(id, hosted.log.tail_memory());
                 if !hosted.is_switching && hosted.cleaning.take_lowered() {
                     lowered.push((hosted.place.directory, (id, hosted.opening)));

@@ -30,6 +30,7 @@ use protocol::{BrokerEpoch, ErrorCode, NodeId, Offset, Str, Uuid};
 
 use super::Work;
 use super::corrupt_replicas::CorruptReplicas;
+use super::log_reports::LogReports;
 use super::replica_limit::ReplicaLimit;
 use super::request::{heartbeat_refused, registration_refused};
 use super::session::Session;
@@ -221,6 +222,7 @@ impl Work<'_> {
             instrument::sometimes!("heartbeat_stale_epoch");
             return heartbeat_refused(ErrorCode::StaleBrokerEpoch);
         };
+        let has_new_reports = self.active.logs.record_reports(id, LogReports::of(request));
         self.take_corrupt_replicas(id, CorruptReplicas::of(request));
         self.directories_reported(request);
         let now = self.now.mono;
@@ -262,6 +264,7 @@ impl Work<'_> {
             Next::Fenced | Next::ShutdownNow if !broker.fenced => self.fence(id),
             Next::Unfenced if broker.fenced => self.unfence(id),
             Next::ControlledShutdown if shutdown_offset.is_none() => self.begin_controlled_shutdown(id),
+            Next::Unfenced if has_new_reports => self.compare_logs(),
             _ => {}
         }
         inject!(shutdown_offset_moves if next == Next::ControlledShutdown && shutdown_offset.is_some(), {
@@ -322,6 +325,7 @@ impl Work<'_> {
     fn unfence(&mut self, id: NodeId) {
         let change = BrokerRegistrationChangeRecord { fenced: UNFENCE, ..self.registration_change(id) };
         self.push(change.into());
+        self.active.logs.record_unfencing(id, self.now.mono);
         inject!(election_waits_for_timer, return);
         self.elect_missing_leaders();
     }

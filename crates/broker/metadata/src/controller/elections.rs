@@ -3,6 +3,7 @@
 //! A replica is *acceptable* if its broker is unfenced and not shutting down, and its directory is online. It is
 //! *valid* if it is also in the target ISR. If eligible leader replicas are on (KIP-966) and the target ISR is empty,
 //! an eligible replica is valid too. Unlike in Kafka, a replica with a corrupt log is valid only if no other one is.
+//! So is a replica whose log is in doubt, and it leads only after a [comparison](super::log_comparison) of the logs.
 //!
 //! | | off | on |
 //! |---|---|---|
@@ -18,6 +19,7 @@ use protocol::{NodeId, TopicIdPartition};
 use super::Work;
 use super::assignment::Assignment;
 use super::corrupt_replicas::CorruptReplicas;
+use super::log_comparison::{Candidate, LogComparison};
 use crate::configs;
 use crate::directory::is_missing;
 use crate::partition::{LeaderRecovery, PartitionRegistration, ids};
@@ -55,6 +57,8 @@ pub(super) struct PartitionChange<'a> {
     pub(super) standbys: Vec<NodeId>,
     /// The replicas whose logs are corrupt and not repaired yet.
     pub(super) corrupt: Vec<NodeId>,
+    /// `None` if no log is in doubt.
+    pub(super) logs: Option<LogComparison<'a>>,
     /// See [`MetadataVersion::raises_epoch_when_isr_shrinks`](crate::MetadataVersion::raises_epoch_when_isr_shrinks).
     pub(super) shrinking_raises_epoch: bool,
 }
@@ -72,9 +76,30 @@ impl PartitionChange<'_> {
 
     /// The new leader, and whether committed records may be lost with it.
     fn elect(&self, eligible: &[NodeId]) -> (NodeId, bool) {
+        // A replica that stays in the ISR of a leader has caught up since its start, whatever it has last reported.
+        let is_in_sync = !self.partition.leader.is_none() && !self.target_isr.is_empty();
+        let (Some(logs), false) = (self.logs, is_in_sync) else { return self.find_candidate(eligible, &|_| false) };
+        let (node, is_unclean) = self.find_candidate(eligible, &|id| logs.is_in_doubt(id));
+        if node.is_none() {
+            return (node, is_unclean);
+        }
+
+        // Who allows an unclean election has chosen availability.
+        let may_wait = self.election != Election::Unclean;
+        let acceptable = |id: NodeId| self.assignment.has(id) && (self.acceptable)(id);
+        let is_new = eligible != self.partition.elr || self.assignment != Assignment::of(self.partition);
+        match logs.choose_leader(&Candidate { node, is_unclean, is_new }, &acceptable, may_wait) {
+            Some(leader) if leader == node => (leader, is_unclean),
+            Some(leader) => (leader, !eligible.contains(&leader)),
+            None => (NodeId::NONE, false),
+        }
+    }
+
+    /// Like [`Self::elect`], without comparing logs.
+    fn find_candidate(&self, eligible: &[NodeId], is_in_doubt: &dyn Fn(NodeId) -> bool) -> (NodeId, bool) {
         let candidates = if self.target_isr.is_empty() { eligible } else { &self.target_isr };
         let is_available = |id: NodeId| candidates.contains(&id) && (self.acceptable)(id);
-        let is_sound = |id: NodeId| !self.corrupt.contains(&id);
+        let is_sound = |id: NodeId| !self.corrupt.contains(&id) && !is_in_doubt(id);
         let has_sound = candidates.iter().any(|id| is_sound(*id) && is_available(*id));
         let valid = |id: NodeId| is_available(id) && (is_sound(id) || !has_sound);
         let mut replicas = self.assignment.replicas.iter().map(|(id, _)| *id);
@@ -216,7 +241,7 @@ impl PartitionChange<'_> {
 impl Work<'_> {
     /// A change that only elects a leader. The leader may be unclean if the topic allows it.
     pub(super) fn change_of<'a>(
-        &self,
+        &'a self,
         id: TopicIdPartition,
         partition: &'a PartitionRegistration,
         acceptable: &'a dyn Fn(NodeId) -> bool,
@@ -242,6 +267,7 @@ impl Work<'_> {
             }),
             standbys: if wanted > 1 { self.state.standbys_of(id).to_vec() } else { Vec::new() },
             corrupt: self.active.corrupt.iter().filter(|(_, of)| of.0.contains(&id)).map(|(node, _)| *node).collect(),
+            logs: Some(LogComparison { logs: &self.active.logs, state: self.state, now: self.now.mono, id, partition }),
             shrinking_raises_epoch: self.state.version().raises_epoch_when_isr_shrinks(),
         }
     }
@@ -269,6 +295,19 @@ impl Work<'_> {
                 && let Some(record) = change.build()
             {
                 instrument::sometimes!("corrupt_leader_replaced");
+                self.push(record.into());
+            }
+        }
+    }
+
+    /// Elects leaders for the partitions whose comparison of logs has ended.
+    pub(super) fn compare_logs(&mut self) {
+        inject!(election_waits_for_timer, return);
+        for id in self.active.logs.list_leaderless(self.state) {
+            let partition = self.state.partitions.get(&id).expect("listed just now");
+            let acceptable = |node| self.state.can_lead(node, partition);
+            let change = PartitionChange { election: Election::Online, ..self.change_of(id, partition, &acceptable) };
+            if let Some(record) = change.build().filter(|record| record.leader >= 0) {
                 self.push(record.into());
             }
         }
@@ -386,6 +425,7 @@ mod tests {
             min_isr,
             standbys: Vec::new(),
             corrupt: Vec::new(),
+            logs: None,
             shrinking_raises_epoch: false,
         };
         let record = change.build();

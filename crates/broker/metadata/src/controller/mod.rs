@@ -16,6 +16,7 @@
 //! | `directories`, `missing` | the log directories of brokers and replicas; replicas that have lost their log |
 //! | `producer_ids` | blocks of producer ids |
 //! | `elections`, `leaders` | the leaders of partitions when brokers come and go; ElectLeaders |
+//! | `log_comparison`, `log_reports` | the election of a replica whose log is in doubt |
 //! | `bootstrap`, `features` | the first records of a cluster; changes of its features' levels |
 //! | `state` | the replicated state |
 //! | `event`, `replies` | the interface to the host; its queue of responses that wait |
@@ -36,6 +37,8 @@ mod elections;
 mod event;
 pub mod features;
 mod leaders;
+mod log_comparison;
+mod log_reports;
 mod missing;
 mod partitions;
 mod placement;
@@ -65,6 +68,8 @@ use rand_chacha::ChaCha8Rng;
 pub use access::{AccessChange, Draft};
 pub use corrupt_replicas::CorruptReplicas;
 pub use event::{AppendId, Config, Effect, Effects, Event, RequestId, View};
+use log_comparison::ComparedLogs;
+pub use log_reports::{LogReport, LogReports};
 pub use replica_limit::ReplicaLimit;
 pub use replies::Replies;
 pub use request::{Request, Response};
@@ -122,6 +127,7 @@ struct Active {
     sessions: SortedMap<NodeId, Session>,
     /// What the last heartbeat of each broker has listed.
     corrupt: SortedMap<NodeId, CorruptReplicas>,
+    logs: ComparedLogs,
     /// When sessions are checked next. `None` if each ends at its exact deadline.
     next_check: Option<Monotonic>,
     next_idle: Monotonic,
@@ -257,6 +263,7 @@ impl Controller {
             appends: VecDeque::new(),
             sessions: unfenced.map(|(id, broker)| (*id, Session::new(broker.epoch, now.mono))).collect(),
             corrupt: SortedMap::new(),
+            logs: ComparedLogs::new(&self.state, now.mono, self.config.session_timeout),
             next_check: self.is_like_kafka.then(|| now.mono + session::check_interval(self.config.session_timeout)),
             next_idle: later(self.config.idle_interval),
             next_balance: later(self.config.leader_imbalance_check_interval),
@@ -298,7 +305,7 @@ impl Controller {
         let active = self.active.as_ref()?;
         let expiry = || session::next_expiry(&self.state, &active.sessions, self.config.session_timeout);
         let session = active.next_check.or_else(expiry);
-        let next = active.next_idle.min(active.next_balance).min(active.next_unclean);
+        let next = active.next_idle.min(active.next_balance).min(active.next_unclean).min(active.logs.deadline());
         Some(session.map_or(next, |session| session.min(next))).filter(|at| *at != Monotonic::NEVER)
     }
 
@@ -412,6 +419,9 @@ impl Work<'_> {
         let record = self.state.version().fitted(record);
         let offset = self.active.next_offset;
         self.state.replay(offset, &record);
+        if let Record::PartitionChange(change) = &record {
+            self.active.logs.record_change(change, self.now.mono);
+        }
         self.active.next_offset = offset.plus(1);
         self.active.batch.push(record);
     }
@@ -460,6 +470,10 @@ impl Work<'_> {
                 self.active.next_check = Some(now + if more { MORE_WORK_PAUSE } else { interval });
             }
             Some(_) => {}
+        }
+        if self.active.logs.expire_waits(now) {
+            self.compare_logs();
+            self.finish(None, out);
         }
         if let Some(interval) = self.config.idle_interval
             && now >= self.active.next_idle

@@ -399,8 +399,6 @@ impl State {
             // A check of the harness is to find this bug, not these assertions.
             inject!(fenced_joins_isr, continue);
             if partition.leader.is_none() {
-                let could_lead = complete.iter().any(|member| self.can_lead(**member, partition));
-                assert!(!could_lead, "no leader although a replica could lead: {}", context());
                 assert!(partition.isr.len() <= 1, "leaderless, and not only the last member stays: {}", context());
             } else {
                 assert!(partition.isr.contains(&partition.leader), "a leader outside the ISR: {}", context());

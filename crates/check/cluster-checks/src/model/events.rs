@@ -174,7 +174,7 @@ impl Model {
             }
             Observation::ImageApplied { offset, .. } => node.image_offset.set(at, *offset),
             Observation::BrokerCommitted { broker, epoch, fenced, offset } => {
-                self.record_broker_state(*broker, epoch.0, *fenced, *offset);
+                self.record_broker_state(*broker, epoch.0, *fenced, *offset, event.at());
             }
             // A new quorum leader may report an old deletion again.
             Observation::TopicDeleted { topic, topic_id, .. } if !self.topics_deleted_at.contains_key(topic_id) => {

@@ -83,6 +83,7 @@ fn request_key(node: NodeId, request: &WireMessage) -> RequestKey {
 /// The last metadata record about a broker.
 struct BrokerRecord {
     offset: Offset,
+    at: Time,
     epoch: i64,
     is_fenced: bool,
     /// Whether this record changed the broker from fenced to unfenced.
@@ -256,12 +257,17 @@ impl Model {
         node.image_offset.holds_since(Time::ZERO, |image| *image >= last.offset)
     }
 
+    /// When the controller unfenced a broker, unless the broker has been fenced or has begun to shut down since.
+    fn unfenced_at(&self, broker: NodeId) -> Option<Time> {
+        self.brokers.get(&broker).filter(|last| last.has_unfenced).map(|last| last.at)
+    }
+
     /// The exemption for keeping an unfenced broker out of the ISR, if there is one.
     pub fn isr_ineligibility_reason(&self, broker: NodeId) -> Option<Reason> {
         self.brokers.get(&broker)?.is_shutting_down.then_some(FOLLOWER_SHUTTING_DOWN)
     }
 
-    fn record_broker_state(&mut self, broker: NodeId, epoch: i64, is_fenced: bool, offset: Offset) {
+    fn record_broker_state(&mut self, broker: NodeId, epoch: i64, is_fenced: bool, offset: Offset, at: Time) {
         self.registrations.insert((broker, epoch));
         let before = self.brokers.get(&broker);
         // A new quorum leader may report old records again.
@@ -272,7 +278,7 @@ impl Model {
         let before = before.filter(|before| before.epoch == epoch);
         let is_shutting_down = before.is_some_and(|before| before.is_shutting_down || !before.is_fenced && !is_fenced);
         let has_unfenced = !is_fenced && before.is_some_and(|before| before.is_fenced);
-        self.brokers.insert(broker, BrokerRecord { offset, epoch, is_fenced, has_unfenced, is_shutting_down });
+        self.brokers.insert(broker, BrokerRecord { offset, at, epoch, is_fenced, has_unfenced, is_shutting_down });
     }
 
     /// When a node gave a request the memory that the request had waited for, if it had to wait.

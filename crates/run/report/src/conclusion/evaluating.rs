@@ -70,6 +70,7 @@ fn check_slos(input: &StageInput<'_>, measurements: &Measurements, kept: Kept<'_
         candidacies,
         causes: &|gap, partition| outage::causes_of(&facts, gap, partition),
         kept,
+        has_hidden_loss: input.findings.kafka_risks.iter().any(|risk| risk.hides_loss()),
         end_ns,
     };
 

@@ -183,6 +183,7 @@ impl<'a> ScaledSlo<'a> {
             candidacies: &[],
             causes: &|_, _| Vec::new(),
             kept: Kept::Records(&[]),
+            has_hidden_loss: false,
             end_ns: self.measurements.windows.last().map_or(0, |window| window.end_ns),
         };
         input.check_one(self.slo, known)

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use probe::guards::Risk;
 use probe::{GUARDS, Guard};
 use protocol::run_time::Time;
 use serde::{Deserialize, Serialize};
@@ -42,6 +43,11 @@ impl KafkaRisk {
             first_ns: first.0,
             subjects: Vec::new(),
         }
+    }
+
+    /// Whether the run predicts Kafka, and has kept records that Kafka may lose.
+    pub fn hides_loss(&self) -> bool {
+        self.is_in_headline && Guard::named(&self.guard).is_some_and(|guard| guard.risk == Risk::Loss)
     }
 
     /// Describes the risk. `place` says when and where the guard has acted.

@@ -141,6 +141,13 @@ impl Guards {
                 let condition = declaration(guard).condition.expect("a guard that is armed has a condition");
                 let partition = TopicPartition::new(topic.as_str(), partition);
                 let mut armed = Armed { guard, condition, offset: Offset(offset), at };
+                if condition == Condition::IsCommitted {
+                    if self.high_watermarks.get(&partition).is_some_and(|committed| armed.offset < *committed) {
+                        self.record(guard, &partition, at);
+                    }
+                    return;
+                }
+
                 let state = self.partitions.entry(partition.clone()).or_default();
                 if condition == Condition::InProducerSnapshot {
                     if state

@@ -6,6 +6,7 @@
 //! | `step` | an event through the machine, and its effects in order |
 //! | `log_events` | what the log reports, on the way to the machine |
 //! | `observe` | what observers learn of a step |
+//! | `log_report` | what the controller learns of the log, for elections |
 //! | `produce`, `fetch`, `offsets`, `deletions`, `markers` | the requests, named as in `shard::requests` |
 //! | `verification` | transactional batches that wait for their coordinator |
 //! | `watches`, `sessions` | the responses to requests that waited |
@@ -17,6 +18,7 @@ mod deletions;
 mod fetch;
 mod guards;
 mod log_events;
+mod log_report;
 mod log_start;
 mod markers;
 mod observe;

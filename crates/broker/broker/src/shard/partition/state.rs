@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use collections::{SortedMap, SortedSet};
 use coordinator::{Coordinator, transactions};
+use metadata::controller::LogReport;
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
 use replication::{Effect, Event, LogFacts, Partition, Role, Token, View};
@@ -78,6 +79,10 @@ pub struct HostedPartition {
     pub cleaning: CleaningState,
     /// `None` while the log is not known to be corrupt.
     pub repair: Option<Box<RepairState>>,
+    /// Whether the log may have lost records before it was opened, and has not been in an ISR with a leader since.
+    pub is_in_doubt: bool,
+    /// What the heartbeats say about the log.
+    pub log_report: Option<LogReport>,
     /// Transactional batches that wait until their coordinator has confirmed them.
     pub verifications: Verifications,
     /// Whose records belong into this partition, if they are not those of clients.
@@ -149,6 +154,8 @@ impl HostedPartition {
             reported_producers: 0,
             cleaning: CleaningState::default(),
             repair: None,
+            is_in_doubt: false,
+            log_report: None,
             verifications: Verifications::default(),
             coordinator: None,
             transactions: None,

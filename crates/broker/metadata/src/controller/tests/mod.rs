@@ -8,6 +8,7 @@ mod elr;
 mod leadership;
 mod levels;
 mod limits;
+mod log_comparison;
 mod random;
 mod reassignment;
 mod topics;

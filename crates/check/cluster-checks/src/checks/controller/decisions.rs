@@ -17,8 +17,9 @@ use crate::model::metadata::replay::MetadataPartition;
 use crate::model::metadata::settings::millis;
 
 history_checks::rules! {
-    /// A clean election is due immediately, and an unclean one after the unclean election interval. The election of the
-    /// last known leader is checked by `progress`.
+    /// A clean election is due immediately, or after `broker.session.timeout.ms` if the replica's log was opened after
+    /// a crash or a disk fault. An unclean one is due after the unclean election interval. The election of the last
+    /// known leader is checked by `progress`.
     ELECTION = "work-done/election", "the controller did not elect a leader although an eligible replica was available";
     /// Deadline: `leader.imbalance.check.interval.seconds`.
     PREFERRED_LEADER = "work-done/preferred-leader",
@@ -65,7 +66,12 @@ fn check_election(node: &Node<'_>, worker: &Worker<'_>, partition: &TopicPartiti
     let allows_unclean_election = settings
         .topic_text(UNCLEAN_ELECTION_KEY, UNCLEAN_ELECTION_KEY)
         .is_some_and(|it| it.eq_ignore_ascii_case("true"));
+    let may_be_incomplete =
+        |id| node.model.replica(NodeId(id), partition).is_some_and(|it| it.stored.may_be_incomplete);
     let (candidate, period) = match (clean_candidate, first_available(&state.replicas)) {
+        (Some(candidate), _) if may_be_incomplete(candidate) && state.replicas.len() > 1 => {
+            (candidate, settings.duration("broker.session.timeout.ms", 9_000))
+        }
         (Some(candidate), _) => (candidate, Duration::ZERO),
         (None, Some(candidate)) if allows_unclean_election => {
             (candidate, settings.duration("wavetank.world.unclean.election.ms", 300_000))

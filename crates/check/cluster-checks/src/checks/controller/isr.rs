@@ -16,7 +16,7 @@
 //! The rules for brokers are that each leader epoch has one leader, that epochs never decrease within a process, that a
 //! leader's maximal ISR contains the controller's ISR of the same epoch, and that every applied state was committed.
 
-use collections::SortedMap;
+use collections::{SortedMap, SortedSet};
 use history::Seconds;
 use history::hosts::{HostOf, node_name};
 use history_checks::{Judgement, Tally, Violation};
@@ -100,6 +100,8 @@ pub struct IsrChecker {
     shutdown_marker_by_registration: SortedMap<(i32, i64), Option<i64>>,
     /// The partitions that lost their leader before ELR was enabled, and so still have their last ISR member.
     leaderless_since_before_elr: Vec<(protocol::Uuid, i32)>,
+    /// For each leader epoch of a partition, the replicas whose logs may have been incomplete when it began.
+    incomplete_logs: SortedMap<(TopicPartition, LeaderEpoch), SortedSet<NodeId>>,
     pub tally: Tally,
 }
 
@@ -262,10 +264,15 @@ impl IsrChecker {
                 };
                 self.record_applied_state(partition, applied);
             }
-            Observation::PartitionCommitted { partition, leader, .. }
+            Observation::PartitionCommitted { partition, leader, leader_epoch, replicas, .. }
                 if matches!(model.event_effect, EventEffect::PartitionStateCommitted) =>
             {
                 self.check_maximal_isr(model, event, partition, *leader);
+                for node in replicas {
+                    if model.replica(*node, partition).is_some_and(|replica| replica.stored.may_be_incomplete) {
+                        self.incomplete_logs.entry((partition.clone(), *leader_epoch)).or_default().insert(*node);
+                    }
+                }
             }
             Observation::ProcessEnded { .. } => drop(self.reported.remove(&event.node)),
             Observation::BrokerRunning { epoch } => {
@@ -309,7 +316,12 @@ impl IsrChecker {
             self.check_committed_states(&state, batch.last);
             let is_proposed =
                 |partition: &_, before: &_, node| self.find_join_request(partition, before, node).is_some();
-            for violation in unclean::find_needless_elections(&state, topics, &history, is_proposed) {
+            let may_be_incomplete = |partition: &TopicPartition, after: &replay::MetadataPartition, node| {
+                let incomplete = self.incomplete_logs.get(&(partition.clone(), LeaderEpoch(after.leader_epoch)));
+                incomplete.is_some_and(|nodes| nodes.contains(&NodeId(node)))
+            };
+            let violations = unclean::find_needless_elections(&state, topics, &history, is_proposed, may_be_incomplete);
+            for violation in violations {
                 let commit = self.commit_events.iter().find(|(at, _)| *at == batch.last);
                 self.tally.record_violation(|| match commit {
                     Some((_, event)) => violation.at(event),

@@ -1,5 +1,6 @@
 //! A part of C-ISR: an unclean election is the last resort. The other checks exempt records that such an election
-//! loses, so it must not happen while an ISR or ELR member could lead.
+//! loses, so it must not happen while an ISR or ELR member could lead. A member whose log may be incomplete does not
+//! count, because another replica may have more of the committed records.
 
 use collections::SortedMap;
 use history::hosts::HostOf;
@@ -17,12 +18,14 @@ history_checks::rules! {
 /// Returns a violation for each needless unclean election in the batch that was applied last.
 ///
 /// `history` has all states of every partition so far. `is_proposed(partition, state, node)` tells whether the leader
-/// in that state has asked to add the node to the ISR.
+/// in that state has asked to add the node to the ISR. `may_be_incomplete` tells whether the node's log may have
+/// lacked records when that state was committed.
 pub(super) fn find_needless_elections(
     state: &MetadataState,
     topics: &Topics,
     history: &SortedMap<TopicPartition, Vec<MetadataPartition>>,
     is_proposed: impl Fn(&TopicPartition, &MetadataPartition, i32) -> bool,
+    may_be_incomplete: impl Fn(&TopicPartition, &MetadataPartition, i32) -> bool,
 ) -> Vec<Violation> {
     let check_partition = |(id, index): &(_, i32)| {
         let partition =
@@ -37,7 +40,8 @@ pub(super) fn find_needless_elections(
         }
 
         let can_lead = |id: i32| state.brokers.get(&id).is_some_and(|broker| broker.can_lead(after));
-        let better_candidate = find_clean_candidate(before, after, can_lead)?;
+        let better_candidate =
+            find_clean_candidate(before, after, |id| can_lead(id) && !may_be_incomplete(&partition, after, id))?;
         let mut violation = Violation::of(NEEDLESS_UNCLEAN_ELECTION)
             .with("election", format!("{partition}: {} leads epoch {}", HostOf(after.leader), after.leader_epoch))
             .with("but", format!("{} was in sync or eligible, and is not fenced", HostOf(better_candidate)));

@@ -4,9 +4,10 @@
 //!
 //! 1. It is unclean: the new leader was neither in the ISR nor in the ELR. The topic must allow unclean elections, or a
 //!    client must have requested one.
-//! 2. The new leader had all committed records, but has lost some from its disk. The fault budget must allow that. With
-//!    eligible leader replicas, a crash can explain the loss only if `min.insync.replicas` replicas have crashed since
-//!    the newest committed record was written.
+//! 2. The new leader had all committed records, but has lost some from its disk, or it was preferred to such a replica.
+//!    The fault budget must allow that. With eligible leader replicas, a crash can explain the loss only if
+//!    `min.insync.replicas` replicas have crashed since the newest committed record was written. And the loss must have
+//!    been unavoidable: no other disk has the records, or the controller has waited for that disk in vain.
 //! 3. The new leader is a duplicate broker, which lacks what its original has stored since the disk was copied.
 
 use std::ops::Range;
@@ -96,6 +97,37 @@ impl Model {
         Elected { required_end, loss }
     }
 
+    /// Whether another replica's disk has more of the committed records than the new leader, whose log ends at `end`.
+    fn has_better_copy(&self, event: &Stamped, id: PartitionId, end: Offset) -> bool {
+        let Partition { committed: log, replicas, .. } = &self.partitions[id];
+        let required_end = log.committed_end.max(log.acknowledged_end).0;
+        let Some(state) = log.states.last() else { return false };
+        if required_end <= end {
+            return false;
+        }
+
+        let others = state.replicas.iter().filter(|node| **node != event.node).filter_map(|node| replicas.get(node));
+        others
+            .filter(|other| other.stored.is_intact())
+            .any(|other| log.common_prefix_end(other, required_end.min(other.stored.end)) > end)
+    }
+
+    /// Whether the partition stayed without a leader for the session timeout although a replica could have led. The
+    /// controller measures that time, and its decisions are reported later, so half of it is enough here.
+    fn has_controller_waited(&self, event: &Stamped, id: PartitionId, epoch: LeaderEpoch) -> bool {
+        let log = &self.partitions[id].committed;
+        let Some(limits) = self.limits.get(&event.node) else { return true };
+        let last_served = log.leaders.range(..epoch).next_back().map_or(LeaderEpoch::NONE, |(epoch, _)| *epoch);
+        let since_then = &log.states[log.states.partition_point(|state| state.leader_epoch < last_served)..];
+        let Some(first_leaderless) = since_then.iter().position(|state| state.leader.is_none()) else { return false };
+
+        // The wait begins with the return of the replica that Kafka would elect.
+        let last_members = since_then[..first_leaderless].last().map_or(&[][..], |state| &state.isr);
+        let returns = last_members.iter().chain([&event.node]).filter_map(|node| self.unfenced_at(*node));
+        let began_at = returns.min().unwrap_or(Time::ZERO).max(since_then[first_leaderless].at);
+        event.at() >= began_at + limits.broker_session_timeout / 2
+    }
+
     /// Removes from the committed log what the new leader lacks, if the election is permitted to lose data.
     fn apply_permitted_loss(
         &mut self,
@@ -106,6 +138,7 @@ impl Model {
         high_watermark: Offset,
     ) -> Option<LossyElection> {
         let has_directory_ids = self.has_directory_ids(event.node);
+        let is_avoidable = self.has_better_copy(event, id, end) && !self.has_controller_waited(event, id, epoch);
         let Partition { name: partition, committed: log, replicas, .. } = &mut self.partitions[id];
         let replica = replicas.get(&event.node)?;
         let began = (replica.stored.last_epoch(), end);
@@ -145,9 +178,18 @@ impl Model {
         };
         let explains_loss =
             |cause| cause == LossCause::Damage || cause == LossCause::Crash && have_enough_replicas_crashed();
+        let has_lost_required_records = |replica: &Replica| {
+            replica.stored.lost_end.is_some_and(|lost| required_end <= lost.former_end && explains_loss(lost.cause))
+        };
+        // After a comparison of logs, the leader may never have had the records that a shorter log has lost.
+        let replaces_shorter_log = || {
+            let mut shorter = replicas.values().filter(|other| other.stored.end < end);
+            shorter.any(has_lost_required_records)
+        };
         let has_lost_from_disk = budget_allows_loss
             && intact_end < required_end
-            && lost_end.is_some_and(|lost| required_end <= lost.former_end && explains_loss(lost.cause));
+            && (!is_avoidable || is_enabled || is_requested)
+            && (has_lost_required_records(replica) || replaces_shorter_log());
 
         // Case 3: a duplicate broker that lacks nothing yet. Its original may continue to lead, or to acknowledge
         // records to the former leader. Records that are committed in that way are lost with the original's disk.

@@ -92,6 +92,8 @@ pub struct StoredLog {
     loss_cause: Option<LossCause>,
     /// The most severe fault between the last two openings of the log.
     pub loss_cause_before_open: Option<LossCause>,
+    /// Whether the log was last opened after a crash or a fault, so that it may lack records which it had before.
+    pub may_be_incomplete: bool,
     /// The records that a fault has removed. It is cleared when the log has grown back to its former end.
     pub lost_end: Option<LostEnd>,
     /// Whether the loss is only inferred from a switch of disks, and the log has not been opened since.
@@ -116,6 +118,7 @@ impl Default for StoredLog {
             is_resetting: false,
             loss_cause: None,
             loss_cause_before_open: None,
+            may_be_incomplete: false,
             lost_end: None,
             is_loss_inferred: false,
         }
@@ -196,6 +199,11 @@ impl StoredLog {
         self.loss_cause.max(self.loss_cause_before_open) == Some(LossCause::Damage)
     }
 
+    /// Whether the disk certainly has all batches that are known here. After a fault, only the next opening shows that.
+    pub fn is_intact(&self) -> bool {
+        self.exists && self.loss_cause.is_none() && !self.is_damaged()
+    }
+
     /// Whether the log had the offsets below `end` until a fault removed some of them.
     pub fn has_lost_up_to(&self, end: Offset) -> bool {
         self.lost_end.is_some_and(|lost| end <= lost.former_end)
@@ -253,7 +261,8 @@ impl StoredLog {
     /// Applies an event of this replica. `log_start` is its log start offset before the event.
     pub fn observe(&mut self, what: &Observation, log_start: Offset, sizes: &BatchSizes) {
         match *what {
-            Observation::LogOpened { start, end, .. } => {
+            Observation::LogOpened { start, end, clean, .. } => {
+                self.may_be_incomplete = self.loss_cause.is_some() || self.exists && !clean;
                 self.rebuild_window = sizes.rebuild_window(end);
                 self.recover_to(end);
                 self.forget_cleaned_batches();

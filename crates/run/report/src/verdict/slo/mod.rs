@@ -55,6 +55,8 @@ pub(crate) struct SloInput<'a> {
     /// Returns the observed causes of a gap in a partition.
     pub causes: &'a dyn Fn(&Gap, &TopicPartition) -> Vec<String>,
     pub kept: Kept<'a>,
+    /// Whether a guard has kept records that Kafka may lose, in a run that predicts Kafka.
+    pub has_hidden_loss: bool,
     /// When the loads ended.
     pub end_ns: u64,
 }
@@ -406,6 +408,9 @@ impl SloInput<'_> {
             Metric::Availability => self.availability(when, scope.topic),
             Metric::Recover if matches!(when, When::After(_)) => Some((self.recovery(slo)?.recover_ns? as f64, 1)),
             Metric::Recover => None,
+            Metric::Lost if self.has_hidden_loss && self.measurements.measured.lost == 0 => {
+                return Some(Value::unknown("the broker has prevented a loss that Kafka may have"));
+            }
             metric => {
                 let Self { scenario, kept, .. } = *self;
                 let Measurements { measured, delivery, windows, .. } = self.measurements;

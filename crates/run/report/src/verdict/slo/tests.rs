@@ -86,6 +86,7 @@ fn evaluate(
         causes: &|_, _| Vec::from_iter(events.cause.map(str::to_owned)),
         // Three records are lost, and nothing is known of ten more.
         kept: Kept::Records(&[AcksRow { load, acks: 1, acked: 100, there: 87, unread: 10, deleted: 0 }]),
+        has_hidden_loss: false,
         end_ns: 20 * S,
     };
     (input.check_all(is_safe, &[]).0, input.bound())

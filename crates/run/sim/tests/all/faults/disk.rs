@@ -152,12 +152,12 @@ fn a_broker_starts_after_losing_unsynced_names() {
 }
 
 #[test]
-fn corrupt_sectors_are_cut_and_copied_again() {
+fn corrupt_sectors_are_kept_and_repaired() {
     let faults = [
         r#"at = "storm", kill = "b1", restart_after = "1s""#,
         r#"at = "storm+500ms", bit_rot = "b1", files = "orders-*/*.log", share = "60%""#,
     ];
-    let run = disks("nothing", &faults, &["log_torn_tail_cut", "isr_expanded(orders)"], 8, 12);
+    let run = disks("nothing", &faults, &["log_repaired", "isr_expanded(orders)"], 8, 12);
     assert!(run.hits("bit_rot") > 5, "{}", run.hits("bit_rot"));
     assert_eq!(run.errors("storm"), 0);
 }

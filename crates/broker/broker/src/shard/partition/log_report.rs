@@ -1,0 +1,49 @@
+//! Tells the controller how far a log reaches, if an election may have to compare it with the other replicas' logs.
+
+use metadata::controller::LogReport;
+use replication::Role;
+use storage::{OpenHow, Redundancy};
+
+use super::state::HostedPartition;
+use crate::shard::context::Context;
+
+impl HostedPartition {
+    /// Decides whether the log that was just opened may have lost records. `how` is what the last process has left.
+    pub fn assess_opened_log(&mut self, how: &OpenHow) {
+        self.is_in_doubt = !how.clean || self.log.log_end_offset() < how.recovery_point.max(how.high_watermark);
+    }
+
+    /// Sends the log's report if it has changed.
+    pub fn update_log_report(&mut self, ctx: &Context) {
+        if self.is_in_doubt && !self.view.leader.is_none() && self.view.isr.contains(&ctx.node) {
+            self.is_in_doubt = false;
+        }
+
+        let report = self.describe_log();
+        if report != self.log_report {
+            self.log_report.clone_from(&report);
+            ctx.lifecycle.report_log(self.id, report);
+        }
+    }
+
+    fn describe_log(&self) -> Option<LogReport> {
+        let is_final = self.view.leader.is_none() && self.view.role == Role::Follower && !self.is_cutting();
+        if self.log.redundancy() != Redundancy::OtherReplicas {
+            return None;
+        } else if !is_final {
+            return self.is_in_doubt.then_some(LogReport::IN_DOUBT);
+        }
+
+        // A former leader has an entry for its epoch even if it wrote nothing.
+        let end = self.log.log_end_offset();
+        let entries = self.log.epochs().entries();
+        let with_records = &entries[..entries.partition_point(|entry| entry.start < end)];
+        let newest = &with_records[with_records.len().saturating_sub(LogReport::MAX_EPOCHS)..];
+        Some(LogReport {
+            is_in_doubt: self.is_in_doubt,
+            leaderless_in: self.view.leader_epoch,
+            end,
+            epochs: newest.iter().map(|entry| (entry.epoch, entry.start)).collect(),
+        })
+    }
+}
