@@ -26,7 +26,6 @@ pub const RULES: &[&[&Rule]] = &[
 
 pub const REASONS: &[&[DocumentedReason]] = &[
     crate::age::REASONS,
-    crate::compaction::REASONS,
     crate::record_outcome::REASONS,
     crate::producer_state::REASONS,
     crate::groups::advances::REASONS,

@@ -5,17 +5,16 @@
 //!   not reappear.
 //!
 //! In Kafka, an old value does reappear on a replica that fetches the tombstone's offset only after the leader has
-//! removed the tombstone. That is a known bug, and a history cannot show that it was the cause, so it is a violation.
+//! removed the tombstone. That is a known bug, and it is a violation on every broker.
 
 use collections::SortedMap;
-use history::{Run, Seconds, SendRef, Value};
+use history::{Run, Seconds, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::age::{ExpiryReason, WRONG_CLOCK};
 use crate::compaction_model::{CompactionModel, REPLACED_BY_PROGRAM};
 use crate::judgement::{Judgement, Violation};
-use crate::reason::reasons;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -28,13 +27,6 @@ rules! {
         tags: [ClientHarm, DataLoss];
 }
 
-reasons! {
-    /// Used by `tombstones`. Covers the old value of one deleted key. The value must be in the log of the replica that
-    /// missed the tombstone, or that replica must have been the leader since. Tested by `abort_outlives_marker`.
-    TOMBSTONE_MISSED: Exemption = "tombstone-missed-by-replica",
-        "a replica fetched the tombstone's offset only after delete.retention.ms had passed";
-}
-
 /// Why `compaction-keeps-last` had nothing to check.
 pub const NO_KEY: &str = "no record with a key was acknowledged in a compacted topic";
 /// Why `tombstones` had nothing to check.
@@ -42,13 +34,13 @@ pub const NO_TOMBSTONE: &str = "no tombstone was acknowledged as the last record
 
 /// Runs `compaction-keeps-last` on the read-back.
 pub(crate) fn keeps_last(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    CompactionChecks::new(run, tally, &mut Tally::default(), &|_, _| false).check_read_back();
+    CompactionChecks::new(run, tally, &mut Tally::default()).check_read_back();
     tally.take_judgement(NO_KEY)
 }
 
 /// Runs `tombstones` on the read-back.
 pub(crate) fn tombstones(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    CompactionChecks::new(run, &mut Tally::default(), tally, &|_, _| false).check_read_back();
+    CompactionChecks::new(run, &mut Tally::default(), tally).check_read_back();
     tally.take_judgement(NO_TOMBSTONE)
 }
 
@@ -58,13 +50,9 @@ pub struct CompactedLog<'a> {
     /// Where the content came from, such as "the final read-back". Violations print this text.
     pub source: String,
     pub start: Offset,
-    pub end: Offset,
     /// The id of the send that wrote the record at each offset.
     pub records: SortedMap<Offset, u64>,
 }
-
-/// Tells whether a replica may have missed the tombstone at an offset, because the leader had already removed it.
-pub type MayHaveMissed<'a> = &'a dyn Fn(SendRef<'_>, Offset) -> bool;
 
 /// Runs both compaction checks on one log after another, and adds the results to a tally for each check.
 pub struct CompactionChecks<'a> {
@@ -72,17 +60,11 @@ pub struct CompactionChecks<'a> {
     compaction_model: CompactionModel<'a>,
     keeps_last: &'a mut Tally,
     tombstones: &'a mut Tally,
-    may_have_missed: MayHaveMissed<'a>,
 }
 
 impl<'a> CompactionChecks<'a> {
-    pub fn new(
-        run: &'a Run<'a>,
-        keeps_last: &'a mut Tally,
-        tombstones: &'a mut Tally,
-        may_have_missed: MayHaveMissed<'a>,
-    ) -> Self {
-        Self { run, compaction_model: CompactionModel::new(run), keeps_last, tombstones, may_have_missed }
+    pub fn new(run: &'a Run<'a>, keeps_last: &'a mut Tally, tombstones: &'a mut Tally) -> Self {
+        Self { run, compaction_model: CompactionModel::new(run), keeps_last, tombstones }
     }
 
     /// Checks every compacted partition that was read back completely.
@@ -98,7 +80,7 @@ impl<'a> CompactionChecks<'a> {
             });
             let source = "the final read-back".to_owned();
             let records = sends.collect();
-            self.check_log(&CompactedLog { partition, source, start: log.start, end: log.end, records });
+            self.check_log(&CompactedLog { partition, source, start: log.start, records });
         }
     }
 
@@ -112,7 +94,7 @@ impl<'a> CompactionChecks<'a> {
             log.records.iter().filter_map(|(offset, send)| Some((key_of(*send)?, (*offset, *send)))).collect();
 
         for (key, (offset, send)) in compaction_model.latest_per_key(partition) {
-            if offset < log.start || offset >= log.end {
+            if offset < log.start {
                 continue;
             }
             let tally = if send.is_tombstone { &mut *self.tombstones } else { &mut *self.keeps_last };
@@ -127,14 +109,11 @@ impl<'a> CompactionChecks<'a> {
             let replaced = compaction_model
                 .may_be_replaced_by_program(partition, offset, send.sent_ns)
                 .then_some(REPLACED_BY_PROGRAM);
-            let loss_exemption = compaction_model.loss_exemption(send, offset).or(replaced);
-            let (rule, exemption) = match compaction_model.tombstone_expiry(send, offset, Time(run.ended_ns)) {
-                None if send.is_tombstone => (TOMBSTONE_REMOVED_EARLY, loss_exemption),
-                None => (LAST_RECORD_GONE, loss_exemption),
-                Some(_) if stored.is_some() && send.is_tombstone => {
-                    let missed = (self.may_have_missed)(send, offset).then_some(TOMBSTONE_MISSED);
-                    (OLD_VALUE_BACK, loss_exemption.or(missed))
-                }
+            let exemption = compaction_model.loss_exemption(send, offset).or(replaced);
+            let rule = match compaction_model.tombstone_expiry(send, offset, Time(run.ended_ns)) {
+                None if send.is_tombstone => TOMBSTONE_REMOVED_EARLY,
+                None => LAST_RECORD_GONE,
+                Some(_) if stored.is_some() && send.is_tombstone => OLD_VALUE_BACK,
                 Some(ExpiryReason::ByAge) => continue,
                 Some(ExpiryReason::ByWrongClock) => {
                     tally.exempt_checked(WRONG_CLOCK);

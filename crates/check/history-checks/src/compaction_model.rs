@@ -131,6 +131,18 @@ impl<'a> CompactionModel<'a> {
             || self.has_later_duplicate(send, offset)
     }
 
+    /// Whether compaction alone explains that a log lacks the record of `send` at `offset`. `newest_of_key` is the
+    /// offset of the log's newest record with the same key. Unlike [`Self::may_be_compacted`], this requires that the
+    /// record which replaced it was not lost itself.
+    pub fn is_replaced(&self, send: SendRef<'_>, offset: Offset, newest_of_key: Option<Offset>) -> bool {
+        let ended_at = Time(self.run.ended_ns);
+        self.last_cleaning_of_record(send.partition, offset, send.sent_ns, ended_at).is_some()
+            && (newest_of_key > Some(offset)
+                || self.may_be_aborted(send)
+                || self.may_be_replaced_by_program(send.partition, offset, send.sent_ns)
+                || self.tombstone_expiry(send, offset, ended_at).is_some())
+    }
+
     /// Whether the read-back has the same record again at a higher offset. A leader that has lost the producer's state
     /// stores a delayed retry, and that duplicate replaces the original.
     fn has_later_duplicate(&self, send: SendRef<'_>, offset: Offset) -> bool {

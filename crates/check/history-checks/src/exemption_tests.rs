@@ -285,6 +285,19 @@ fn a_record_may_be_missing_from_a_compacted_topic_only_if_a_cleaning_can_have_re
 }
 
 #[test]
+fn compaction_does_not_explain_a_lost_tail() {
+    for (is_idempotent, is_tombstone) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut fixture = compacted_log(SECOND, 2, &[]);
+        fixture.history().loads[0].idempotent = is_idempotent;
+        fixture.change_send(1, |send| send.is_tombstone = is_tombstone);
+        fixture.set_sparse_final_log(0..1, &[(0, 0)]);
+
+        assert_eq!(run_check(&fixture, "acked-durable"), Violated);
+        assert_eq!(run_check(&fixture, if is_tombstone { "tombstones" } else { "compaction-keeps-last" }), Violated);
+    }
+}
+
+#[test]
 fn removing_a_tombstone_before_delete_retention_ms_is_a_violation_unless_a_clock_was_wrong() {
     let tombstone_removed_at = |cleaned_ns| {
         let mut fixture = compacted_log(cleaned_ns, 2, &[]);

@@ -55,7 +55,7 @@ pub enum RecordOutcome {
 /// Determines the [`RecordOutcome`] of any record of a run.
 pub struct RecordOutcomes<'a> {
     run: &'a Run<'a>,
-    pub(crate) compaction_model: CompactionModel<'a>,
+    pub compaction_model: CompactionModel<'a>,
     sizes: OnceCell<LogSizes<'a>>,
     /// For each send, whether a consumer received the record at its acknowledged offset.
     consumed: OnceCell<Vec<bool>>,
@@ -106,7 +106,9 @@ impl<'a> RecordOutcomes<'a> {
             if self.compaction_model.false_duplicates.contains(&send.id) {
                 return RecordOutcome::Exempted(TRANSACTIONAL_ID_LOST_DATA);
             }
-            if found.is_none() && self.compaction_model.may_be_compacted(send, offset, Time(run.ended_ns)) {
+            // Compaction leaves gaps, but never lowers the end of a log.
+            let is_in_gap = found.is_none() && offset < log.end;
+            if is_in_gap && self.compaction_model.may_be_compacted(send, offset, Time(run.ended_ns)) {
                 return RecordOutcome::Exempted(COMPACTED);
             }
             if found.is_some() || !is_deleted {

@@ -83,7 +83,7 @@ pub fn logs(run: &Run<'_>, seen: &SeenLogs, deleted_ns: &[Option<u64>]) -> Logs 
         }
     }
     logs.add_elections(&run.history, &elections);
-    logs.find_lost_below_start(run);
+    logs.explain_missing_records(run);
     logs
 }
 

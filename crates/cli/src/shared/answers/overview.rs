@@ -60,7 +60,7 @@ pub fn add(document: &mut Document, cases: &[ComparedCase], words: &Words) {
     let mut sentences = Vec::from_iter(cases.iter().filter_map(|case| describe_loss(case, words)));
     let counts_losses = |case: &ComparedCase| case.differences.iter().any(|it| it.kind.key == "lost");
     if sentences.is_empty() && cases.iter().all(counts_losses) {
-        sentences.push("No acknowledged record is lost on either side; compacted topics do not count.".to_owned());
+        sentences.push("No acknowledged record is lost on either side.".to_owned());
     }
     sentences.extend(cases.iter().filter_map(|it| not_recovered_sentence(&it.name, it.not_recovered, words.when)));
 

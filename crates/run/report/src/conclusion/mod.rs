@@ -57,7 +57,7 @@ pub fn conclude(
     let series_input = Input { history, gaps, windows, faults: &spans(timeline.faults), gauges, end_ns };
     let consumption = &Consumption::of(&series_input, logs, &|load, phase| scenario.pauses(load, phase));
     let aborted = &AbortedSends::of(responses, records.aborted_on_purpose);
-    let losses = acks::without_compaction(timeline.setup, records.history, read_back, logs);
+    let losses = acks::count_all(records.history, read_back, logs);
 
     let (mut measured, mut delivery) = measure_with(&series_input, consumption, aborted);
     measured.ramps = records.ramps;

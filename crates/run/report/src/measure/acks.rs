@@ -4,7 +4,7 @@
 //! shows how many were lost.
 
 use collections::SortedMap;
-use history::{History, ReadBack, SendOutcome, SendRef, Setup};
+use history::{History, ReadBack, SendOutcome, SendRef};
 
 use crate::measure::Logs;
 use crate::measure::circumstances::AcksRow;
@@ -14,10 +14,9 @@ pub fn count(history: &History, read_back: &ReadBack, logs: &Logs) -> Vec<AcksRo
     count_by_load(history, read_back, logs, &|send| send.acks != -1)
 }
 
-/// A row for each load whose topic is not compacted, with any `acks` setting.
-pub(crate) fn without_compaction(setup: &Setup, history: &History, read_back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {
-    let include = |send: SendRef<'_>| !setup.compacted.contains_key(send.partition.topic.as_str());
-    count_by_load(history, read_back, logs, &include)
+/// A row for each load, with any `acks` setting.
+pub(crate) fn count_all(history: &History, read_back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {
+    count_by_load(history, read_back, logs, &|_| true)
 }
 
 fn count_by_load(
@@ -53,6 +52,10 @@ fn count_by_load(
         let may_await_commit = send.acks != -1 && logs.stuck.contains(send.partition);
         match read_back.partitions.get(send.partition) {
             _ if there => row.there += 1,
+            None if logs.was_lost_before_removal(send) => {}
+            // Without its offset, nothing shows whether the key's remaining record is an older or a newer one.
+            Some(_) if logs.is_compacted_away(send) && send.acks == 0 => row.unread += 1,
+            Some(_) if logs.is_compacted_away(send) => row.deleted += 1,
             Some(read) if offset.is_some_and(|offset| logs.is_deleted(send, offset, read.start)) => row.deleted += 1,
             Some(read) if may_await_commit && offset.is_some_and(|offset| offset >= read.end) => row.unread += 1,
             // The partition was read to its end without the record, so the record is lost.
@@ -116,7 +119,7 @@ mod tests {
         if let Some(at_ns) = election_ns {
             logs.removed[0].lost.add(11, Offset(0), Offset(0), at_ns);
         }
-        logs.find_lost_below_start(&run);
+        logs.explain_missing_records(&run);
         count(&run.history, &run.read_back, &logs)[0].gone()
     }
 
@@ -128,6 +131,51 @@ mod tests {
             assert_eq!(lost_records(30, Some(30), final_start), 0);
             assert_eq!(lost_records(30, Some(29), final_start), 1, "an election had lost the record before");
         }
+    }
+
+    /// Counts the records of a run that sends three with the keys 7, 7 and 8. `final_log` has the end of the final
+    /// read-back and the offsets that it finds, and is `None` if the topic was deleted after an election lost offset 2.
+    fn count_compacted(acks: i16, final_log: Option<(i64, &[i64])>) -> AcksRow {
+        let mut run = Run::default();
+        run.ended_ns = 2_000;
+        run.setup.compacted.insert("orders".to_owned(), 10_000);
+        *run.history.to_mut() = sample::history();
+        for (id, key) in [(0, 7), (1, 7), (2, 8)] {
+            let offset = if acks == 0 { Offset::NONE } else { Offset(id) };
+            let send = sample::send(id.cast_unsigned(), acks, SendOutcome::Ok(offset));
+            run.history.to_mut().sends.push(history::Send { key: Some(key), ..send });
+        }
+        if let Some((end, offsets)) = final_log {
+            let records = offsets.iter().map(|offset| (Offset(*offset), Value::Of(offset.cast_unsigned()))).collect();
+            let read = PartitionRead { records, ..PartitionRead::new(Offset(0), Offset(end)) };
+            run.read_back.to_mut().partitions.insert(sample::orders(), read);
+        }
+
+        let mut logs = Logs::of(&run.history, &run.read_back);
+        if final_log.is_none() {
+            run.log_facts.to_mut().are_complete = true;
+            logs.removed[0].lost.add(run.history.sends.at(2).done_ns, Offset(2), Offset(2), 1_500);
+            logs.removed[0].deleted_ns = Some(1_800);
+        }
+        logs.explain_missing_records(&run);
+        count_all(&run.history, &run.read_back, &logs).remove(0)
+    }
+
+    #[test]
+    fn a_record_of_a_compacted_topic_is_lost_unless_a_newer_one_with_its_key_remains() {
+        assert_eq!(count_compacted(-1, Some((3, &[1, 2]))).gone(), 0);
+        assert_eq!(count_compacted(-1, Some((3, &[0, 2]))).gone(), 1, "only the older record of the key remains");
+        assert_eq!(count_compacted(-1, Some((2, &[1]))).gone(), 1, "the log has lost its tail");
+        assert_eq!(count_compacted(-1, Some((0, &[]))).gone(), 3);
+
+        let without_offsets = count_compacted(0, Some((2, &[1])));
+        assert_eq!((without_offsets.unread, without_offsets.gone()), (1, 1));
+    }
+
+    #[test]
+    fn deleting_a_topic_does_not_hide_what_an_election_had_lost() {
+        let row = count_compacted(-1, None);
+        assert_eq!((row.unread, row.gone()), (2, 1));
     }
 
     #[test]

@@ -208,7 +208,7 @@ pub struct AcksRow {
     pub there: u64,
     /// Records that were not read because their partition could not be read to its end.
     pub unread: u64,
-    /// Records that were not read because retention or DeleteRecords had removed them.
+    /// Records that were not read because retention, compaction or DeleteRecords had removed them.
     pub deleted: u64,
 }
 

@@ -98,8 +98,10 @@ pub struct Logs {
     final_starts: Vec<Offset>,
     /// For each partition, what was removed from its log.
     pub(crate) removed: Vec<Removed>,
-    /// The sends whose offsets are below the final log start, although neither retention nor DeleteRecords took them.
-    lost_below_start: SortedSet<u64>,
+    /// The sends that were lost before the final log start passed their offsets, or before their topic was deleted.
+    lost_before_removal: SortedSet<u64>,
+    /// The sends that compaction has removed from the final logs. One without an offset may have been lost instead.
+    compacted_away: SortedSet<u64>,
     /// The partitions that had not recovered at the end. Their leaders may hold records above the high watermark.
     pub(crate) stuck: SortedSet<TopicPartition>,
     /// When the end of the run made consumers drop their work. What they read from then on was not processed.
@@ -125,7 +127,8 @@ impl Logs {
         Self {
             partitions_of_sends: history.sends.iter().map(partition_of).collect(),
             final_offsets,
-            lost_below_start: SortedSet::new(),
+            lost_before_removal: SortedSet::new(),
+            compacted_away: SortedSet::new(),
             stuck: SortedSet::new(),
             final_starts: final_reads.iter().map(|read| read.map_or(Offset(0), |read| read.start)).collect(),
             removed: history.partitions.iter().map(empty_log).collect(),
@@ -157,13 +160,28 @@ impl Logs {
         }
     }
 
-    /// Finds the acknowledged records below the final log start offset that were lost nevertheless: a broker deleted
-    /// them too early, or an election had lost them before. Call this after all other information was added.
-    pub fn find_lost_below_start(&mut self, run: &Run<'_>) {
+    /// Finds out why acknowledged records are missing at the end. Call this after all other information was added.
+    pub fn explain_missing_records(&mut self, run: &Run<'_>) {
         let outcomes = LazyCell::new(|| RecordOutcomes::new(run));
+        self.find_lost_before_removal(run, &outcomes);
+        if !run.setup.compacted.is_empty() {
+            self.find_compacted_away(run, &outcomes);
+        }
+    }
+
+    /// Finds the records that were lost although the final read-back does not cover their offsets: a broker deleted
+    /// them too early, or an election had lost them before their segment or their topic was deleted.
+    fn find_lost_before_removal<'a>(
+        &mut self,
+        run: &Run<'_>,
+        outcomes: &LazyCell<RecordOutcomes<'a>, impl FnOnce() -> RecordOutcomes<'a>>,
+    ) {
         for (id, send) in run.history.sends.iter().enumerate() {
             let (SendOutcome::Ok(offset), Some(partition)) = (send.outcome, self.partition_of(id)) else { continue };
-            if offset.is_none() || offset >= self.final_starts[partition as usize] {
+            let log = &self.removed[partition as usize];
+            // Without observed elections, every record of a deleted topic would look as if one had lost it.
+            let is_topic_deleted = log.deleted_ns.is_some() && run.log_facts.are_complete;
+            if offset.is_none() || offset >= self.final_starts[partition as usize] && !is_topic_deleted {
                 continue;
             }
 
@@ -171,21 +189,54 @@ impl Logs {
                 RecordOutcome::Stored => false,
                 RecordOutcome::DeletedEarly(_) | RecordOutcome::Lost(_) => true,
                 RecordOutcome::Exempted(_) => {
-                    let log = &self.removed[partition as usize];
                     log.lost.lost_ns(send, offset).is_some() && !log.has_start_passed(send, offset)
                 }
             };
             if is_lost {
-                self.lost_below_start.insert(send.id);
+                self.lost_before_removal.insert(send.id);
             }
         }
+    }
+
+    /// Finds the records that are missing from the final logs only because of compaction.
+    fn find_compacted_away(&mut self, run: &Run<'_>, outcomes: &RecordOutcomes<'_>) {
+        let mut newest_by_key = SortedMap::new();
+        for (partition, read) in &run.read_back.partitions {
+            if run.setup.compacted(partition).is_none() {
+                continue;
+            }
+            for (offset, value) in &read.records {
+                if let Some(key) = run.history.send_of(*value).and_then(|send| send.key) {
+                    newest_by_key.insert((partition, key), *offset);
+                }
+            }
+        }
+
+        for send in run.history.sends.iter().filter(|send| run.setup.compacted(send.partition).is_some()) {
+            let SendOutcome::Ok(offset) = send.outcome else { continue };
+            let Some(read) = run.read_back.partitions.get(send.partition) else { continue };
+            let newest_of_key = send.key.and_then(|key| newest_by_key.get(&(send.partition, key))).copied();
+            // A record with acks=0 may have had any offset.
+            let is_in_gap = offset.is_none() || read.lacks(offset);
+            if is_in_gap && outcomes.compaction_model.is_replaced(send, offset.max(Offset::ZERO), newest_of_key) {
+                self.compacted_away.insert(send.id);
+            }
+        }
+    }
+
+    pub(crate) fn is_compacted_away(&self, send: SendRef<'_>) -> bool {
+        self.compacted_away.contains(&send.id)
+    }
+
+    pub(crate) fn was_lost_before_removal(&self, send: SendRef<'_>) -> bool {
+        self.lost_before_removal.contains(&send.id)
     }
 
     /// Whether retention or DeleteRecords has removed a record. `final_start` is the final log start offset, which an
     /// unclean election may have moved back.
     pub(crate) fn is_deleted(&self, send: SendRef<'_>, offset: Offset, final_start: Offset) -> bool {
         if offset < final_start {
-            return !self.lost_below_start.contains(&send.id);
+            return !self.was_lost_before_removal(send);
         }
         let Some(partition) = self.partition_of(send.id as usize) else { return false };
         self.removed[partition as usize].has_start_passed(send, offset)

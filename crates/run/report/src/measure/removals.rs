@@ -131,7 +131,7 @@ impl Removals {
             *log = Removed { deleted_ns: *deleted_ns, is_successor: log.is_successor, ..seen };
         }
         logs.stuck = end.stuck.iter().filter(|it| !it.in_core).filter_map(|it| it.partition.clone()).collect();
-        logs.find_lost_below_start(&end.black_box());
+        logs.explain_missing_records(&end.black_box());
         logs
     }
 }

@@ -241,6 +241,6 @@ fn lost_metric(result: &RunResult) -> Option<KeyMetric> {
 
     let has_logs = identity.conditions.timers.is_some();
     let has_records = measured.phases.iter().any(|row| row.acked > 0);
-    let note = "acknowledged records, not counting compacted topics".to_owned();
+    let note = "acknowledged records".to_owned();
     (is_known && has_logs && has_records).then(|| KeyMetric::bad_records("lost", measured.lost, note))
 }

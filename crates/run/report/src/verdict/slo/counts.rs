@@ -13,8 +13,7 @@ use crate::measure::{Delivery, Measured, ReaderRow, Window};
 /// What a run knows about the loss of its records.
 #[derive(Clone, Copy)]
 pub(crate) enum Kept<'a> {
-    /// The run has tracked each record. There is a row for every load that had records acknowledged in a topic without
-    /// compaction.
+    /// The run has tracked each record. There is a row for every load that had records acknowledged.
     Records(&'a [AcksRow]),
     /// The run has only the counts of the load generator. `is_read_back` says that every log was read back to its end.
     Counts { is_read_back: bool },
@@ -59,7 +58,7 @@ impl CountSources<'_> {
                 if unread > 0 {
                     Value::at_least(number, format!("{} could not be read back", counted(unread, "record")))
                 } else if samples == 0 {
-                    Value::unknown("no record was acknowledged in a topic without compaction")
+                    Value::unknown("no record was acknowledged")
                 } else {
                     Value::count(number, samples)
                 }

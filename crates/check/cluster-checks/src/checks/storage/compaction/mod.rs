@@ -11,10 +11,6 @@
 //! An old value comes back only after a long chain of events, which few runs contain. So each disk is also checked for
 //! the first step of that chain, before each start and at the end: [`leftovers`] finds replaced records in the clean
 //! part of a log, and [`markers`] finds transaction markers that got a delete horizon too early.
-//!
-//! Kafka itself violates C-CMP-TOMB if a replica fetches a tombstone's offset only after the tombstone has expired:
-//! that replica may keep the old value. Such a fetch exempts the key in that replica's log, and in all logs once the
-//! replica has been the leader.
 
 pub(crate) mod cleanings;
 pub(crate) mod leftovers;
@@ -22,15 +18,11 @@ pub(crate) mod markers;
 #[cfg(test)]
 mod tests;
 
-use std::cell::Cell;
-
 use collections::SortedMap;
+use history::Setup;
 use history::topics::named;
-use history::{Run, SendRef, Setup};
-use history_checks::age::find_expiry_reason;
 use history_checks::compaction::{CompactedLog, CompactionChecks, NO_KEY, NO_TOMBSTONE};
 use history_checks::{Judgement, Tally, Violation};
-use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::Observation;
 
@@ -46,7 +38,6 @@ use crate::disk::records;
 use crate::event::{self, Stamped};
 use crate::host_disk::HostDisk;
 use crate::model::Model;
-use crate::model::partition::committed::CommittedState;
 use crate::run_end::RunEnd;
 
 history_checks::rules! {
@@ -75,11 +66,10 @@ const CLEANER_CHECKPOINT: &str = "cleaner-offset-checkpoint";
 /// The appends of all replicas, by partition and in order of time.
 type Appends = SortedMap<TopicPartition, Vec<Append>>;
 
-/// The offsets `from..to`, which the replica on `node` appended at the time `at`.
+/// The offsets `from..to`, which the replica on `node` appended.
 struct Append {
     from: Offset,
     to: Offset,
-    at: Time,
     node: NodeId,
     /// The offset below which the logs that this replica may have fetched from were compacted at that time. Reset to
     /// zero when the replica's disk is replaced.
@@ -90,13 +80,6 @@ impl Append {
     /// Whether `node` may have fetched `offset` in this append from a log that was already compacted there.
     fn was_fetched_after_compaction(&self, node: NodeId, offset: Offset) -> bool {
         self.node == node && (self.from..self.to.min(self.cleaned)).contains(&offset)
-    }
-
-    /// Whether the log of `node` may contain the result of this append: either `node` made the append, or the appending
-    /// replica has been the leader since. `states` is the partition's leadership history.
-    fn may_have_reached(&self, node: NodeId, states: &[CommittedState]) -> bool {
-        let current = states.partition_point(|state| state.at <= self.at).saturating_sub(1);
-        self.node == node || states[current..].iter().any(|state| state.leader == self.node)
     }
 }
 
@@ -166,18 +149,9 @@ impl Compaction {
 
         let disks = || run.disks.iter().filter(|disk| !model.is_down(disk.node));
         let black_box = run.black_box();
-        // The node whose disk is being checked.
-        let checked_node = Cell::new(NodeId::NONE);
-        let may_have_missed = |tombstone: SendRef<'_>, offset| {
-            let states = model.committed_log(tombstone.partition).map_or(&[][..], |log| &log.states);
-            let mut late = appends_after_tombstone_expiry(&self.appends, &black_box, tombstone, offset);
-            late.any(|append| append.may_have_reached(checked_node.get(), states))
-        };
-
-        let mut judge = CompactionChecks::new(&black_box, &mut self.keeps_last, &mut self.tombstones, &may_have_missed);
+        let mut judge = CompactionChecks::new(&black_box, &mut self.keeps_last, &mut self.tombstones);
         judge.check_read_back();
         for disk in disks() {
-            checked_node.set(disk.node);
             for log in compacted_logs(&model.parsed_disks.get_or_parse(disk, &run.setup), &run.setup) {
                 // A replica that lags may not have the later record of a key yet.
                 let read = run.read_back.partitions.get(&log.partition).filter(|read| log.end >= read.end);
@@ -186,8 +160,7 @@ impl Compaction {
                 let partition = &log.partition;
                 let source = format!("the disk of {}", disk.host);
                 let start = read.start.max(log.first);
-                let end = log.end;
-                judge.check_log(&CompactedLog { partition, source, start, end, records });
+                judge.check_log(&CompactedLog { partition, source, start, records });
             }
         }
 
@@ -255,21 +228,6 @@ impl Compaction {
     }
 }
 
-/// Returns the appends that covered `offset` after the tombstone at that offset may have expired. The replica may then
-/// never have received the tombstone.
-fn appends_after_tombstone_expiry<'a>(
-    appends: &'a Appends,
-    run: &Run<'_>,
-    tombstone: SendRef<'_>,
-    offset: Offset,
-) -> impl Iterator<Item = &'a Append> {
-    let delete_retention_ms = run.setup.compacted(tombstone.partition).unwrap_or(0);
-    let has_expired =
-        move |at: Time| find_expiry_reason(run, None, tombstone.sent_ns..=at.0, at.0, delete_retention_ms).is_some();
-    let appends = appends.get(tombstone.partition).into_iter().flatten();
-    appends.filter(move |it| (it.from..it.to).contains(&offset) && has_expired(it.at))
-}
-
 /// Returns the logs of compacted topics that no fault has corrupted.
 fn compacted_logs<'a>(logs: &'a DiskLogs, setup: &Setup) -> impl Iterator<Item = &'a ReplicaLog> {
     logs.intact.iter().filter(|log| setup.compacted(&log.partition).is_some())
@@ -311,13 +269,7 @@ impl Checker for Compaction {
                 let before = self.log_end_offsets.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);
                 let from = before.min(*last);
                 let cleaned = self.cleanings.compacted_below(partition);
-                defaults::get_or_default(&mut self.appends, partition).push(Append {
-                    from,
-                    to: end,
-                    at: event.at(),
-                    node,
-                    cleaned,
-                });
+                defaults::get_or_default(&mut self.appends, partition).push(Append { from, to: end, node, cleaned });
             }
             Observation::LogOpened { end, .. } | Observation::Truncated { to: end, .. } => {
                 self.log_end_offsets.insert((node, partition.clone()), *end);

@@ -94,28 +94,6 @@ fn removing_a_tombstone_early_or_before_the_old_value_is_a_violation() {
 }
 
 #[test]
-fn an_old_value_may_return_if_a_later_leader_fetched_after_the_tombstone_expired() {
-    // The tombstone is sent at 20 s and expires at 30 s. Node 3 loses the leadership, and fetches the tombstone's
-    // offset later. The final read-back has the old value.
-    let violated_rule = |fetched_at_second: u64, last_leader: i32| {
-        let mut fixture = run(&sends_with_tombstone_at(20), &[0, 2]);
-        fixture.commit_state(3, 1, &[1, 2, 3]);
-        fixture.commit_state(1, 2, &[1, 2]);
-        fixture.next_event_id = fetched_at_second * SECOND;
-        let base = Offset(1);
-        let last = Offset(2);
-        let leader_epoch = LeaderEpoch(1);
-        fixture
-            .emit(3, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer: None });
-        fixture.commit_state(last_leader, 3, &[1, 2, 3]);
-        fixture.violated_rule("C-CMP-TOMB")
-    };
-    assert_eq!(violated_rule(31, 3), None);
-    assert_eq!(violated_rule(25, 3).as_deref(), Some("tombstones/old-value-back"));
-    assert_eq!(violated_rule(31, 2).as_deref(), Some("tombstones/old-value-back"), "nobody has read from node 3 since");
-}
-
-#[test]
 fn compacting_above_the_high_watermark_is_a_violation() {
     // The high watermark is 5, and a cleaner pass ends at `end`.
     let violated_rule = |end: i64| {
