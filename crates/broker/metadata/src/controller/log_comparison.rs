@@ -12,7 +12,8 @@
 //! 3. A leads epoch 3, and commits the first record together with B. Then all crash.
 //!
 //! X has the highest epoch, but lacks a committed record. A log that continues the candidate's has all that the
-//! candidate has, so the comparison never loses a record that Kafka would keep.
+//! candidate has, so the comparison never loses a record that Kafka would keep. A log that differs from the
+//! candidate's is chosen only if its high watermark shows that the candidate's tail was never committed.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -185,9 +186,9 @@ impl LogComparison<'_> {
 
         let Some(candidate_log) = comparable_log(candidate.node) else { return Some(candidate.node) };
         let logs = holders().filter_map(|node| Some((node, comparable_log(node)?)));
-        let longer = logs.filter(|(_, log)| continues(log, candidate_log));
+        let better = logs.filter(|(_, log)| continues(log, candidate_log) || supersedes(log, candidate_log));
         // Among equal logs the last wins, so the preferred replica must come last.
-        let Some((leader, _)) = longer.rev().max_by_key(|(_, log)| (last_epoch(log), log.end)) else {
+        let Some((leader, _)) = better.rev().max_by_key(|(_, log)| (last_epoch(log), log.end)) else {
             return Some(candidate.node);
         };
 
@@ -214,4 +215,11 @@ fn continues(log: &LogReport, shorter: &LogReport) -> bool {
         None => last_epoch(log) >= last_epoch(shorter),
     };
     log.end > shorter.end && has_same_records
+}
+
+/// Whether `log` has a committed record of a later epoch than all records of `older`. It then has all committed records
+/// of `older`, even if the logs differ, as they may after `older` was restored from a copy.
+fn supersedes(log: &LogReport, older: &LogReport) -> bool {
+    let mut later_epochs = log.epochs.iter().filter(|(epoch, _)| *epoch > last_epoch(older));
+    !older.epochs.is_empty() && later_epochs.any(|(_, start)| *start < log.high_watermark)
 }

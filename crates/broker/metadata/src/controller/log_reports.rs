@@ -18,6 +18,7 @@ pub struct LogReport {
     /// that epoch. [`LeaderEpoch::NONE`] while there is a leader; the other fields then mean nothing.
     pub leaderless_in: LeaderEpoch,
     pub end: Offset,
+    pub high_watermark: Offset,
     /// The newest leader epochs that have records in the log, each with its first offset. The oldest comes first, and
     /// there are at most [`Self::MAX_EPOCHS`].
     pub epochs: Vec<(LeaderEpoch, Offset)>,
@@ -28,13 +29,19 @@ impl LogReport {
     pub const MAX_EPOCHS: usize = 8;
 
     /// The report for a log in doubt, while its partition has a leader.
-    pub const IN_DOUBT: Self =
-        Self { is_in_doubt: true, leaderless_in: LeaderEpoch::NONE, end: Offset::NONE, epochs: Vec::new() };
+    pub const IN_DOUBT: Self = Self {
+        is_in_doubt: true,
+        leaderless_in: LeaderEpoch::NONE,
+        end: Offset::NONE,
+        high_watermark: Offset::NONE,
+        epochs: Vec::new(),
+    };
 
     fn write(&self, data: &mut Vec<u8>) {
         data.push(self.is_in_doubt.into());
         data.extend(self.leaderless_in.0.to_be_bytes());
         data.extend(self.end.0.to_be_bytes());
+        data.extend(self.high_watermark.0.to_be_bytes());
         data.push(self.epochs.len() as u8);
         for (epoch, start) in &self.epochs {
             data.extend(epoch.0.to_be_bytes());
@@ -46,12 +53,13 @@ impl LogReport {
         let is_in_doubt = take(data)? != [0];
         let leaderless_in = LeaderEpoch(i32::from_be_bytes(take(data)?));
         let end = Offset(i64::from_be_bytes(take(data)?));
+        let high_watermark = Offset(i64::from_be_bytes(take(data)?));
 
         let mut epochs = Vec::new();
         for _ in 0..u8::from_be_bytes(take(data)?) {
             epochs.push((LeaderEpoch(i32::from_be_bytes(take(data)?)), Offset(i64::from_be_bytes(take(data)?))));
         }
-        Some(Self { is_in_doubt, leaderless_in, end, epochs })
+        Some(Self { is_in_doubt, leaderless_in, end, high_watermark, epochs })
     }
 }
 

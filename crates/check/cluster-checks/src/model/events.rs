@@ -117,7 +117,7 @@ impl Model {
         let node = self.nodes.entry(event.node).or_insert_with(|| Node::new(event, &self.limits));
         node.assign_replica(id, &mut self.partitions);
 
-        let Partition { name, replicas, written, .. } = &mut self.partitions[id];
+        let Partition { name, replicas, written, committed, .. } = &mut self.partitions[id];
         if let Observation::LogOpened { start, end, .. } = event.what {
             node.has_opened_log = true;
             written.misread_high_watermark =
@@ -128,6 +128,11 @@ impl Model {
         let host = defaults::get_or_default(&mut self.hosts, &event.host);
         host.observe(event, Some(replica));
         replica.observe(event, written, host.process.as_ref().map_or(Offset::NONE, |process| process.applied_offset));
+
+        // A new log has lost nothing, but it lacks the partition's records until it is in sync with a leader.
+        if let (Observation::LogOpened { clean: false, .. }, Some(state)) = (&event.what, committed.states.last()) {
+            replica.stored.may_be_incomplete |= state.leader.is_none() || !state.isr.contains(&event.node);
+        }
     }
 
     /// Applies an event that is not about one partition.

@@ -21,6 +21,13 @@ impl HostedPartition {
 
         let report = self.describe_log();
         if report != self.log_report {
+            if self.is_in_doubt && self.view.leader.is_none() {
+                tracing::info!(
+                    partition = %self.name,
+                    "the log may have lost records; before it can lead, the controller waits up to \
+                     broker.session.timeout.ms for the other replicas"
+                );
+            }
             self.log_report.clone_from(&report);
             ctx.lifecycle.report_log(self.id, report);
         }
@@ -43,6 +50,7 @@ impl HostedPartition {
             is_in_doubt: self.is_in_doubt,
             leaderless_in: self.view.leader_epoch,
             end,
+            high_watermark: self.view.high_watermark,
             epochs: newest.iter().map(|entry| (entry.epoch, entry.start)).collect(),
         })
     }

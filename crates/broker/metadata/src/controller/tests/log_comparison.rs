@@ -14,6 +14,8 @@ struct Blackout {
     id: TopicIdPartition,
     /// The brokers that have returned, with what they report.
     running: SortedMap<i32, LogReports>,
+    /// What the brokers that return next have in their checkpoints.
+    high_watermark: Offset,
 }
 
 impl Blackout {
@@ -27,7 +29,7 @@ impl Blackout {
         let id = cluster.topic_on("orders", &[1, 2, 3]);
         cluster.advance(SESSION);
         cluster.tick();
-        Self { cluster, id, running: SortedMap::new() }
+        Self { cluster, id, running: SortedMap::new(), high_watermark: Offset::ZERO }
     }
 
     /// Starts a broker again, and returns the leader.
@@ -37,7 +39,8 @@ impl Blackout {
 
         let leaderless_in = self.cluster.partition(self.id).leader_epoch;
         let epochs = epochs.iter().map(|(epoch, start)| (LeaderEpoch(*epoch), Offset(*start))).collect();
-        let report = LogReport { is_in_doubt, leaderless_in, end: Offset(end), epochs };
+        let report =
+            LogReport { is_in_doubt, leaderless_in, end: Offset(end), high_watermark: self.high_watermark, epochs };
         self.running.entry(broker).or_default().set(self.id, Some(report));
         self.wait(Duration::ZERO)
     }
@@ -82,6 +85,17 @@ fn the_most_recent_log_that_continues_the_candidates_is_elected() {
                 assert_eq!(blackout.cluster.state(blackout.id).1, [expected]);
             }
         }
+    }
+}
+
+#[test]
+fn a_log_that_differs_from_the_candidates_is_elected_only_if_its_later_records_are_committed() {
+    const DIVERGED: Log = (35, &[(0, 0), (1, 30)]);
+    for (high_watermark, expected) in [(30, 3), (31, 1)] {
+        let mut blackout = Blackout { high_watermark: Offset(high_watermark), ..Blackout::new(1) };
+        blackout.restart_after_crash(1, DIVERGED);
+        blackout.restart_after_crash(2, DIVERGED);
+        assert_eq!(blackout.restart_after_crash(3, SHORT), expected);
     }
 }
 

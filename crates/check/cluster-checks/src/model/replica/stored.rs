@@ -92,7 +92,7 @@ pub struct StoredLog {
     loss_cause: Option<LossCause>,
     /// The most severe fault between the last two openings of the log.
     pub loss_cause_before_open: Option<LossCause>,
-    /// Whether the log was last opened after a crash or a fault, so that it may lack records which it had before.
+    /// Whether the log was last opened after a crash or a fault, or created late, so that it may lack records.
     pub may_be_incomplete: bool,
     /// The records that a fault has removed. It is cleared when the log has grown back to its former end.
     pub lost_end: Option<LostEnd>,
