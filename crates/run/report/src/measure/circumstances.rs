@@ -206,7 +206,8 @@ pub struct AcksRow {
     pub acked: u64,
     /// Records that the final read-back found in the log.
     pub there: u64,
-    /// Records that were not read because their partition could not be read to its end.
+    /// Records that were not read, and may or may not be lost: their partition could not be read to its end, or they
+    /// were sent to a compacted topic with acks=0.
     pub unread: u64,
     /// Records that were not read because retention, compaction or DeleteRecords had removed them.
     pub deleted: u64,

@@ -96,8 +96,8 @@ pub(super) fn write_weak_acks(out: &mut String, result: &RunResult) {
         let mut text = format!("{}: {present} of {sent} {how} records are in the log at the end", row.load);
         for (number, what) in [
             (row.gone(), "lost, which acks=1 allows"),
-            (row.deleted, "deleted (below the log start offset)"),
-            (row.unread, "in partitions that could not be read"),
+            (row.deleted, "deleted or compacted"),
+            (row.unread, "could not be read back"),
         ] {
             if number > 0 {
                 let what = if row.acks == 0 { what.replace("acks=1", "acks=0") } else { what.to_owned() };

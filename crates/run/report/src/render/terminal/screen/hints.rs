@@ -6,7 +6,8 @@ use crate::verdict::reason::VerdictReason;
 pub(super) const fn for_reason(reason: &VerdictReason) -> Option<&'static str> {
     Some(match reason {
         VerdictReason::SlosNotChecked { .. } => {
-            "an SLO needs completed measurements: make its phase longer, and check that a load is active in that phase"
+            "an SLO needs completed measurements: unless its line gives another reason, make its phase longer, and \
+             check that a load is active in that phase"
         }
         VerdictReason::SloFinerThanScale(_) => {
             "use a finer scale, such as `--set scale=auto --set scale.budget=2min`, or shorten the phases"
