@@ -89,7 +89,9 @@ fn a_permitted_loss_is_named_with_the_file_of_its_lying_fsync() {
     let lie = "{at='0s',fsync_lie='leader(orders/0)',for='4s'}";
     let isolate = "{at='1s',isolate='follower(orders/0)',for='5500ms'}";
     let power_off = "{at='3.5s',power_off='leader(orders/0)',restart_after='200ms'}";
-    let sets = "--set expect.keep=nothing --set log.flush.interval.messages=1";
+    // The follower still has the records, so the loss is permitted only with unclean elections.
+    let permit = "--set expect.keep=nothing --set unclean.leader.election.enable=true";
+    let sets = format!("{permit} --set log.flush.interval.messages=1");
     let run = format!("canary --plant {PLANT} {sets} --set timeline.faults=[{lie},{isolate},{power_off}]");
     let phrases = ["harm only what the scenario permits", "an fsync had reported as durable, in orders-0/"];
     first_screens_have(&Workdir::new(), &run, &phrases);
