@@ -48,7 +48,7 @@ pub(super) struct ComparedLogs {
 }
 
 impl ComparedLogs {
-    /// Begins all waits anew, for a controller that has just been elected.
+    /// Creates the state of a newly elected controller, which restarts the wait of each partition without a leader.
     pub(super) fn new(state: &State, now: Monotonic, max_wait: Duration) -> Self {
         let leaderless = state.partitions.iter().filter(|(_, partition)| partition.leader.is_none());
         let mut logs = Self {
