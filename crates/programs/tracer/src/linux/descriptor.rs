@@ -6,6 +6,7 @@ use std::mem::MaybeUninit;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::rc::Rc;
+use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use nix::unistd::Pid;
@@ -20,6 +21,10 @@ use crate::linux::sys::page::SCRATCH_ADDRESS;
 use crate::linux::sys::reports::Reports;
 use crate::linux::sys::tracee::{Tracee, checked};
 use crate::socket::SharedSocket;
+
+/// Locked for writing while any tracer of this process starts a program. Until its `exec`, the child has the copies of
+/// all tracers. A pipe that is closed meanwhile would stay open, and its reader would miss the end.
+pub static SPAWNING: RwLock<()> = RwLock::new(());
 
 #[derive(Clone)]
 pub enum Descriptor {
@@ -45,6 +50,14 @@ pub struct Stream {
     pub kind: StreamKind,
     /// Set for a Unix socket that stands in for a TCP socket.
     pub simulated: OnceCell<SharedSocket>,
+    /// Set while the stream is dropped. This field is the last, so the lock is held until the copy is closed.
+    closing: Option<RwLockReadGuard<'static, ()>>,
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        self.closing = Some(SPAWNING.read().unwrap_or_else(PoisonError::into_inner));
+    }
 }
 
 impl Stream {
@@ -55,7 +68,7 @@ impl Stream {
             (Ok(AddressFamily::UNIX), Ok(SocketType::STREAM | SocketType::SEQPACKET)) => StreamKind::UnixStream,
             _ => StreamKind::Other,
         };
-        let stream = Self { copy, kind, simulated: OnceCell::new() };
+        let stream = Self { copy, kind, simulated: OnceCell::new(), closing: None };
         stream.avoid_tcp_timers();
         stream
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command};
+use std::sync::PoisonError;
 
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
@@ -14,6 +15,7 @@ use seccompiler::{
 
 use crate::interface::{Job, Machine};
 use crate::linux::calls::traced_calls;
+use crate::linux::descriptor::SPAWNING;
 use crate::linux::scheduler::ProcessId;
 use crate::linux::sys::page::{PAGE_SIZE, VDSO_ADDRESS};
 use crate::linux::sys::raw::trace_from_start;
@@ -27,12 +29,15 @@ const STACK_SCRATCH: u64 = 4 * PAGE_SIZE;
 pub fn spawn(system: &mut System, machine: Option<Machine>, command: &mut Command) -> io::Result<(Job, Child)> {
     let has_machine = machine.is_some();
     trace_from_start(command);
+    let spawning = SPAWNING.write().unwrap_or_else(PoisonError::into_inner);
     let child = command.process_group(0).spawn()?;
     let pid = Pid::from_raw(child.id() as i32);
     let job = system.add_job(pid, machine.map(|machine| View::new(machine, system.began)));
     let process = system.add_process(job, pid);
 
-    if let Err(error) = attach(system, process, pid, has_machine) {
+    let started = system.reports.wait_for_start(pid);
+    drop(spawning);
+    if let Err(error) = started.and_then(|()| attach(system, process, pid, has_machine)) {
         system.kill(process)?;
         system.exits.retain(|exit| exit.job != job);
         return Err(error);
@@ -41,7 +46,6 @@ pub fn spawn(system: &mut System, machine: Option<Machine>, command: &mut Comman
 }
 
 fn attach(system: &mut System, process: ProcessId, pid: Pid, has_machine: bool) -> io::Result<()> {
-    system.reports.wait_for_start(pid)?;
     let descendants = Options::PTRACE_O_TRACECLONE | Options::PTRACE_O_TRACEFORK | Options::PTRACE_O_TRACEVFORK;
     let stops = Options::PTRACE_O_TRACESECCOMP | Options::PTRACE_O_TRACEEXEC | Options::PTRACE_O_TRACESYSGOOD;
     ptrace::setoptions(pid, descendants | stops | Options::PTRACE_O_EXITKILL)?;

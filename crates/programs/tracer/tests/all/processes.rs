@@ -146,6 +146,18 @@ fn a_signalfd_is_readable_while_its_signal_is_pending() {
 }
 
 #[test]
+fn a_pipe_ends_on_time_while_another_tracer_starts_programs() {
+    std::thread::scope(|scope| {
+        let reader =
+            scope.spawn(|| Lab::shell("for i in $(seq 300); do line=$(echo $i); done; echo $line").finish_cleanly());
+        while !reader.is_finished() {
+            Lab::start(1, &["true"]).finish();
+        }
+        assert_eq!(reader.join().unwrap(), "300\n");
+    });
+}
+
+#[test]
 fn a_child_may_change_its_user() {
     let script = r#"
     import subprocess
