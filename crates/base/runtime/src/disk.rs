@@ -16,12 +16,21 @@ pub enum OpenMode {
     Existing,
     /// The file must exist. It is opened for reading only.
     ReadOnly,
+    /// Like `ReadOnly`, but reads bypass the page cache if the file system allows that.
+    Uncached,
     /// The file is created if it does not exist.
     Create,
     /// The file must not exist yet.
     CreateNew,
     /// The file is created if it does not exist, and emptied if it does.
     Truncate,
+}
+
+impl OpenMode {
+    /// Whether the file is opened for writing.
+    pub const fn is_writable(self) -> bool {
+        !matches!(self, Self::ReadOnly | Self::Uncached)
+    }
 }
 
 /// An open file. Clones share one handle, which closes with the last of them.

@@ -226,6 +226,10 @@ numbers! {
     shards = "wavetank.shards", 1;
     /// How many of its newest bytes each log keeps in memory (Wavetank's own property).
     log_tail_bytes = "wavetank.log.tail.bytes", 1_048_576;
+    /// How fast the scrubber verifies a broker's logs; 0 turns it off (Wavetank's own property).
+    log_scrub_bytes_per_second = "wavetank.log.scrub.bytes.per.second", 4_194_304;
+    /// The pause before each pass of the scrubber (Wavetank's own property).
+    log_scrub_pause_ms = "wavetank.log.scrub.pause.ms", 10_000;
     /// The feature level with which a new cluster begins (in Kafka: `kafka-storage format --feature`). 1 keeps eligible
     /// leader replicas (KIP-966), 0 does not. An existing cluster has its own level.
     elr_version = "wavetank.eligible.leader.replicas.version", 1;

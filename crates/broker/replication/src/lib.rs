@@ -3,6 +3,7 @@
 //! - [`Partition`] is one replica, either leader or follower. It tracks the ISR and the high watermark. It consumes
 //!   [`Event`]s, produces [`Effect`]s and exposes its state as a [`View`]. Start reading there.
 //! - [`Fetcher`] is the follower's side of replication. A broker has one for each broker that it replicates from.
+//! - [`Repair`] decides when and from whom a corrupt replica is repaired.
 //! - [`SessionCache`] holds the leader's fetch sessions (KIP-227).
 //! - [`ProduceGather`] and [`FetchGather`] let a *request* wait for all of its partitions.
 //!
@@ -17,6 +18,7 @@
 mod fetcher;
 mod gather;
 mod partition;
+mod repair;
 mod session;
 
 #[doc(hidden)]
@@ -35,6 +37,7 @@ pub use partition::{
     FetchPlan, FetchPosition, Fetched, Fired, FollowerFetch, ListOffsets, ListOffsetsPlan, ListedOffset, LogFacts,
     Partition, PartitionConfig, PartitionState, ReadLimit, Role, Token, View, WatchKind,
 };
+pub use repair::{AttemptOutcome, Repair, RepairAction, RepairFacts, RepairPeer};
 #[doc(hidden)]
 pub use session::PartitionResponse as PartitionAnswer;
 pub use session::{

@@ -91,6 +91,11 @@ impl OpenHow {
         cleaner: Cleaner::Absent,
     };
 
+    /// The offset up to which the log has reached according to the checkpoints.
+    pub fn known_end(&self) -> Offset {
+        self.recovery_point.max(self.high_watermark)
+    }
+
     /// Whether offset gaps between segments may have been left by compaction rather than by a crash.
     pub(crate) fn may_have_compaction_gaps(&self, config: &LogConfig) -> bool {
         self.cleaner == Cleaner::Worked || self.cleaner == Cleaner::Present && config.compacted
@@ -107,7 +112,13 @@ pub struct Opening {
     pub is_never_compacted: bool,
     /// Whether opening fails at a corrupt batch, and leaves the segment as it is. A torn tail is still truncated.
     pub refuses_corruption: bool,
-    /// The stored index checksums. Index files that do not match them are rebuilt.
+    /// Opening fails if the log ends below this offset, even in what looks like a torn tail.
+    pub required_end: Offset,
+    /// The first dirty offset in the cleaner's checkpoint; `None` if the checkpoint has no entry for this log.
+    pub cleaned: Option<Offset>,
+    /// The base offset of the first of the `.repaired` segments that must be swapped in together.
+    pub(crate) swaps_from: Option<Offset>,
+    /// The stored index checksums. Index files that do not match them, or that have none, are rebuilt.
     pub(crate) checksums: Vec<SegmentChecksums>,
     /// The highest recovery point that the checkpoint on disk may contain.
     pub(crate) checkpointed_recovery_point: Offset,
@@ -123,6 +134,9 @@ impl Opening {
             redundancy: Redundancy::Unmanaged,
             is_never_compacted: false,
             refuses_corruption: false,
+            required_end: Offset::ZERO,
+            cleaned: None,
+            swaps_from: None,
             checksums,
             checkpointed_recovery_point,
             has_wrong_epochs: false,

@@ -4,6 +4,8 @@
 //! |---|---|
 //! | `corrupt-BASE` | This segment must be repaired from another replica |
 //! | `rebuild-BASE` | Producer snapshots and transaction indexes from this segment on lack a corrupt batch's effect |
+//! | `give-up-BASE` | An operator accepts the loss of the records in this segment that cannot be read |
+//! | `swap-BASE` | The `.repaired` files from this segment on are complete, and replace their segments together |
 //!
 //! Kafka and earlier releases ignore these files.
 
@@ -20,7 +22,6 @@ use crate::verify::Flaw;
 
 /// Whether a corrupt batch of a log can be fetched again from another replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub enum Redundancy {
     /// The log is never repaired, like the metadata log. No marker files are written.
     #[default]
@@ -41,8 +42,12 @@ pub(crate) struct Corruption {
     pub rebuild_from: Option<Offset>,
     /// Offsets whose records may belong to an aborted transaction, because a corrupt batch may hide the abort marker.
     pub undecided_offsets: Option<Range<Offset>>,
+    /// The offset from which a follower must fetch again, because the batch there may have a raised base offset.
+    pub unconfirmed_from: Option<Offset>,
     /// Whether another replica has shown that the leader epoch checkpoint is wrong.
     pub has_wrong_epochs: bool,
+    /// The base offset of the first of the `.repaired` segments that the next opening swaps in.
+    pub swaps_from: Option<Offset>,
     /// Whether the broker has given up waiting for a repair.
     pub is_repair_overdue: bool,
 }
@@ -51,7 +56,7 @@ impl Corruption {
     /// Records that a segment is corrupt. Returns the marker file that the caller must create, if any.
     pub(crate) fn add_segment(&mut self, base: Offset) -> Option<MarkerFile> {
         let is_new = self.segments.insert(base);
-        (is_new && self.redundancy == Redundancy::OtherReplicas).then_some(MarkerFile::Corrupt(base))
+        (is_new && self.redundancy != Redundancy::Unmanaged).then_some(MarkerFile::Corrupt(base))
     }
 
     /// Records that the producer state was built while skipping a corrupt batch of the segment `base`. Returns the
@@ -75,13 +80,13 @@ impl Corruption {
     }
 }
 
-/// How a read handles corruption that leaves the records intact: a wrong leader epoch, or missing offsets.
+/// How a read handles corruption that leaves the records intact, such as a wrong leader epoch.
 #[derive(Clone, Copy)]
 pub(crate) struct ReadRules<'a> {
     /// The leader epochs that the batches are checked against; `None` if the checkpoint is not trusted.
     pub epochs: Option<&'a LeaderEpochCache>,
-    /// If true, a read fails at a wrong leader epoch, and at offsets whose segment is missing. If false, no repair will
-    /// come, so a read corrects the epoch from the checkpoint, and skips missing offsets.
+    /// If true, a read fails at a wrong leader epoch. If false, no repair will come, so a read corrects the epoch from
+    /// the checkpoint.
     pub expects_repair: bool,
 }
 
@@ -93,27 +98,33 @@ impl ReadRules<'_> {
     }
 }
 
-/// An empty file whose name records corruption. The table at the top of this module explains both kinds.
+/// An empty file whose name records corruption. The table at the top of this module explains each kind.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum MarkerFile {
     Corrupt(Offset),
     Rebuild(Offset),
+    GiveUp(Offset),
+    Swap(Offset),
 }
 
 impl MarkerFile {
     /// Parses a file name; `None` if it is not the name of a marker file.
     pub(crate) fn parse(name: &str) -> Option<Self> {
-        let (_, digits) = name.split_once('-')?;
+        let (_, digits) = name.rsplit_once('-')?;
         let base = Offset(digits.parse().ok()?);
-        [Self::Corrupt(base), Self::Rebuild(base)].into_iter().find(|marker| marker.path("") == name)
+        let markers = [Self::Corrupt, Self::Rebuild, Self::GiveUp, Self::Swap].map(|kind| kind(base));
+        markers.into_iter().find(|marker| marker.path("") == name)
     }
 
     /// The path in the directory `dir`.
     pub(crate) fn path(self, dir: &str) -> String {
-        match self {
-            Self::Corrupt(base) => join(dir, &format!("corrupt-{:020}", base.0)),
-            Self::Rebuild(base) => join(dir, &format!("rebuild-{:020}", base.0)),
-        }
+        let (kind, base) = match self {
+            Self::Corrupt(base) => ("corrupt", base),
+            Self::Rebuild(base) => ("rebuild", base),
+            Self::GiveUp(base) => ("give-up", base),
+            Self::Swap(base) => ("swap", base),
+        };
+        join(dir, &format!("{kind}-{:020}", base.0))
     }
 
     /// Creates the file durably.

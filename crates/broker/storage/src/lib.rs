@@ -4,13 +4,14 @@
 //!   operations are submitted, and complete later. Start reading at [`Log::open`], which recovers a log.
 //! - [`Cleaning`] compacts a log in a separate task, and [`Log::replace`] swaps in the compacted segments.
 //! - [`Repair`] replaces the corrupt batches of a segment with those of another replica, in the same way.
+//! - [`ScrubPlan`] verifies batches that nobody reads.
 //! - [`Descriptors`] limits the number of open files across all logs.
 //! - [`LogDir`] is one log directory, as a broker finds it at startup and leaves it at shutdown.
 //! - [`MovableDisk`] and [`LogCopy`] move an open log to another log directory.
 //! - [`QuorumStateFile`] stores a quorum node's vote, and [`SnapshotFiles`] stores the snapshots of its log.
 //!
 //! All IO goes through a [`runtime::Disk`]. Errors are values that carry a path and a position, and [`DiskError`] tells
-//! which errors a log can survive. Only [`Cleaning`] decodes or copies records.
+//! which errors a log can survive. Only [`Cleaning`] and [`MergedSource`] decode records.
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
@@ -35,6 +36,7 @@ mod removal;
 mod repair;
 mod rewrite;
 mod scan;
+mod scrub;
 mod segment;
 mod segment_id;
 mod snapshots;
@@ -56,6 +58,10 @@ pub use names::{DirKind, original_partition, partition_dir, renamed_dir};
 pub use properties::{MetaProperties, PropertiesError, unescaped};
 pub use quorum_state::{QuorumState, QuorumStateError, QuorumStateFile};
 pub use removal::remove_files;
-pub use repair::{Copied, Fetching, Repair, RepairError, RepairHow, RepairPlan, RepairSource, SourceError};
+pub use repair::{
+    Copied, Fetching, Leniency, MergedSource, Repair, RepairError, RepairHow, RepairPlan, RepairSource, SourceError,
+    SourceTrust,
+};
 pub use rewrite::CleanedSegment;
+pub use scrub::{ScrubPlan, Scrubbed};
 pub use snapshots::SnapshotFiles;

@@ -15,6 +15,9 @@ use crate::names::{FileKind, FileName, Suffix};
 use crate::segment::{BATCH_INDEX_KINDS, FileState, Segment, SharedPath};
 use crate::segment_id::SegmentId;
 
+/// How many bytes [`SegmentWriter::add_batch`] writes at once.
+const WRITE_BYTES: usize = 1 << 20;
+
 /// An existing segment that a compaction or a repair reads, and then replaces.
 #[derive(Clone, Debug)]
 pub(crate) struct SourceSegment {
@@ -142,6 +145,11 @@ impl SegmentWriter {
         self.segment.base
     }
 
+    /// The offset after the last batch that was added.
+    pub(crate) const fn end(&self) -> Offset {
+        self.end
+    }
+
     pub(crate) const fn buffered_bytes(&self) -> usize {
         self.buffer.len()
     }
@@ -154,10 +162,24 @@ impl SegmentWriter {
         self.buffer.append(bytes);
     }
 
+    /// Buffers a batch, and writes the buffer once it is large.
+    pub(crate) async fn add_batch(&mut self, span: &BatchSpan, bytes: Chunks) -> Result<(), DiskError> {
+        self.buffer_batch(span, bytes);
+        if self.buffer.len() >= WRITE_BYTES {
+            self.write_buffered().await?;
+        }
+        Ok(())
+    }
+
     /// Adds an empty batch that covers the segment's remaining offsets, if there are any, so that no offset gap is left
     /// before the next segment. `epoch` is the leader epoch of the previous batch.
     pub(crate) fn fill_gap(&mut self, epoch: LeaderEpoch) {
-        if let Ok(delta) = i32::try_from(self.segment.end.0 - 1 - self.end.0)
+        self.fill_gap_until(self.segment.end, epoch);
+    }
+
+    /// Adds an empty batch that covers the offsets from the last batch until `end`, if there are any.
+    pub(crate) fn fill_gap_until(&mut self, end: Offset, epoch: LeaderEpoch) {
+        if let Ok(delta) = i32::try_from(end.0 - 1 - self.end.0)
             && delta >= 0
         {
             let filler = BatchBuilder::new(Codec::None).at(self.end, epoch).last_offset_delta(delta).build();

@@ -12,7 +12,7 @@ use std::ops::Range;
 
 use instrument::inject;
 use log::{BadBatch, BatchSpan, LeaderEpochCache};
-use protocol::batch::{BatchHeader, Checksum, HEADER_SIZE};
+use protocol::batch::{Checksum, HEADER_SIZE};
 use protocol::{Chunks, LeaderEpoch, Offset};
 
 use crate::batches::{StoredBatch, peek_header};
@@ -21,6 +21,8 @@ use crate::batches::{StoredBatch, peek_header};
 const SECTOR_BYTES: u64 = 512;
 /// The position of the magic byte in a batch.
 const MAGIC_POSITION: usize = 16;
+/// The position of the CRC in a batch. It covers all bytes after it.
+const CRC_POSITION: usize = 17;
 /// The magic byte of the current batch format.
 pub(crate) const MAGIC_V2: i8 = 2;
 /// How many bytes are searched for a header at once.
@@ -102,6 +104,7 @@ pub(crate) struct CorruptRange {
     /// The leader epoch of the valid batch after the range; `None` if no valid batch follows.
     pub next_epoch: Option<LeaderEpoch>,
     /// Whether the range contains only zeros within some sector, which indicates a write that did not reach the disk.
+    /// Zeros that the CRC confirms as the content of a record do not count.
     pub has_zeroed_sector: bool,
     /// Whether the range matches the CRC in its first header. It is then one batch in which only the length is wrong.
     pub matches_crc: bool,
@@ -118,11 +121,9 @@ impl CorruptRange {
         matches!(self.flaw, Flaw::Batch(BadBatch::Torn { .. })) && !self.matches_crc
     }
 
-    /// Whether the bytes before a file position are known to be right, because they belong to the expected base offset.
-    /// Its high bytes are zeros.
-    fn is_intact_before(&self, position: u64) -> bool {
-        let is_in_base_offset = position - self.positions.start <= size_of::<Offset>() as u64;
-        is_in_base_offset && self.header.is_some_and(|span| span.base == self.offsets.start)
+    /// Whether the bytes before a file position are rightly zeros, as the high bytes of the expected base offset.
+    fn expects_zeros_before(&self, position: u64) -> bool {
+        position - self.positions.start <= u64::from(self.offsets.start.0.leading_zeros() / 8)
     }
 
     /// The first header, if its size and offsets match the range exactly, so that the range is a single corrupt batch.
@@ -179,6 +180,28 @@ struct OpenCorruptRange {
     checksum: Checksum,
     /// Whether the skipped bytes of the current sector were all zeros so far.
     is_sector_zeroed: bool,
+    /// Whether a zeroed sector ends before the bytes that the CRC covers.
+    has_zeroed_prefix: bool,
+}
+
+impl OpenCorruptRange {
+    /// Whether the range is one batch whose CRC shows that at most one bit has changed. Its zeros are then content.
+    fn has_at_most_one_flipped_bit(&self) -> bool {
+        let bytes = self.range.positions.end - self.range.positions.start;
+        let is_one_batch = self.range.header.is_some_and(|span| u64::from(span.size) == bytes);
+        let has_flipped_bit = |stated: u32| is_one_batch && is_effect_of_one_bit(stated ^ self.checksum.value(), bytes);
+        !self.has_zeroed_prefix && (self.range.matches_crc || self.stated_crc.is_some_and(has_flipped_bit))
+    }
+}
+
+/// Whether flipping one bit of a CRC-32C, or of the last `bytes` bytes that it covers, makes the stated and the
+/// computed value differ by `difference`. A CRC is linear, so that difference depends only on the position of the bit.
+fn is_effect_of_one_bit(difference: u32, bytes: u64) -> bool {
+    const POLYNOMIAL: u32 = 0x82F6_3B78;
+
+    let one_bit_earlier = |effect: &u32| Some((effect >> 1) ^ ((effect & 1) * POLYNOMIAL));
+    let effects = std::iter::successors(Some(POLYNOMIAL), one_bit_earlier);
+    difference.is_power_of_two() || effects.take(8 * bytes as usize).any(|effect| effect == difference)
 }
 
 /// The result of checking the bytes at one position.
@@ -205,6 +228,11 @@ impl Verifier {
     /// The file position after everything that [`Self::step`] has returned.
     pub(crate) const fn position(&self) -> u64 {
         self.position
+    }
+
+    /// The offset after everything that [`Self::step`] has returned, apart from corrupt bytes at the end.
+    pub(crate) const fn next_offset(&self) -> Offset {
+        self.expected.start
     }
 
     pub(crate) const fn end(&self) -> u64 {
@@ -242,7 +270,8 @@ impl Verifier {
     pub(crate) fn reject(&mut self, flaw: Flaw) {
         let header = peek_header(&self.buffer, self.readable_end - self.position).ok().flatten();
         let mut raw = [0; HEADER_SIZE];
-        let length = self.buffer.copy_to(&mut raw);
+        let has_whole_header = self.buffer.copy_to(&mut raw) == HEADER_SIZE;
+        let crc = u32::from_be_bytes(*raw[CRC_POSITION..].first_chunk().expect("a header has a CRC"));
 
         let range = CorruptRange {
             positions: self.position..self.end,
@@ -256,9 +285,10 @@ impl Verifier {
         self.open_range = Some(OpenCorruptRange {
             range,
             stated_size: header.map(|span| span.size.into()),
-            stated_crc: BatchHeader::parse(&raw[..length]).ok().map(|header| header.crc),
+            stated_crc: has_whole_header.then_some(crc),
             checksum: Checksum::new(MAGIC_V2),
             is_sector_zeroed: true,
+            has_zeroed_prefix: false,
         });
     }
 
@@ -357,19 +387,22 @@ impl Verifier {
             open_range.is_sector_zeroed &= *byte == 0;
             position += 1;
             if position.is_multiple_of(SECTOR_BYTES) {
-                let is_zeroed = std::mem::replace(&mut open_range.is_sector_zeroed, true);
-                open_range.range.has_zeroed_sector |= is_zeroed && !open_range.range.is_intact_before(position);
+                let is_zeroed = std::mem::replace(&mut open_range.is_sector_zeroed, true)
+                    && !open_range.range.expects_zeros_before(position);
+                let is_in_prefix =
+                    position - open_range.range.positions.start <= (CRC_POSITION + size_of::<u32>()) as u64;
+                open_range.range.has_zeroed_sector |= is_zeroed;
+                open_range.has_zeroed_prefix |= is_zeroed && is_in_prefix;
             }
         }
     }
 
     /// Closes the corrupt range before the valid batch `next`, or at the end of the segment.
     fn end_range(&mut self, next: Option<BatchSpan>) -> VerifierStep {
-        let OpenCorruptRange { mut range, stated_crc, checksum, is_sector_zeroed, .. } =
-            self.open_range.take().expect("a corrupt range has begun");
-        // A sector in which a valid batch begins has reached the disk.
-        range.has_zeroed_sector |= is_sector_zeroed && next.is_none() && !self.position.is_multiple_of(SECTOR_BYTES);
-        range.matches_crc = stated_crc == Some(checksum.value());
+        let mut open = self.open_range.take().expect("a corrupt range has begun");
+        let range = &mut open.range;
+        range.has_zeroed_sector |= open.is_sector_zeroed && !self.position.is_multiple_of(SECTOR_BYTES);
+        range.matches_crc = open.stated_crc == Some(open.checksum.value());
 
         match next {
             Some(next) => {
@@ -380,7 +413,11 @@ impl Verifier {
             }
             None => self.position = self.end,
         }
-        VerifierStep::Found(Verified::Corrupt(range))
+
+        let mut are_zeros_content = open.range.has_zeroed_sector && open.has_at_most_one_flipped_bit();
+        inject!(padding_is_torn_write, are_zeros_content = false);
+        open.range.has_zeroed_sector &= !are_zeros_content;
+        VerifierStep::Found(Verified::Corrupt(open.range))
     }
 
     const fn open_range(&mut self) -> &mut OpenCorruptRange {

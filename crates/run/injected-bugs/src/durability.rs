@@ -39,6 +39,61 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a replica that has found a corrupt batch never repairs it",
     },
     Plant {
+        name: "padding_is_torn_write",
+        source: "this broker",
+        about: "recovery truncates a batch with one flipped bit if its records contain a sector of zeros",
+    },
+    Plant {
+        name: "corrupt_metadata_truncated",
+        source: "this broker",
+        about: "a controller truncates its metadata log at a corrupt batch, and forgets what follows",
+    },
+    Plant {
+        name: "only_replica_cuts_at_corruption",
+        source: "Apache Kafka",
+        about: "a partition's only replica truncates at a corrupt batch, and assigns the later offsets again",
+    },
+    Plant {
+        name: "overdue_hole_is_gap",
+        source: "this broker",
+        about: "once a repair is overdue, reads pass a missing segment",
+    },
+    Plant {
+        name: "empty_source_fills_hole",
+        source: "this broker",
+        about: "a missing segment counts as repaired if the source has no records there either",
+    },
+    Plant {
+        name: "log_start_believed_after_crash",
+        source: "Apache Kafka",
+        about: "after a crash, a lost first segment or a corrupt checkpoint raises the log start offset",
+    },
+    Plant {
+        name: "raised_offset_is_compaction_gap",
+        source: "this broker",
+        about: "after a crash, a raised base offset in a compacted log passes for a gap",
+    },
+    Plant {
+        name: "copy_swapped_by_segment",
+        source: "this broker",
+        about: "the copy of a differently compacted log replaces one segment at a time",
+    },
+    Plant {
+        name: "uncommitted_corruption_blocks",
+        source: "this broker",
+        about: "no follower can join a leader whose uncommitted tail is corrupt",
+    },
+    Plant {
+        name: "nothing_scrubs",
+        source: "Apache Kafka",
+        about: "a corrupt batch that no client reads is never found",
+    },
+    Plant {
+        name: "unchecked_index_trusted",
+        source: "Apache Kafka",
+        about: "startup trusts an index that has no checksum",
+    },
+    Plant {
         name: "clean_flag_before_recovery",
         source: "KAFKA-15375",
         about: "a broker that stops before recovering its logs leaves a clean shutdown marker",

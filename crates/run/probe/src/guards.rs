@@ -69,6 +69,8 @@ pub enum Condition {
     LeadsAfterPowerLoss,
     /// Like the last, if the replica has lost records below the offset.
     LeadsWithoutRecords,
+    /// The replica that is opening its log leads without having caught up, and the record at the offset is committed.
+    LeadsAfterRecovery,
     /// The record at the offset is committed already.
     IsCommitted,
 }
@@ -112,6 +114,13 @@ pub const GUARDS: &[Guard] = &[
     )
     .counts_if(Condition::IsCommitted),
     guard(
+        "kept-records",
+        Risk::Loss,
+        "Recovery kept the records behind a corrupt batch, or below a corrupt log start offset. Kafka drops them, and so \
+         do the other replicas when that one leads",
+    )
+    .counts_if(Condition::LeadsAfterRecovery),
+    guard(
         "missing-log",
         Risk::Loss,
         "A partition without a leader had a replica that had lost its log. If the new disk is formatted, Kafka may \
@@ -153,6 +162,12 @@ pub const GUARDS: &[Guard] = &[
          lead in the same epoch",
     )
     .reproduced(),
+    guard(
+        "corrupt-metadata",
+        Risk::MetadataLoss,
+        "A controller did not start, because its metadata log had a corrupt batch. Kafka may truncate the log there, \
+         and then votes although it has forgotten committed metadata",
+    ),
     guard(
         "empty-voter",
         Risk::MetadataLoss,

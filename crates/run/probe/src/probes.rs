@@ -152,6 +152,11 @@ pub const PROBES: &[Probe] = &[
     probe("log_read_spoilt", "a fetch reached a corrupt batch, which was not returned"),
     probe("log_cut_behind_corruption", "a truncation found its place behind a corrupt batch"),
     probe("log_opened_with_corruption", "recovery kept a corrupt batch and the batches behind it"),
+    probe("log_hole_found", "recovery found that records are missing between two segments or before the first"),
+    probe("unconfirmed_gap_cut", "a follower fetched again from a gap that may be a raised base offset"),
+    probe("scrubber_found_error", "the scrubber could not verify a segment"),
+    probe("compacted_logs_merged", "a repair merged two compacted logs that were both corrupt"),
+    probe("repaired_segments_swapped", "opening a log swapped in the segments of a repair together"),
     probe("log_repaired", "a corrupt segment was repaired from another replica"),
     probe("log_repair_failed", "no replica could provide the batches for a corrupt segment"),
     probe(
@@ -293,6 +298,7 @@ pub const PROBES: &[Probe] = &[
         "retry_below_log_start_refused",
         "a leader refused a retried batch after it had rebuilt its producer state from a trimmed log",
     ),
+    probe("blackout_within_budget", "a fault left a partition to the comparison of its replicas' logs"),
     probe("damaged_joiner_targeted", "a random fault targeted an already damaged replica while it was joining the ISR"),
     probe(
         "reader_passed_restored_record",

@@ -281,6 +281,11 @@ fn logs(out: &mut Lines, vitals: &Vitals) {
         },
         Gauge { name: "kafka_log_log_numlogsegments", help: "Segments of the log", part: |it| it.segments as i64 },
         Gauge {
+            name: "wavetank_log_corrupt_segments",
+            help: "Segments with corrupt or missing records that are not repaired yet",
+            part: |it| it.corrupt_segments as i64,
+        },
+        Gauge {
             name: "kafka_cluster_partition_highwatermark",
             help: "The high watermark",
             part: |it| it.high_watermark.0,
@@ -313,7 +318,7 @@ fn logs(out: &mut Lines, vitals: &Vitals) {
             part: |it| i64::from(it.isr == it.min_isr),
         },
     ];
-    for (gauges, only_leaders) in [(of_replicas, false), (of_leaders, true)] {
+    for (gauges, only_leaders) in [(&of_replicas[..], false), (&of_leaders[..], true)] {
         for Gauge { name, help, part } in gauges {
             out.head(name, "gauge", help);
             for partition in partitions(vitals).filter(|partition| partition.leads || !only_leaders) {

@@ -93,5 +93,29 @@ fn a_controller_leaves_a_corrupt_metadata_log_alone_until_the_operator_accepts_t
     let (_, advice) = errors.split_once("truncate the file to ").expect("the message has a way out");
     let length: usize = advice.split(' ').next().and_then(|it| it.parse().ok()).expect("a number of bytes");
     std::fs::write(&segment, &bytes[..length]).expect("a sound disk");
+    let (status, errors) = start(root.path(), &settings).end();
+    assert!(!status.success() && errors.contains("committed-offset.deleted"), "a shortened log is refused: {errors}");
+
+    std::fs::remove_file(segment.with_file_name("committed-offset.deleted")).expect("the controller has written it");
+    start_and_stop(root.path(), &settings);
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "moves the folders of a real node")]
+fn an_only_controller_with_partitions_does_not_start_without_its_metadata_log() {
+    let root = tempfile::tempdir().expect("a temporary directory");
+    let settings = ["log.dirs=data"];
+    start_and_stop(root.path(), &settings);
+    let [metadata, aside] = ["data/__cluster_metadata-0", "aside"].map(|path| root.path().join(path));
+    std::fs::rename(&metadata, aside).expect("a sound disk");
+    let partition = root.path().join("data/orders-0");
+    std::fs::create_dir(&partition).expect("a sound disk");
+    std::fs::write(partition.join("partition.metadata"), "version: 0\ntopic_id: 4tJ1ZQfVTq2yzDQdTtY9Bg")
+        .expect("a file");
+
+    let (status, errors) = start(root.path(), &settings).end();
+    assert!(!status.success() && errors.contains("move the partitions away"), "{errors}");
+
+    std::fs::rename(&partition, root.path().join("orders-0")).expect("a sound disk");
     start_and_stop(root.path(), &settings);
 }

@@ -338,14 +338,43 @@ fn only_a_damaged_batch_is_refused() {
     assert!(errors.contains("a segment is corrupt") && errors.contains("crc is 0x"), "{errors}");
 }
 
-/// Kafka serves the records on both sides of a missing segment. It sets a log without `partition.metadata` aside, and
-/// does not start with such a checkpoint.
+/// Kafka serves the records on both sides of a missing segment, and reports nothing.
+#[test]
+#[expect(clippy::disallowed_methods, reason = "the operator creates a file")]
+fn consumers_pass_a_missing_segment_only_after_the_operator_has_given_it_up() {
+    let root = tempfile::tempdir().expect("a temporary directory");
+    let undamaged = kafka::undamaged().records(CRASH);
+    let end = undamaged.last().expect("records")["offset"].as_i64().expect("an offset") + 1;
+    let read_and_stop = |mut node: Node, expected: ErrorCode| {
+        node.program.until_ready();
+        ask(root.path(), async |env| {
+            let (batches, error) = Reader::new(&env, node.port).all(CRASH, end).await;
+            assert_eq!(error, expected);
+            let is_served = |record: &&Value| {
+                batches.iter().any(|it| it.header.count > 0 && record["batch"] == it.header.base_offset.0)
+            };
+            let served: Vec<_> = undamaged.iter().filter(is_served).cloned().collect();
+            assert_eq!(served.last() == undamaged.last(), expected == ErrorCode::None);
+        });
+        node.program.ask_to_end(false);
+        node.program.end().1
+    };
+
+    let errors = read_and_stop(start_damaged(root.path(), "hole"), ErrorCode::CorruptMessage);
+    let (_, advice) = errors.split_once("create the empty file ").expect("the message has a way out");
+    let (marker, _) = advice.split_once(',').expect("a path");
+    std::fs::write(root.path().join(marker), "").expect("a sound disk");
+
+    let errors = read_and_stop(start(root.path(), 1).remove(0), ErrorCode::None);
+    assert!(errors.contains("gave up the unreadable offsets"), "{errors}");
+}
+
+/// Kafka sets a log without `partition.metadata` aside, and does not start with such a checkpoint.
 #[test]
 fn damage_is_reported_and_the_records_are_served() {
     let undamaged = kafka::undamaged().records(CRASH);
     let end = undamaged.last().expect("records")["offset"].as_i64().expect("an offset") + 1;
     for (case, reported) in [
-        ("hole", "are missing before segment"),
         ("clean-no-partition-metadata", "partition.metadata from the cluster metadata"),
         ("bad-hw-checkpoint", "replication-offset-checkpoint: "),
     ] {
@@ -355,11 +384,7 @@ fn damage_is_reported_and_the_records_are_served() {
         ask(root.path(), async |env| {
             let (batches, error) = Reader::new(&env, node.port).all(CRASH, end).await;
             assert_eq!(error, ErrorCode::None, "{case}");
-            let there =
-                |record: &serde_json::Value| batches.iter().any(|it| record["batch"] == it.header.base_offset.0);
-            let left: Vec<_> = undamaged.iter().filter(|record| there(record)).cloned().collect();
-            assert_records(&batches, &left, case);
-            assert!(if case == "hole" { left.len() > 100 } else { left == undamaged }, "{case}: {}", left.len());
+            assert_records(&batches, &undamaged, case);
         });
         node.program.ask_to_end(true);
         let (_, errors) = node.program.end();

@@ -334,7 +334,6 @@ fn a_corrupt_header_that_is_believed_is_found() {
     for (plant, scenario) in [
         ("future_epoch_kept", "regressions/corrupt-epochs-of-follower"),
         ("impossible_offsets_are_gap", "regressions/corrupt-offsets-of-leader"),
-        ("damaged_length_is_torn_end", "regressions/corrupt-length-in-closed-segment"),
         ("damaged_batch_opens_transaction", "regressions/corrupt-producer-ids"),
     ] {
         // The seed chooses the bits, and not every bit has the effect.

@@ -47,6 +47,8 @@ struct OsFile {
     lane: Arc<Lane>,
     /// The number of times the file was cut. Locked during a cut, and while a part is sent.
     cuts: RwLock<u64>,
+    /// Whether reads bypass the page cache. They then always wait for the device.
+    is_direct: bool,
 }
 
 /// The handle in [`FilePart::file`].
@@ -258,6 +260,7 @@ impl Job {
             Self::File(_, FileJob::Sync) | Self::Names(_, DiskOp::SyncDir { .. } | DiskOp::RemoveDir { .. }) => {
                 Err(self)
             }
+            Self::File(ref file, FileJob::ReadAt(..)) if file.is_direct => Err(self),
             Self::File(ref file, FileJob::ReadAt(at, len)) => match read_cached(&file.file, at, len) {
                 Ok(Some(bytes)) => Ok(Ok(DiskOutput::Read(bytes))),
                 Ok(None) => Err(self),
@@ -276,6 +279,7 @@ impl Job {
             Self::File(file, job) => match job {
                 FileJob::Append(data) => write(&file.file, None, data),
                 FileJob::WriteAt(at, data) => write(&file.file, Some(at), data),
+                FileJob::ReadAt(at, len) if file.is_direct => read_direct(&file.file, at, len).map(DiskOutput::Read),
                 FileJob::ReadAt(at, len) => read(&file.file, at, len).map(DiskOutput::Read),
                 FileJob::Sync => file.file.sync_data().map(|()| DiskOutput::Done),
                 FileJob::SetLen(len) => file.cut(len).map(|()| DiskOutput::Done),
@@ -396,6 +400,31 @@ fn read(file: &File, at: u64, len: u64) -> io::Result<Chunks> {
     Ok(all)
 }
 
+/// Reads past the page cache, which requires an aligned position, length and buffer.
+fn read_direct(file: &File, at: u64, len: u64) -> io::Result<Chunks> {
+    const ALIGNMENT: usize = 4096;
+
+    let skipped = (at % ALIGNMENT as u64) as usize;
+    let wanted = skipped + available(file, at, len)?;
+    let mut buffer = vec![0; wanted.next_multiple_of(ALIGNMENT) + ALIGNMENT];
+    let start = buffer.as_ptr().align_offset(ALIGNMENT);
+
+    let aligned = &mut buffer[start..start + wanted.next_multiple_of(ALIGNMENT)];
+    let read = rustix::io::retry_on_intr(|| rustix::io::pread(file, &mut *aligned, at - skipped as u64))?;
+    Ok(bytes::Bytes::from(buffer).slice(start + skipped..start + read.clamp(skipped, wanted)).into())
+}
+
+/// Makes reads of a file bypass the page cache. Returns `false` if its file system cannot do that.
+#[cfg(target_os = "linux")]
+fn bypass_page_cache(file: &File) -> bool {
+    rustix::fs::fcntl_setfl(file, rustix::fs::OFlags::DIRECT).is_ok()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn bypass_page_cache(_: &File) -> bool {
+    false
+}
+
 /// Like [`names`], but waits up to a minute for a descriptor: what has taken the last one is usually gone soon.
 #[expect(clippy::disallowed_methods, reason = "runs on a thread that may block")]
 fn names_patiently(root: &Path, op: &DiskOp) -> DiskResult {
@@ -472,9 +501,9 @@ fn quota_as_full(error: io::Error) -> io::Error {
 
 fn open(root: &Path, path: &str, mode: OpenMode) -> DiskResult {
     let mut options = std::fs::OpenOptions::new();
-    options.read(true).write(mode != OpenMode::ReadOnly);
+    options.read(true).write(mode.is_writable());
     match mode {
-        OpenMode::Existing | OpenMode::ReadOnly => &mut options,
+        OpenMode::Existing | OpenMode::ReadOnly | OpenMode::Uncached => &mut options,
         OpenMode::Create => options.create(true),
         OpenMode::CreateNew => options.create_new(true),
         OpenMode::Truncate => options.create(true).truncate(true),
@@ -488,9 +517,10 @@ fn open(root: &Path, path: &str, mode: OpenMode) -> DiskResult {
     if file.metadata()?.is_dir() {
         return Err(ErrorKind::IsADirectory.into());
     }
+    let is_direct = mode == OpenMode::Uncached && bypass_page_cache(&file);
     Ok(DiskOutput::Opened(OpenFile {
         path: path.into(),
-        raw: Arc::new(OsFile { file, lane: Arc::default(), cuts: RwLock::default() }),
+        raw: Arc::new(OsFile { file, lane: Arc::default(), cuts: RwLock::default(), is_direct }),
     }))
 }
 

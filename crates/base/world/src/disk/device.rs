@@ -154,7 +154,9 @@ impl Device {
                 }
                 id
             }
-            (None, OpenMode::Existing | OpenMode::ReadOnly) => return Err(io::ErrorKind::NotFound.into()),
+            (None, OpenMode::Existing | OpenMode::ReadOnly | OpenMode::Uncached) => {
+                return Err(io::ErrorKind::NotFound.into());
+            }
             (None, OpenMode::Create | OpenMode::CreateNew | OpenMode::Truncate) => {
                 self.names.check_parent(path)?;
                 self.check_names()?;

@@ -90,7 +90,7 @@ impl Operation<'_> {
             device: Arc::clone(self.device_name),
             handles: self.device.handles,
             file: id,
-            writable: mode != OpenMode::ReadOnly,
+            writable: mode.is_writable(),
             cuts: AtomicU64::new(0),
         };
         Ok(DiskOutput::Opened(OpenFile { path: path.into(), raw: Arc::new(raw) }))

@@ -66,11 +66,6 @@ impl Handle {
         *lock(&self.status)
     }
 
-    /// Tells the quorum that this node has logs of partitions, even if its metadata log is empty.
-    pub(crate) fn note_cluster_exists(&self) {
-        lock(&self.origin).cluster_exists = true;
-    }
-
     /// The level of the feature `kraft.version`. From 1 on, the metadata log names the voters.
     pub fn kraft_version(&self) -> i16 {
         self.identity.voters.kraft_version()

@@ -29,6 +29,7 @@ mod message;
 mod open;
 mod origin;
 mod peers;
+mod reach;
 mod records;
 mod released;
 mod snapshots;

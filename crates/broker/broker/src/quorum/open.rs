@@ -19,7 +19,8 @@ use super::host::{HostCallback, ImageCallback};
 use super::message::Message;
 use super::origin::Origin;
 use super::peers::Peers;
-use super::survey::{Unknown, check_snapshot, survey};
+use super::reach::{REACH_FILE, Reach};
+use super::survey::{Unknown, check_snapshot, read_first_crc, survey};
 use super::voters::{Electorate, History, Voters, initial};
 use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
@@ -52,7 +53,8 @@ pub enum OpenError {
         "the metadata log is corrupt at position {position} of {path}: {why}. If the other controllers have the metadata, \
          move the file's directory away: this node then copies it from them. Otherwise restore that directory from a \
          broker or a backup; or accept the loss of all later changes, truncate the file to {position} bytes, and remove \
-         the later segments"
+         the later segments and {REACH_FILE}. After losing changes, only copy the topics to a new cluster: this one would \
+         reuse producer ids, and drop new records as duplicates"
     )]
     Corrupt { path: String, position: u64, why: String },
     /// The log contains something that this version does not support.
@@ -68,6 +70,13 @@ pub enum OpenError {
          file, and the cluster begins with the features of this version and without users"
     )]
     Format { path: String, why: String },
+    /// The node would form a new cluster, and set aside the partitions of the old one.
+    #[error(
+        "the metadata log in {dir} is empty, but this node has partitions of an existing cluster. As its only voter, it \
+         would start a new cluster without them. Mount or restore that directory; or, if other controllers have the \
+         metadata, configure them as the voters and move the directory away; or, to start anew, move the partitions away"
+    )]
+    Forgotten { dir: String },
     /// The log names this node as the only voter, but with another directory.
     #[error(
         "the metadata in {dir} names the directory {voter} as the quorum's only voter, and this one is {own} by its \
@@ -93,6 +102,7 @@ pub struct Opened {
     restored: Restored,
     log: Log,
     file: QuorumStateFile,
+    reach: Option<Reach>,
     snapshot_store: SnapshotStore,
     /// The content of the newest snapshot.
     state: Option<State>,
@@ -111,12 +121,13 @@ impl std::fmt::Debug for Opened {
 }
 
 /// Opens the metadata log in `log_dir`, or creates it, and reads `quorum-state`. `properties` names the cluster and the
-/// directory.
+/// directory. `has_partitions` tells whether the node has found logs of topics.
 pub async fn open(
     env: &Env,
     config: &Config,
     log_dir: &LogDir,
     properties: &MetaProperties,
+    has_partitions: bool,
 ) -> Result<Opened, OpenError> {
     let (post, mut inbox) = inbox(usize::MAX);
     let partition = TopicPartition::new(METADATA_TOPIC, 0);
@@ -148,9 +159,18 @@ pub async fn open(
     let mut opening = Opening::new(OpenHow { epoch_max, ..OpenHow::UNKNOWN }, Vec::new());
     opening.is_never_compacted = true;
     opening.refuses_corruption = config.is_controller;
+    let files = SnapshotFiles::new(log_dir.disk().clone(), &dir);
+    let (snapshots, newest) = snapshots::open(&files).await.map_err(storage::OpenError::from)?;
+    let reach = if config.is_controller { Some(Reach::read(log_dir.disk().clone(), &dir).await) } else { None };
+    // A crash may interrupt the replacement of the log by a leader's snapshot.
+    let snapshot_end = newest.as_ref().map_or(Offset::ZERO, |whole| whole.state.snapshot.id.end);
+    opening.required_end = reach.as_ref().map(Reach::end).filter(|end| *end > snapshot_end).unwrap_or(Offset::ZERO);
     let opened = Log::open_partition(log_dir.disk().clone(), &dir, log_config, &opening, completions).await;
     let (mut log, recovery) = opened.map_err(|error| match error {
-        storage::OpenError::Corrupt { path, position, why } => OpenError::Corrupt { path, position, why },
+        storage::OpenError::Corrupt { path, position, why } => {
+            instrument::guards::acted("corrupt-metadata", &format_args!("node {}", config.node_id.0));
+            OpenError::Corrupt { path, position, why }
+        }
         error => error.into(),
     })?;
     // The descriptors are its own, so that it never waits for the logs of partitions.
@@ -162,8 +182,6 @@ pub async fn open(
     let start = log.log_start_offset();
     let end = log.log_end_offset();
     env.observe(Observation::QuorumOpened { start, end });
-    let files = SnapshotFiles::new(log_dir.disk().clone(), &dir);
-    let (snapshots, newest) = snapshots::open(&files).await.map_err(storage::OpenError::from)?;
     let epochs = log.epochs().clone();
     let restored_log = RestoredLog { start: Some(start), end: Some(end), flushed: None, epochs, snapshots };
     if restored_log.lacks_snapshot() {
@@ -177,6 +195,10 @@ pub async fn open(
         && newest.is_none()
         && let Some(first) = initial(config, directory)
     {
+        // Refused before it is stored, so that removing the property is enough.
+        if has_partitions && first.voters.len() == 1 {
+            return Err(OpenError::Forgotten { dir });
+        }
         snapshots::write_founders(&files, first.clone(), env.now().wall).await.map_err(storage::OpenError::from)?;
         voters.note(Offset::NONE, first);
     }
@@ -193,7 +215,11 @@ pub async fn open(
         from = from.max(last.plus(1));
         state = Some(whole.state);
     }
-    let mut origin = Origin::default();
+    let mut origin = Origin { cluster_exists: has_partitions, ..Origin::default() };
+    if start == Offset::ZERO && from > start && end > start {
+        origin.first_batch = read_first_crc(&mut log, &mut inbox).await;
+        origin.is_committed = true;
+    }
     has_level |= survey(&mut log, &mut inbox, from, &mut voters, &mut origin).await.map_err(unknown)?;
     let formatted = if has_level || !config.is_controller { None } else { formatted(log_dir).await? };
     let own = VoterKey { id: config.node_id, directory };
@@ -204,6 +230,14 @@ pub async fn open(
         && config.bootstrap_servers.len() <= 1
     {
         return Err(OpenError::OtherVoter { dir, voter: only.directory, own: own.directory });
+    }
+    if has_partitions
+        && config.is_controller
+        && end == Offset::ZERO
+        && state.is_none()
+        && voters.latest().keys().iter().map(|key| key.id).eq([own.id])
+    {
+        return Err(OpenError::Forgotten { dir });
     }
     let restored = Restored { election, log: restored_log };
     let snapshot_store = SnapshotStore {
@@ -235,6 +269,7 @@ pub async fn open(
         restored,
         log,
         file,
+        reach,
         snapshot_store,
         state,
         formatted,
@@ -308,6 +343,7 @@ impl Opened {
             machine,
             log: self.log,
             file: self.file,
+            reach: self.reach,
             history: self.voters,
             voters: self.identity.voters.clone(),
             peers,

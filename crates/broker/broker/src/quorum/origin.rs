@@ -2,11 +2,12 @@
 //!
 //! A node formats an empty directory, so a disk that is not mounted looks like a first start. There are two guards:
 //!
-//! - A voter with an empty log takes no part in elections once it has evidence that the cluster exists. It could
-//!   otherwise elect a log that lacks committed records.
+//! - A voter with an empty log takes no part in elections once it has evidence that the cluster exists, until it
+//!   has copied what was committed. It could otherwise elect a log that lacks committed records. An only voter
+//!   refuses to start.
 //! - A majority of such voters may have started a new log before they had any evidence. Epochs and offsets cannot tell
 //!   two logs apart, so requests name the checksum of the sender's first batch, and a node with another one refuses
-//!   them. A node that starts from a snapshot does not read that batch, but it never truncates below the snapshot.
+//!   them. A node that has deleted that batch has a snapshot, below which it never truncates.
 
 use protocol::codec::RawTaggedField;
 use protocol::{ErrorCode, LeaderEpoch, Offset};

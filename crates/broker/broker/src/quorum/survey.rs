@@ -125,6 +125,15 @@ pub async fn survey(
     Ok(has_level)
 }
 
+/// The checksum of the batch at offset 0, which a snapshot covers; `None` if the batch cannot be read.
+pub async fn read_first_crc(log: &mut Log, inbox: &mut Inbox<Message>) -> Option<u32> {
+    let data = match log.read(Offset::ZERO, log.log_end_offset(), 0, true).ok()? {
+        Reading::Ready(data) => data,
+        Reading::Pending(_) => pending(log, inbox).await.ok()?,
+    };
+    Some(Batches::new(data.records).next()?.ok()?.header.crc)
+}
+
 fn check_kraft_version(batch: &Batch) -> Result<(), Unknown> {
     for record in batch.records().into_iter().flatten().map_while(Result::ok) {
         if let Ok(Some(ControlRecord::KraftVersion(it))) = ControlRecord::decode(&record)

@@ -99,6 +99,7 @@ impl Shard {
                 min_isr: view.min_isr,
                 size: hosted.log.size(),
                 segments: hosted.log.segment_bases().count(),
+                corrupt_segments: hosted.log.corrupt_segments(),
                 traffic: hosted.traffic,
             });
         }

@@ -3,6 +3,7 @@
 use coordinator::share_state;
 use protocol::{Offset, TopicIdPartition};
 use runtime::Post;
+use storage::Scrubbed;
 use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
@@ -42,6 +43,8 @@ pub enum Mail {
     DirectoryFailed(usize),
     Directory(DirectoryRequest),
     Repair(LogId, RepairRequest),
+    /// A step of the scrubber has ended.
+    Scrubbed(LogId, Scrubbed),
 }
 
 /// Sends to one shard.

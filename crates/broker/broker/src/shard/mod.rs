@@ -23,7 +23,7 @@
 //! | `copying/` | what is copied from other brokers |
 //! | `partition/` | one partition: its machine, its log, and the requests that wait for them |
 //! | `cleaning/` | the compaction of logs |
-//! | `repair/` | corrupt logs, until they are whole again |
+//! | `repair/` | the search for corruption, and corrupt logs until they are whole again |
 //! | `coordinator/` | the groups and transactional ids whose records are in a partition that this broker leads |
 //! | `opening`, `checkpoint` | tasks that wait for the disk |
 //! | `state`, `context` | the fields that these files work with |

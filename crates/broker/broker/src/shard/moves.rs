@@ -143,7 +143,7 @@ impl Shard {
         }
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {
             hosted.is_switching = false;
-            hosted.store_start(&mut self.ctx);
+            hosted.store_start();
             hosted.settle(&mut self.ctx);
             let ends = vec![hosted.ends(true)];
             self.checkpoints[hosted.place.directory].post(Report::Ends { ends, shard: self.ctx.post.clone() });

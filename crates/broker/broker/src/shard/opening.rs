@@ -68,6 +68,10 @@ impl Opening {
         };
         let mut known = self.again.clone().unwrap_or_else(|| self.known_from_last_process(storage, &dir));
         known.redundancy = self.redundancy;
+        if self.found {
+            let checkpoint = storage.startup.cleaned.as_ref();
+            known.cleaned = checkpoint.and_then(|checkpoint| checkpoint.offsets.get(&self.name)).copied();
+        }
         let how = known.how;
         let partition = self.partition;
         let opening = self.opening;
@@ -76,6 +80,12 @@ impl Opening {
         let (mut log, recovery) = Log::open_partition(disk, &dir, self.config.clone(), &known, completions).await?;
         for warning in recovery.warnings() {
             tracing::warn!(partition = %self.name, "{warning}");
+        }
+        if let Some(offset) = recovery.kept_from {
+            instrument::guards::armed("kept-records", &self.name.topic, self.name.partition, offset.0);
+        }
+        if recovery.is_start_restored {
+            instrument::guards::acted("kept-records", &self.name);
         }
         inject!(producers_expire_at_start, log.expire_producers(env.now().wall, Duration::from_secs(3)));
         inject!(producers_lost_with_cut if recovery.cut.is_some(), {

@@ -28,7 +28,7 @@ use super::directories::{Directories, FatalCallback, Place};
 use super::mail::ShardPost;
 use super::mover::Cancel;
 use super::partition::state::HostedPartition;
-use super::repair::state::Reopening;
+use super::repair::state::{Reopening, ScrubState};
 use super::requests::RequestId;
 use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, Reads, ReplyTo};
 use super::requests::offsets::{ListOffset, OffsetReply};
@@ -110,6 +110,7 @@ pub struct Shard {
     pub next_recovery_points: Monotonic,
     pub next_expiry: Monotonic,
     pub next_retention: Monotonic,
+    pub scrub: ScrubState,
     pub cleaner: Arc<Cleaner>,
     /// Whether the cleaner has asked for the logs.
     pub has_surveyed: bool,
@@ -256,6 +257,7 @@ impl Shard {
             next_high_watermarks: Monotonic::NEVER,
             next_recovery_points: Monotonic::NEVER,
             next_expiry: Monotonic::NEVER,
+            scrub: ScrubState { next_at: Monotonic::NEVER, position: None },
             next_retention: Monotonic::NEVER,
             cleaner: start.cleaner,
             has_surveyed: false,

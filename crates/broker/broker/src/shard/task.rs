@@ -28,6 +28,7 @@ impl Shard {
         self.next_recovery_points = self.ctx.now.mono + self.first_recovery_points();
         self.next_expiry = self.ctx.now.mono + self.expiry_interval();
         self.next_retention = self.ctx.now.mono + self.first_retention();
+        self.schedule_scrub_pass();
         let mut alarm = Alarm::new(&self.ctx.env);
         let mut turn = Turn::begin(&self.ctx.env);
         let has_pools = self.ctx.env.thread_pools().is_some();
@@ -86,6 +87,7 @@ impl Shard {
             .min(self.next_recovery_points)
             .min(self.next_expiry)
             .min(self.next_retention)
+            .min(self.scrub.next_at)
             .min(self.admission.retry_at)
             .min(self.stopping.as_ref().map_or(Monotonic::NEVER, |stopping| stopping.patience_ends))
     }
@@ -105,6 +107,7 @@ impl Shard {
             Mail::DirectoryFailed(directory) => self.directory_failed(directory),
             Mail::Directory(request) => self.directory_request(request),
             Mail::Repair(log, request) => self.repair_request(log, request),
+            Mail::Scrubbed(log, scrubbed) => self.finish_scrub_step(log, &scrubbed),
             Mail::CleanerCheckpointStored(logs) => {
                 for log in logs {
                     self.lowered_stored(log);
@@ -232,6 +235,7 @@ impl Shard {
         }
         self.expire_producers();
         self.retain();
+        self.scrub_if_due();
         if self.admission.retry_at <= now.mono {
             DISK_AGAIN.ran_out(super::opening::RETRY);
             self.open_postponed();
@@ -257,7 +261,7 @@ impl Shard {
         let mut lowered = Vec::new();
         while !self.ctx.touched.is_empty() {
             let mut again = Vec::new();
-            self.tend_repairs();
+            self.advance_repairs();
             self.follow_touched();
             let touched = self.ctx.touched.len();
             for index in 0..touched {
@@ -284,7 +288,7 @@ impl Shard {
                     hosted.retry_at.get_or_insert(self.ctx.now.mono + super::opening::RETRY);
                 }
                 let coordinator = hosted.coordinator_deadline();
-                let repair = hosted.repair.as_ref().and_then(|repair| repair.deadline());
+                let repair = hosted.repair.as_ref().and_then(|repair| repair.machine.deadline());
                 let timer = [hosted.machine.deadline(), hosted.flush_at, hosted.retry_at, coordinator, repair]
                     .into_iter()
                     .flatten()

@@ -141,7 +141,9 @@ impl HostedPartition {
             cleaned: self.cleaning.cleaned,
             checksums: recovery_points.then(|| self.log.index_checksums()),
             recovery_point: recovery_points.then(|| {
-                let start = self.log.log_start_offset();
+                // Recovery takes a start for corrupt that the leader epoch checkpoint does not have yet.
+                let start =
+                    if self.log.has_stored_log_start() { self.log.log_start_offset() } else { self.start.stored };
                 let implied = start <= self.log.first_segment_on_disk();
                 (self.log.recovery_point_to_checkpoint(), if implied { Offset::NONE } else { start })
             }),

@@ -72,6 +72,8 @@ pub struct PartitionVitals {
     pub size: u64,
     /// The number of segments.
     pub segments: usize,
+    /// The number of segments that are known to be corrupt or incomplete.
+    pub corrupt_segments: usize,
     pub traffic: Traffic,
 }
 

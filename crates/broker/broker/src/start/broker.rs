@@ -94,12 +94,10 @@ impl Broker {
             directories::open(&env, &config, &mut reserves).await?;
         reserves.adopt(&config, &for_replicas).await;
         let properties = identity.properties();
-        let mut opened = quorum::open(&env, &config, &dir, &properties).await?;
+        let has_partitions = for_replicas.iter().any(Directory::had_logs);
+        let mut opened = quorum::open(&env, &config, &dir, &properties, has_partitions).await?;
         reserves.restore().await;
         let quorum = opened.handle();
-        if for_replicas.iter().any(Directory::had_logs) {
-            quorum.note_cluster_exists();
-        }
         // A broker applies no image that is older than its own registration.
         let cell = if config.is_broker { ImageCell::held_back() } else { ImageCell::new() };
         let client_quotas = ClientQuotas::new(&env, &config, cell.clone());

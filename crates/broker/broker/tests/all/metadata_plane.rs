@@ -79,7 +79,7 @@ async fn start(env: Env, id: i32) -> Node {
     let cluster_id = config.cluster_id.clone().expect("it is given");
     let properties =
         MetaProperties { cluster_id: cluster_id.to_string(), node_id: config.node_id, directory_id: Some(directory) };
-    let opened = quorum::open(&env, &config, &dir, &properties).await.expect("a readable log");
+    let opened = quorum::open(&env, &config, &dir, &properties, false).await.expect("a readable log");
     let quorum = opened.handle();
     let image = ImageCell::held_back();
     let (controller, host) = controller::start(&env, &config, cluster_id.clone(), None);

@@ -240,7 +240,7 @@ async fn start(env: &Env) -> (Server, Connection) {
     };
     // No node responds to this quorum and this link. The shard leads the partitions that the image gives it
     // nevertheless.
-    let quorum = quorum::open(env, &config, &dir, &properties).await.unwrap().handle();
+    let quorum = quorum::open(env, &config, &dir, &properties, false).await.unwrap().handle();
     let image = ImageCell::new();
     let lifecycle = controller_link::start(
         controller_link::Start {

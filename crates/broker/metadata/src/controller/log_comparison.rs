@@ -219,7 +219,10 @@ fn continues(log: &LogReport, shorter: &LogReport) -> bool {
 
 /// Whether `log` has a committed record of a later epoch than all records of `older`. It then has all committed records
 /// of `older`, even if the logs differ, as they may after `older` was restored from a copy.
+///
+/// No CRC covers an epoch. One that begins among the committed records of `older` is corrupt, or from a lost history.
 fn supersedes(log: &LogReport, older: &LogReport) -> bool {
-    let mut later_epochs = log.epochs.iter().filter(|(epoch, _)| *epoch > last_epoch(older));
-    !older.epochs.is_empty() && later_epochs.any(|(_, start)| *start < log.high_watermark)
+    let first_later = log.epochs.iter().find(|(epoch, _)| *epoch > last_epoch(older));
+    let is_committed = |start: &Offset| (older.high_watermark..log.high_watermark).contains(start);
+    !older.epochs.is_empty() && first_later.is_some_and(|(_, start)| is_committed(start))
 }

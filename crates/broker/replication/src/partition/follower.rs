@@ -91,9 +91,21 @@ impl Follower {
             if truncates_to_high_watermark && replica.high_watermark < replica.log_end_offset {
                 replica.truncate(replica.high_watermark, out);
             }
-            return;
+            return self.drop_unconfirmed(replica, out);
         }
         self.take_leader_facts(replica, out);
+    }
+
+    /// Truncates the batches that recovery doubts, once there is a leader that has them.
+    fn drop_unconfirmed(&self, replica: &mut Replica, out: &mut Effects) {
+        if replica.leader.is_none() {
+            return;
+        }
+        let Some(from) = replica.unconfirmed_from.take() else { return };
+        if replica.is_idle() && (replica.log_start_offset..replica.log_end_offset).contains(&from) {
+            instrument::sometimes!("unconfirmed_gap_cut");
+            replica.truncate(from, out);
+        }
     }
 
     pub(super) fn fetched(&mut self, replica: &mut Replica, fetched: Fetched, out: &mut Effects) {
@@ -192,7 +204,7 @@ impl Follower {
         let is_all_deleted = end > Offset::ZERO && replica.log_start_offset == end && replica.epochs.is_empty();
         // An unclean election removes all other replicas from the ISR and the ELR. So their members have deleted only
         // the leader's records, and they must keep their log end offset, because they may be elected.
-        let is_electable = || replica.is_in_elr || replica.isr.contains(&replica.id);
+        let is_electable = || replica.elr.contains(&replica.id) || replica.isr.contains(&replica.id);
         is_all_deleted && !self.reconciled && !replica.leader.is_none() && !is_electable()
     }
 

@@ -58,6 +58,8 @@ pub(super) struct FollowerState {
     pub(super) caught_up: Option<Monotonic>,
     /// The time of its last fetch, and the leader's end at this time.
     last_fetch: Option<(Monotonic, Offset)>,
+    /// The last offset at which its fetch has met a corrupt batch in this epoch.
+    pub(super) blocked_at: Option<Offset>,
 }
 
 #[derive(Clone, Debug)]
@@ -73,9 +75,11 @@ impl Leader {
     /// Begins to lead in a new epoch. `before` is the leadership of the same node in an older epoch.
     pub(super) fn new(replica: &mut Replica, now: Now, before: Option<Self>, out: &mut Effects) -> Self {
         let mut followers = before.map(|leader| leader.followers).unwrap_or_default();
+        replica.unconfirmed_from = None;
         follow_assignment(replica, &mut followers);
         for (id, follower) in &mut followers {
             follower.caught_up = replica.isr.contains(id).then_some(now.mono);
+            follower.blocked_at = None;
         }
         let mut leader = Self {
             start: EpochStart::AwaitLog,
@@ -369,12 +373,33 @@ impl Leader {
         let follower_end = self.followers[&id].log_end_offset;
         let mut epoch_start = self.epoch_start();
         inject!(isr_join_at_hw, epoch_start = Offset::ZERO);
+        if self.is_blocked_by_uncommitted_batch(replica, id) {
+            epoch_start = Offset::ZERO;
+        }
         if follower_end.is_none_or(|end| end < replica.high_watermark || end < epoch_start) {
             return;
         }
         instrument::sometimes!("isr_expansion_asked");
         let isr = replica.isr.iter().copied().chain([id]).collect();
         self.request_isr(replica, Some(id), isr, out);
+    }
+
+    /// Whether a follower has stopped at a corrupt batch that was never committed, provided that the batch is above the
+    /// high watermark. The follower then has all committed records, but could never reach the start of the epoch. Once
+    /// it is in the ISR, the controller elects it in place of this corrupt leader.
+    fn is_blocked_by_uncommitted_batch(&self, replica: &Replica, id: NodeId) -> bool {
+        inject!(uncommitted_corruption_blocks, return false);
+        let is_blocked =
+            |follower: &FollowerState| follower.blocked_at.is_some_and(|at| follower.log_end_offset == Some(at));
+        if replica.isr.len() > 1 || !is_blocked(&self.followers[&id]) {
+            return false;
+        }
+
+        // Nothing is committed without an eligible leader replica. Otherwise no replica may have the batch.
+        let end = self.followers[&id].log_end_offset;
+        let has_nobody_passed = self.followers.values().all(|other| is_blocked(other) && other.log_end_offset <= end);
+        replica.elr.contains(&id)
+            || has_nobody_passed && replica.high_watermark_after_crash != Some(replica.high_watermark)
     }
 
     fn maybe_shrink(&mut self, replica: &mut Replica, now: Now, out: &mut Effects) {

@@ -10,8 +10,6 @@
 //!
 //! There are *two ends* of a log: `next_offset` moves when an append is assigned, and `log_end_offset` when it has
 //! completed. Only the latter is visible to others. A log is *idle* if both are equal and no truncation is under way.
-//!
-//! Deliberately absent: eligible leader replicas (KIP-966).
 
 mod effect;
 mod event;
@@ -74,6 +72,8 @@ impl Partition {
                 next_offset: log.log_end_offset,
                 truncating: false,
                 high_watermark: log.high_watermark.clamp(log.log_start_offset, log.log_end_offset),
+                high_watermark_after_crash: None,
+                unconfirmed_from: None,
                 undecided: Undecided::new(log.open),
                 last_stable_offset: Offset::ZERO,
                 dropped_below: Offset::ZERO,
@@ -83,7 +83,7 @@ impl Partition {
                 partition_epoch: PartitionEpoch::NONE,
                 replicas: Vec::new(),
                 isr: Arc::new([]),
-                is_in_elr: false,
+                elr: Vec::new(),
                 appends: VecDeque::new(),
                 repeats: Vec::new(),
                 watches: Watches::default(),
@@ -184,7 +184,31 @@ impl Partition {
 
     /// Notes the eligible leader replicas (KIP-966). The [`Event::Metadata`] of the same state must follow.
     pub fn note_elr(&mut self, elr: &[NodeId]) {
-        self.replica.is_in_elr = elr.contains(&self.replica.id);
+        elr.clone_into(&mut self.replica.elr);
+    }
+
+    /// Notes that the log was opened after a crash, so that its high watermark may be seconds old.
+    pub const fn note_crash(&mut self) {
+        self.replica.high_watermark_after_crash = Some(self.replica.high_watermark);
+    }
+
+    /// Notes that recovery doubts the batches from `offset` on. A follower fetches them again before it joins the ISR.
+    pub const fn note_unconfirmed(&mut self, offset: Offset) {
+        self.replica.unconfirmed_from = Some(offset);
+    }
+
+    /// The log end offset, without the batches that recovery doubts.
+    pub fn confirmed_end(&self) -> Offset {
+        self.replica.unconfirmed_from.unwrap_or(self.replica.log_end_offset)
+    }
+
+    /// Notes that this leader cannot serve a follower's fetch from `offset`, because the batch there is corrupt.
+    pub fn note_unreadable(&mut self, follower: NodeId, offset: Offset) {
+        if let RoleState::Leader(leader) = &mut self.role
+            && let Some(follower) = leader.followers.get_mut(&follower)
+        {
+            follower.blocked_at = Some(offset);
+        }
     }
 
     /// When [`Event::Tick`] is due.

@@ -30,6 +30,10 @@ pub(super) struct Replica {
     /// The first offset that is not known to be committed. At a leader it never falls within an epoch. A follower
     /// applies its leader's, within its own log, and it may fall.
     pub(super) high_watermark: Offset,
+    /// The high watermark from the checkpoint, if the log was opened after a crash. More may have been committed.
+    pub(super) high_watermark_after_crash: Option<Offset>,
+    /// The offset from which the log must be fetched again, unless this replica becomes the leader first.
+    pub(super) unconfirmed_from: Option<Offset>,
     /// The transactions in the completed log that are not decided, or whose marker is not known to be committed.
     pub(super) undecided: Undecided,
     /// Invariant: equals [`Replica::find_last_stable`] between two steps.
@@ -45,8 +49,8 @@ pub(super) struct Replica {
     pub(super) partition_epoch: PartitionEpoch,
     pub(super) replicas: Vec<NodeId>,
     pub(super) isr: Arc<[NodeId]>,
-    /// Whether this replica is one of the eligible leader replicas (KIP-966).
-    pub(super) is_in_elr: bool,
+    /// The eligible leader replicas (KIP-966).
+    pub(super) elr: Vec<NodeId>,
 
     /// Appends that have not completed, in order.
     pub(super) appends: VecDeque<PendingAppend>,

@@ -12,7 +12,7 @@ use ::log::BadBatch;
 use instrument::inject;
 use protocol::{Chunks, Offset};
 
-use super::{Loader, LoadingSegment, SegmentFiles, disk_error, disk_error_at};
+use super::{Loader, LoadingSegment, disk_error, disk_error_at};
 use crate::corruption::{MarkerFile, Redundancy};
 use crate::error::{DiskError, OpenError};
 use crate::names::{FileKind, FileName};
@@ -21,48 +21,11 @@ use crate::segment::Segment;
 use crate::verify::{CorruptRange, Flaw, Verified, Verifier};
 
 impl Loader<'_> {
-    /// Lowers the log start offset to the first entry of the leader epoch checkpoint. After a clean shutdown the two
-    /// are equal, unless the first segments were lost or the log start checkpoint is corrupt.
-    ///
-    /// A log start offset that is too high is dangerous: as leader, this replica would make the others delete their
-    /// records. One that is too low is harmless, because a follower adopts the higher offset of its leader.
-    pub(super) async fn restore_log_start(&mut self, files: &mut Vec<SegmentFiles>) -> Result<(), OpenError> {
-        let earliest = self.stored_epochs.as_ref().and_then(|epochs| epochs.earliest());
-        let (Some(earliest), Some(first)) = (earliest, files.first()) else { return Ok(()) };
-        let claimed_start = self.how.log_start.max(first.base);
-        let can_restore = match self.corruption.redundancy {
-            Redundancy::Unmanaged => false,
-            // Lost segments cannot be fetched from anywhere, but the segments that still exist must not be deleted.
-            Redundancy::OnlyReplica => earliest.start >= first.base,
-            Redundancy::OtherReplicas => true,
-        };
-        if !self.how.clean || !can_restore || earliest.start >= claimed_start {
-            return Ok(());
-        }
-        // The log start checkpoint and the first segment agree, so the leader epoch checkpoint is the wrong one.
-        if self.how.log_start == first.base {
-            return Ok(());
-        }
-
-        tracing::warn!(log = %self.dir, from = %earliest.start, to = %claimed_start, "records are missing at the start of a log");
-        self.how.log_start = earliest.start;
-        if earliest.start < first.base {
-            self.create_first_segment(earliest.start).await?;
-            files.insert(
-                0,
-                SegmentFiles {
-                    base: earliest.start,
-                    has_offset_index: false,
-                    has_time_index: false,
-                    has_txn_index: false,
-                },
-            );
-        }
-        Ok(())
-    }
-
     /// Whether a corrupt batch in this segment may stay in the log, rather than being truncated.
     pub(super) fn may_keep_corruption(&self, loading: &LoadingSegment) -> bool {
+        inject!(only_replica_cuts_at_corruption if self.corruption.redundancy == Redundancy::OnlyReplica, {
+            return loading.is_closed_and_durable();
+        });
         loading.is_closed_and_durable() || self.corruption.redundancy != Redundancy::Unmanaged
     }
 
@@ -74,7 +37,7 @@ impl Loader<'_> {
         bad: BadBatch,
         unread: Chunks,
     ) -> Result<bool, OpenError> {
-        if !self.may_keep_corruption(loading) && !self.refuses_corruption {
+        if !self.may_keep_corruption(loading) && !self.opening.refuses_corruption {
             return Ok(false);
         }
         inject!(damaged_length_is_torn_end if matches!(bad, BadBatch::Torn { .. }), return Ok(false));
@@ -90,8 +53,9 @@ impl Loader<'_> {
         let Some(Verified::Corrupt(range)) = verified.map_err(disk_error_at("read", &path, position))? else {
             unreachable!("the batch was rejected")
         };
-        if self.refuses_corruption {
-            if range.may_be_torn_write() {
+        if self.opening.refuses_corruption {
+            inject!(corrupt_metadata_truncated, return Ok(false));
+            if range.may_be_torn_write() && loading.walk.end >= self.opening.required_end {
                 return Ok(false);
             }
             return Err(OpenError::Corrupt { path, position, why: range.flaw.to_string() });
@@ -99,6 +63,9 @@ impl Loader<'_> {
         let Some(end) = self.end_of_kept_range(loading, &range) else { return Ok(false) };
 
         instrument::sometimes!("log_opened_with_corruption");
+        if !loading.is_trusted {
+            self.recovery.kept_from.get_or_insert(loading.walk.end);
+        }
         self.mark_corrupt(loading.segment.base, position, range.flaw).await?;
         self.segments_with_aborts.insert(loading.segment.base);
         // The corrupt batches may hold the largest timestamp, which retention can only learn from the old time index.
@@ -127,7 +94,13 @@ impl Loader<'_> {
             return None;
         }
         // No valid batch follows, so the range is only kept if other evidence shows that the log reached further.
-        let known_end = self.how.recovery_point.max(self.how.high_watermark);
+        let mut known_end = self.how.known_end();
+        // Other replicas would bring the batch back. An only replica would assign its offsets again.
+        if self.corruption.redundancy == Redundancy::OnlyReplica
+            && let Some(span) = range.header.filter(|span| span.base == loading.walk.end)
+        {
+            known_end = known_end.max(span.end());
+        }
         let end = loading.next_base.or(self.clean_shutdown_end()).unwrap_or(known_end);
         (end > loading.walk.end && end.0 - loading.segment.base.0 <= i32::MAX.into()).then_some(end)
     }
@@ -157,7 +130,7 @@ impl Loader<'_> {
         self.write_marker_file(marker).await
     }
 
-    async fn write_marker_file(&mut self, marker: Option<MarkerFile>) -> Result<(), OpenError> {
+    pub(super) async fn write_marker_file(&mut self, marker: Option<MarkerFile>) -> Result<(), OpenError> {
         let Some(marker) = marker.filter(|marker| !self.marker_files.contains(marker)) else { return Ok(()) };
         match marker.write(self.disk, self.dir).await {
             Ok(()) => drop(self.marker_files.insert(marker)),
@@ -172,7 +145,7 @@ impl Loader<'_> {
     pub(super) fn marked_for_rebuild(&self) -> Option<Offset> {
         self.marker_files.iter().find_map(|marker| match marker {
             MarkerFile::Rebuild(base) => Some(*base),
-            MarkerFile::Corrupt(_) => None,
+            MarkerFile::Corrupt(_) | MarkerFile::GiveUp(_) | MarkerFile::Swap(_) => None,
         })
     }
 
@@ -184,10 +157,14 @@ impl Loader<'_> {
         };
         self.corruption.segments.retain(exists);
 
+        // No repair would clear the mark of an only replica's segment that an operator has restored from a backup.
+        let can_repair = self.corruption.redundancy == Redundancy::OtherReplicas;
         let mut obsolete = Vec::new();
-        for marker in std::mem::take(&mut self.marker_files) {
+        for marker in self.marker_files.iter().copied() {
             match marker {
-                MarkerFile::Corrupt(base) if exists(&base) => drop(self.corruption.segments.insert(base)),
+                MarkerFile::Corrupt(base) if exists(&base) && can_repair => drop(self.corruption.segments.insert(base)),
+                MarkerFile::Corrupt(base) if self.corruption.segments.contains(&base) => {}
+                MarkerFile::GiveUp(base) if exists(&base) => {}
                 MarkerFile::Rebuild(base) if self.corruption.rebuild_from == Some(base) => {}
                 _ => obsolete.push(marker),
             }

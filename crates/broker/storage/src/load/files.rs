@@ -19,8 +19,15 @@ impl Loader<'_> {
     /// Deletes `.deleted`, `.cleaned` and `.repaired` files, and indexes without a log file. A `.swap` file is complete
     /// and replaces the segments that it covers, unless a `.cleaned` file with the same or a lower base offset shows
     /// that it belongs to an unfinished compaction. All other files are left alone.
+    ///
+    /// `.repaired` files are swapped in instead of deleted if the opening or a marker file says that they are complete.
     pub(super) async fn clean_up_files(&mut self) -> Result<Vec<SegmentFiles>, OpenError> {
         let mut names = self.list_files().await?;
+        self.write_marker_file(self.opening.swaps_from.map(MarkerFile::Swap)).await?;
+        if let Some(marker) = self.marker_files.iter().copied().find(|it| matches!(it, MarkerFile::Swap(_))) {
+            self.commit_repaired_segments(marker, &mut names).await?;
+        }
+
         let log_bases = |names: &SortedSet<FileName>, suffix| -> Vec<Offset> {
             names
                 .iter()
@@ -84,6 +91,36 @@ impl Loader<'_> {
             has_txn_index: has(base, FileKind::TxnIndex),
         };
         Ok(bases.into_iter().map(files).collect())
+    }
+
+    /// Turns all `.repaired` files into `.swap` files. The `marker` file stays until that is done, so the segments are
+    /// replaced together even if this process is interrupted.
+    async fn commit_repaired_segments(
+        &mut self,
+        marker: MarkerFile,
+        names: &mut SortedSet<FileName>,
+    ) -> Result<(), OpenError> {
+        instrument::sometimes!("repaired_segments_swapped");
+        // A leftover of the cleaner would mark the swaps as unfinished.
+        for name in extract_names(names, |name| name.suffix == Suffix::Cleaned) {
+            self.remove_file(&name.path(self.dir)).await?;
+        }
+        for name in extract_names(names, |name| name.suffix == Suffix::Repaired) {
+            let from = name.path(self.dir);
+            let swap = name.with_suffix(Suffix::Swap);
+            self.disk.rename(&from, &swap.path(self.dir)).await.map_err(disk_error("rename", &from))?;
+            names.insert(swap);
+        }
+        self.disk.sync_dir(self.dir).await.map_err(disk_error("sync the names in", self.dir))?;
+
+        let swaps = names.iter().filter(|name| name.kind == FileKind::Log && name.suffix == Suffix::Swap);
+        let of_old_segments = swaps.flat_map(|name| [MarkerFile::Corrupt(name.base), MarkerFile::GiveUp(name.base)]);
+        for obsolete in of_old_segments.chain([marker]) {
+            if self.marker_files.remove(&obsolete) {
+                self.remove_file(&obsolete.path(self.dir)).await?;
+            }
+        }
+        Ok(self.disk.sync_dir(self.dir).await.map_err(disk_error("sync the names in", self.dir))?)
     }
 
     /// Lists the segment files, and records the backups and marker files. Creates the directory if it is missing.

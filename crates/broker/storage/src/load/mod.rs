@@ -8,11 +8,8 @@
 //!   [corrupt](corruption) rather than torn.
 //! - The truncated bytes are [backed up](backup) next to the log.
 //! - A corrupt base offset or leader epoch is [restored](restore) if its correct value is known.
+//! - Records that are missing between segments or before the first one are a [hole](holes), at which reads fail.
 //! - The whole log is durable once it is open.
-//!
-//! Kafka's compaction may leave an offset gap between two segments without any trace, so Kafka attributes every gap to
-//! compaction. Here, a gap ends the log if the segment before it may have lost its end in a crash: if that segment is
-//! not known to be durable, and Kafka's cleaner has not run.
 
 use std::io;
 use std::ops::Range;
@@ -26,7 +23,7 @@ use protocol::{LeaderEpoch, Offset};
 use runtime::{Disk, DiskResult, OpenFile, OpenMode};
 
 use crate::batches::peek_header;
-use crate::checksums::{IndexCrcs, SegmentChecksums};
+use crate::checksums::IndexCrcs;
 use crate::config::{LogConfig, OpenHow, Opening};
 use crate::corruption::{Corruption, MarkerFile, Redundancy};
 use crate::error::{DiskError, OpenError};
@@ -44,6 +41,8 @@ mod batch_epochs;
 mod corruption;
 mod epochs;
 mod files;
+mod give_up;
+mod holes;
 mod producers;
 mod recovery;
 mod restore;
@@ -72,30 +71,22 @@ impl Log {
         opening: &Opening,
         completions: impl Fn(Token, DiskResult) + Send + Sync + 'static,
     ) -> Result<(Self, Recovery), OpenError> {
-        let how = opening.how;
-        let mut loader = Loader {
-            disk: &disk,
-            dir,
-            config: &config,
-            how,
-            is_never_compacted: opening.is_never_compacted,
-            refuses_corruption: opening.refuses_corruption,
-            checksums: &opening.checksums,
-            corruption: Corruption { redundancy: opening.redundancy, ..Corruption::default() },
-            marker_files: SortedSet::new(),
-            recovery: Recovery::default(),
-            last_segment_id: 0,
-            batch_epoch_starts: Vec::new(),
-            stored_epochs: None,
-            epochs_contradicted: opening.has_wrong_epochs,
-            snapshots: SortedSet::new(),
-            backups: SortedSet::new(),
-            stale_indexes: SortedSet::new(),
-            segments_with_aborts: SortedSet::new(),
-        };
-        let loaded = loader.load(opening.checkpointed_recovery_point).await?;
-        let recovery = loader.recovery;
-        recovery.report_probes(how.clean);
+        let mut loader = Loader::new(&disk, dir, &config, opening);
+        let mut loaded = loader.load().await?;
+        let mut next_opening = loader.stage_given_up_segments(&loaded).await?;
+        if loader.skip_lost_tail(loaded.end).await? {
+            next_opening.get_or_insert_with(|| opening.clone());
+        }
+        let mut recovery = loader.recovery;
+
+        // These steps change the segments, from which the log is then loaded again.
+        if let Some(opening) = next_opening {
+            let mut loader = Loader { recovery, ..Loader::new(&disk, dir, &config, &opening) };
+            loaded = loader.load().await?;
+            recovery = loader.recovery;
+        }
+
+        recovery.report_probes(opening.how.clean);
         Ok((Self::new(dir, config, Io::new(disk, Arc::new(completions)), loaded), recovery))
     }
 }
@@ -105,10 +96,9 @@ struct Loader<'a> {
     disk: &'a Disk,
     dir: &'a str,
     config: &'a LogConfig,
+    opening: &'a Opening,
+    /// A copy of `opening.how`, in which recovery may correct the log start offset.
     how: OpenHow,
-    is_never_compacted: bool,
-    refuses_corruption: bool,
-    checksums: &'a [SegmentChecksums],
     corruption: Corruption,
     /// The corruption marker files that exist in the directory.
     marker_files: SortedSet<MarkerFile>,
@@ -191,14 +181,36 @@ impl LoadingSegment {
     }
 }
 
-impl Loader<'_> {
-    async fn load(&mut self, checkpointed_recovery_point: Offset) -> Result<Loaded, OpenError> {
+impl<'a> Loader<'a> {
+    fn new(disk: &'a Disk, dir: &'a str, config: &'a LogConfig, opening: &'a Opening) -> Self {
+        Self {
+            disk,
+            dir,
+            config,
+            opening,
+            how: opening.how,
+            corruption: Corruption { redundancy: opening.redundancy, ..Corruption::default() },
+            marker_files: SortedSet::new(),
+            recovery: Recovery::default(),
+            last_segment_id: 0,
+            batch_epoch_starts: Vec::new(),
+            stored_epochs: None,
+            epochs_contradicted: opening.has_wrong_epochs,
+            snapshots: SortedSet::new(),
+            backups: SortedSet::new(),
+            stale_indexes: SortedSet::new(),
+            segments_with_aborts: SortedSet::new(),
+        }
+    }
+
+    async fn load(&mut self) -> Result<Loaded, OpenError> {
         let mut files = self.clean_up_files().await?;
         let rebuild_marker = self.marked_for_rebuild();
         let checkpoint_text = self.read_epochs().await?;
         self.restore_log_start(&mut files).await?;
 
         let mut segments = self.load_segments(&files).await?;
+        self.require_end(segments.last().unwrap_or(&Segment::new(SegmentId::NONE, Offset::ZERO)))?;
         let first = segments.first().map_or(self.how.log_start, |segment| segment.base);
         let log_start = self.how.log_start.max(first);
         self.ensure_log_reaches_start(&mut segments, log_start).await?;
@@ -229,10 +241,19 @@ impl Loader<'_> {
             log_start,
             end,
             recovery_point: end,
-            checkpointed_recovery_point,
+            checkpointed_recovery_point: self.opening.checkpointed_recovery_point,
             corruption: std::mem::take(&mut self.corruption),
             cleaner: self.how.cleaner,
         })
+    }
+
+    /// Fails if the log would end with the segment `last` although it is known to have reached further.
+    fn require_end(&self, last: &Segment) -> Result<(), OpenError> {
+        if last.end >= self.opening.required_end {
+            return Ok(());
+        }
+        let why = Flaw::Missing { from: last.end, to: self.opening.required_end }.to_string();
+        Err(OpenError::Corrupt { path: last.path(self.dir), position: last.size, why })
     }
 
     /// Empties a log that ends below its log start offset, and gives an empty log its first segment.
@@ -246,7 +267,7 @@ impl Loader<'_> {
         }
         if segments.is_empty() {
             inject!(log_ends_before_start, log_start = Offset::ZERO);
-            segments.push(self.create_first_segment(log_start).await?);
+            segments.push(self.create_empty_segment(log_start).await?);
         }
         Ok(())
     }
@@ -276,8 +297,16 @@ impl Loader<'_> {
 
     /// The index checksums that the previous process has stored for this segment, if the segment had this `size`.
     fn stored_crcs(&self, segment: &Segment, size: u64) -> Option<IndexCrcs> {
-        let index = self.checksums.binary_search_by_key(&(segment.base.0, size), |it| (it.base, it.size)).ok()?;
-        Some(self.checksums[index].crc)
+        let checksums = &self.opening.checksums;
+        let index = checksums.binary_search_by_key(&(segment.base.0, size), |it| (it.base, it.size)).ok()?;
+        Some(checksums[index].crc)
+    }
+
+    /// Whether a segment's index files may be used without reading its batches. A corrupt entry can look valid, so a
+    /// topic's indexes need checksums. Kafka stores none.
+    fn may_trust_indexes(&self, segment: &Segment, size: u64) -> bool {
+        inject!(unchecked_index_trusted, return true);
+        self.corruption.redundancy == Redundancy::Unmanaged || self.stored_crcs(segment, size).is_some()
     }
 
     fn next_segment_id(&mut self) -> SegmentId {
@@ -293,6 +322,7 @@ impl Loader<'_> {
                 && previous.end != file.base
                 && !self.bridge_gap(previous, file.base).await?
             {
+                self.require_end(previous)?;
                 self.drop_following(&files[index..]).await?;
                 break;
             }
@@ -329,34 +359,6 @@ impl Loader<'_> {
         Ok(segments)
     }
 
-    /// Handles a segment that begins at `base`, although the `previous` segment ends elsewhere. Returns `false` if the
-    /// log must end with `previous`. Otherwise extends `previous` over the offset gap.
-    async fn bridge_gap(&mut self, previous: &mut Segment, base: Offset) -> Result<bool, OpenError> {
-        let is_durable = self.how.clean || base <= self.how.recovery_point;
-        let overlaps = previous.end > base;
-        if is_durable && overlaps {
-            return Err(OpenError::Overlap { dir: self.dir.to_owned(), base, end: previous.end });
-        }
-        // A gap that is wider than a segment's offset range can only have been copied from a compacted log.
-        let is_compaction_gap =
-            self.how.may_have_compaction_gaps(self.config) || base.0 - previous.end.0 > i64::from(i32::MAX);
-        if overlaps || !is_durable && !is_compaction_gap {
-            return Ok(false);
-        }
-
-        // Unless compaction explains the gap, durable records are missing. They are repaired if another replica has
-        // them, and otherwise reported.
-        if !is_compaction_gap && self.corruption.redundancy != Redundancy::OtherReplicas {
-            self.recovery.missing.push((previous.end, base));
-        } else if !is_compaction_gap && base > self.how.log_start {
-            previous.is_incomplete = true;
-            let flaw = Flaw::Missing { from: previous.end, to: base };
-            self.mark_corrupt(previous.base, previous.size, flaw).await?;
-        }
-        previous.end = base;
-        Ok(true)
-    }
-
     async fn drop_following(&mut self, later: &[SegmentFiles]) -> Result<(), OpenError> {
         let later: Vec<_> = later.iter().map(|later| later.base).collect();
         self.recovery.dropped.extend(&later);
@@ -387,11 +389,8 @@ impl Loader<'_> {
         if files.has_offset_index {
             offset_index = self.load_index(base, FileKind::Index, OffsetIndex::ENTRY, OffsetIndex::parse).await?;
         }
-        // Only the last segment's offset index is compared with its checksum. Elsewhere a read notices a wrong entry,
-        // which is cheaper than a rebuild. But the last index is written again, and must not inherit a wrong entry.
-        let offset_index = offset_index.filter(|index| {
-            next_base.is_some() || !self.fails_checksum(&mut segment, file_len, FileKind::Index, &index.print())
-        });
+        let offset_index =
+            offset_index.filter(|index| !self.fails_checksum(&mut segment, file_len, FileKind::Index, &index.print()));
         let mut time_index = None;
         if files.has_time_index {
             time_index = self.load_index(base, FileKind::TimeIndex, TimeIndex::ENTRY, TimeIndex::parse).await?;
@@ -402,7 +401,8 @@ impl Loader<'_> {
         let mut are_indexes_valid = offset_index.is_some() && time_index.is_some();
         let indexed_newest = time_index.as_ref().and_then(TimeIndex::largest);
         let last_entry = offset_index.as_ref().and_then(OffsetIndex::last);
-        let can_use_indexes = is_trusted && are_indexes_flushed && are_indexes_valid;
+        let can_use_indexes =
+            is_trusted && are_indexes_flushed && are_indexes_valid && self.may_trust_indexes(&segment, file_len);
 
         // The fast path keeps the indexes, and reads only the batches from the last index entry on.
         if can_use_indexes
@@ -598,8 +598,8 @@ impl Loader<'_> {
         Ok(None)
     }
 
-    /// Creates an empty first segment, whose file name records where the log begins.
-    async fn create_first_segment(&mut self, base: Offset) -> Result<Segment, OpenError> {
+    /// Creates an empty segment, whose file name records its base offset.
+    async fn create_empty_segment(&mut self, base: Offset) -> Result<Segment, OpenError> {
         let mut segment = Segment::new(self.next_segment_id(), base);
         let path = segment.path(self.dir);
         let file = self.disk.open(&path, OpenMode::CreateNew).await.map_err(disk_error("create", &path))?;

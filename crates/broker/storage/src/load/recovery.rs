@@ -1,5 +1,7 @@
 //! [`Recovery`]: a report of what log recovery has found and changed.
 
+use std::ops::Range;
+
 use ::log::BadBatch;
 use protocol::Offset;
 
@@ -31,9 +33,15 @@ pub struct Recovery {
     pub restored: Vec<Offset>,
     /// The base offsets of the segments that were removed, because of a truncation or an offset gap before them.
     pub dropped: Vec<Offset>,
-    /// The offset gaps between segments that compaction does not explain. Each is given as the first missing offset and
-    /// the first offset after the gap.
+    /// The holes of a log that is never repaired. Each is given as the first missing offset and the first offset after
+    /// the hole.
     pub missing: Vec<(Offset, Offset)>,
+    /// The offset of the first corrupt batch that was kept above the recovery point, with all later records.
+    pub kept_from: Option<Offset>,
+    /// Whether the log start offset was lowered, because a segment was lost or a checkpoint is corrupt.
+    pub is_start_restored: bool,
+    /// The offsets whose records an operator has given up.
+    pub given_up: Vec<Range<Offset>>,
     /// The names of the backup files with the truncated bytes.
     pub kept: Vec<String>,
     /// Why a backup of truncated bytes could not be written.
@@ -72,6 +80,9 @@ impl Recovery {
                 "offsets {from} to {to} are missing before segment {to}: if a file was lost, stop the broker and restore it, or move the \
                  directory away if other replicas have the partition"
             ));
+        }
+        for offsets in &self.given_up {
+            warnings.push(format!("gave up the unreadable offsets {} to {}", offsets.start, offsets.end.plus(-1)));
         }
         if !self.restored.is_empty() {
             let batches = join_offsets(&self.restored);

@@ -66,6 +66,9 @@ impl Loader<'_> {
                 Ok(span) if indexed_last.take().is_some_and(|last| last != span.last) => return Ok(false),
                 Ok(span) => {
                     has_gap |= span.base > expected_base;
+                    if self.may_be_raised(loading, expected_base, span.base) {
+                        self.corruption.unconfirmed_from.get_or_insert(expected_base);
+                    }
                     self.recovery.batches += u64::from(checks_crcs);
                     self.track_batch(loading, &span, position);
                 }
@@ -138,7 +141,7 @@ impl Loader<'_> {
 
         // The CRC does not cover the base offset, so an offset gap may be corruption. Compaction never removes the
         // offsets just before the newest batch, so only a follower's copy of a compacted log can have a gap there.
-        let suspects_gaps = placement.is_last || may_keep_corruption || self.is_never_compacted;
+        let suspects_gaps = placement.is_last || may_keep_corruption || self.opening.is_never_compacted;
         let has_uncommitted_gap = span.base > loading.walk.end && span.end() > self.how.high_watermark;
         let may_be_compacted = self.config.compacted || self.how.may_have_compaction_gaps(self.config);
         let has_unexplained_gap = suspects_gaps && has_uncommitted_gap && !loading.is_trusted && !may_be_compacted;
@@ -153,6 +156,14 @@ impl Loader<'_> {
         }
         loading.walk.step(&span)?;
         Ok(span)
+    }
+
+    /// Whether a flipped bit may have raised a batch's base offset from `expected` to `base`. At the end of a compacted
+    /// log, only another replica can tell that from a gap that this one has copied.
+    fn may_be_raised(&self, loading: &LoadingSegment, expected: Offset, base: Offset) -> bool {
+        inject!(raised_offset_is_compaction_gap, return false);
+        let is_one_bit_higher = base > expected && (base.0 ^ expected.0).count_ones() == 1;
+        is_one_bit_higher && loading.next_base.is_none() && !loading.is_trusted && base >= self.how.known_end()
     }
 
     /// Adds a valid batch to the segment's indexes, and records its leader epoch and abort marker.

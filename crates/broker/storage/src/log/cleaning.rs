@@ -13,7 +13,9 @@ impl Log {
     /// Splits the log into its clean and its dirty part. `cleaned` is the first dirty offset after the previous
     /// compaction, and `stable` is the last stable offset. Records that are not durable yet are excluded.
     pub fn dirty(&self, cleaned: Option<Offset>, stable: Offset, now: Timestamp, rules: &CleaningRules) -> Dirty {
-        self.dirty_below(cleaned, stable.min(self.recovery_point), now, rules)
+        // Compaction would turn a hole into an ordinary gap.
+        let hole = self.segments.iter().find(|segment| segment.is_incomplete).map_or(stable, |segment| segment.base);
+        self.dirty_below(cleaned, stable.min(hole).min(self.recovery_point), now, rules)
     }
 
     /// Like [`Self::dirty`], but includes all records below `bound` even if they are not durable, as Kafka's cleaner

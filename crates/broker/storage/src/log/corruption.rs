@@ -23,6 +23,25 @@ impl Log {
         self.corruption.segments.len()
     }
 
+    /// The offset from which recovery could not tell a compaction gap from a raised base offset.
+    pub const fn unconfirmed_from(&self) -> Option<Offset> {
+        self.corruption.unconfirmed_from
+    }
+
+    /// The base offset of the first segment that must be repaired.
+    pub fn first_corrupt_segment(&self) -> Option<Offset> {
+        self.corruption.segments.first().copied()
+    }
+
+    /// For each corrupt segment, its path and that of the file by which an operator gives up its unreadable records.
+    pub fn ways_out(&self) -> impl Iterator<Item = (String, String)> {
+        let segment_path = |base| FileName::new(base, FileKind::Log).path(&self.dir);
+        self.corruption
+            .segments
+            .iter()
+            .map(move |base| (segment_path(*base), MarkerFile::GiveUp(*base).path(&self.dir)))
+    }
+
     /// Whether the producer state, the aborted transactions or the leader epochs were built from a corrupt segment.
     /// After the repair, the owner must close the log and [open it again](Log::reopening).
     pub const fn must_reopen(&self) -> bool {
@@ -42,8 +61,7 @@ impl Log {
         self.corruption.redundancy = redundancy;
     }
 
-    /// While a repair is overdue, reads correct wrong epochs and skip missing offsets: see
-    /// [`ReadRules`](crate::corruption::ReadRules).
+    /// While a repair is overdue, reads correct wrong epochs: see [`ReadRules`](crate::corruption::ReadRules).
     pub const fn set_repair_overdue(&mut self, is_overdue: bool) {
         self.corruption.is_repair_overdue = is_overdue;
     }
@@ -134,6 +152,18 @@ impl Log {
         }
     }
 
+    /// Whether the log still has exactly the segments that a repair has copied.
+    pub fn has_sources_of(&self, copied: &Copied) -> bool {
+        let ids = self.segments.iter().map(|segment| segment.id).take(copied.sources.len());
+        self.truncations.completed_count == copied.truncation_count && ids.eq(copied.sources.iter().copied())
+    }
+
+    /// Makes the [next opening](Log::reopening) swap in all segments of a differently compacted copy at once. The owner
+    /// must close the log now.
+    pub const fn swap_when_reopened(&mut self, copied: &Copied) {
+        self.corruption.swaps_from = Some(copied.offsets.start);
+    }
+
     /// The arguments for opening this log again. `is_clean` tells whether the log was closed without an error.
     pub fn reopening(&self, is_clean: bool, high_watermark: Offset) -> Opening {
         let how = OpenHow {
@@ -146,6 +176,7 @@ impl Log {
         };
         let mut opening = Opening::new(how, self.index_checksums());
         opening.checkpointed_recovery_point = self.checkpointed_recovery_point;
+        opening.swaps_from = self.corruption.swaps_from;
         opening.has_wrong_epochs = self.corruption.has_wrong_epochs;
         opening
     }

@@ -43,6 +43,30 @@ impl Log {
         ticket
     }
 
+    /// [`LogEvent::EpochStored`] follows once the checkpoint begins at the log start offset. Until then, recovery would
+    /// restore the earlier start.
+    pub fn store_log_start(&mut self) -> Ticket {
+        let ticket = self.next_ticket();
+        if let Some(error) = &self.broken {
+            self.fail_request(ticket, error.clone().into());
+            return ticket;
+        }
+
+        let version = self.epoch_checkpoint.start_version;
+        let epoch = self.epochs.latest_epoch();
+        self.epoch_checkpoint.waiting.push(EpochRequest { version, ticket, epoch, start: self.log_start_offset });
+        if self.epoch_checkpoint.has_outdated_start() {
+            self.write_epoch_checkpoint();
+        }
+        self.answer_saved_epochs();
+        ticket
+    }
+
+    /// Whether the checkpoint begins at the log start offset.
+    pub const fn has_stored_log_start(&self) -> bool {
+        !self.epoch_checkpoint.has_outdated_start()
+    }
+
     /// Starts writing the checkpoint, unless it is up to date or already being written.
     pub(super) fn write_epoch_checkpoint(&mut self) {
         if self.epoch_checkpoint.writing.is_some()
@@ -124,6 +148,11 @@ impl Log {
     /// recovery removes stale entries from it.
     fn on_epoch_checkpoint_disk_full(&mut self, error: DiskError) {
         self.epoch_checkpoint.writing = None;
+        // Segments must be removed to make room, and the old file would then report them as lost. Without the file,
+        // recovery reads the leader epochs from the batches.
+        if self.epoch_checkpoint.has_outdated_start() {
+            self.io.submit(DiskOp::Remove { path: join(&self.dir, EPOCH_CHECKPOINT) }, OpKind::MarkerFile);
+        }
         for ticket in self.epoch_checkpoint.clear() {
             self.fail_request(ticket, LogError::Disk(error.clone()));
         }

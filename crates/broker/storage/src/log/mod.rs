@@ -29,6 +29,7 @@ mod producers;
 mod read;
 mod replace;
 pub(crate) mod replay;
+mod scrub;
 mod send;
 mod state;
 mod time;
@@ -296,14 +297,15 @@ impl Log {
     }
 
     /// Raises the log start offset to `offset`, but not beyond the log end offset. Segments are only removed by
-    /// [`Log::trim`]. The new log start offset is durable once the owner has checkpointed it, or once all segments
-    /// below it are removed.
+    /// [`Log::trim`]. The new log start offset is durable once the log has [stored](Log::store_log_start) it, and the
+    /// owner has then checkpointed it.
     pub fn raise_log_start(&mut self, offset: Offset) {
         let offset = offset.min(self.log_end_offset);
         if offset > self.log_start_offset {
             self.log_start_offset = offset;
             if self.epochs.truncate_from_start(offset) {
                 self.epoch_checkpoint.mark_changed();
+                self.epoch_checkpoint.start_version = self.epoch_checkpoint.version;
                 self.write_epoch_checkpoint();
             }
         }

@@ -363,7 +363,9 @@ fn process_next_batch(
         if at < segment.written_bytes { segment.written_bytes - at } else { segment.size.saturating_sub(at) };
     let is_first = read.data.records.is_empty();
     if remaining == 0 {
-        if segment.is_incomplete && rules.expects_repair {
+        let mut is_at_hole = segment.is_incomplete;
+        inject!(overdue_hole_is_gap, is_at_hole &= rules.expects_repair);
+        if is_at_hole {
             return Err(Flaw::Incomplete);
         }
         let problem = if is_first { verify_gap(read, at) } else { None };

@@ -12,8 +12,14 @@ impl Log {
     pub fn seek(&self, timestamp: Timestamp, from: Offset) -> Option<Offset> {
         let reaches_timestamp =
             |largest: Option<::log::TimeEntry>| largest.is_some_and(|entry| entry.timestamp >= timestamp);
-        let later = self.segments.iter().skip_while(|segment| segment.end <= from);
-        let segment = later.into_iter().find(|segment| reaches_timestamp(segment.time_index.largest()))?;
+        let later = &self.segments[self.segments.partition_point(|segment| segment.end <= from)..];
+        let index = later.iter().position(|segment| reaches_timestamp(segment.time_index.largest()))?;
+
+        // The record may be in a hole just before that segment. The scan then fails there.
+        if let Some(hole) = later[..index].last().filter(|previous| previous.is_incomplete) {
+            return Some(from.max(hole.end.plus(-1)));
+        }
+        let segment = &later[index];
         Some(from.max(segment.time_index.lookup(timestamp)))
     }
 

@@ -1,6 +1,7 @@
 //! Removes the oldest segments, because of retention or because the log start offset has passed them.
 //!
 //! A segment is only removed once it is durable, and once the file name of the first remaining segment is durable.
+//! The leader epoch checkpoint must have the new log start offset too, or recovery would take the segment for lost.
 //! Segments are removed oldest first, and each log file is durably renamed before the next is touched, so that a power
 //! failure leaves no offset gap. In memory the segments are removed at once, and appends continue meanwhile.
 
@@ -21,21 +22,27 @@ impl Log {
     /// The log start offset that the retention settings call for, and the reason; `None` if nothing has expired. To
     /// apply it, call [`Log::raise_log_start`] and [`Log::trim`].
     pub fn expired(&mut self, high_watermark: Offset, now: Timestamp) -> Option<(Offset, Expiry)> {
-        let expects_repair = self.corruption.read_rules(&self.epochs).expects_repair;
-        let facts: Vec<_> = (self.segments.iter_mut())
+        let mut facts: Vec<_> = (self.segments.iter_mut())
             .map(|segment| {
                 let modified_at = *segment.modified_at.get_or_insert(now);
                 // Without record timestamps, the modification time counts. An empty segment, which compaction may
                 // leave, expires at once.
                 let fallback = if segment.size == 0 { Timestamp(i64::MIN) } else { modified_at };
-                let mut newest = segment.time_index.largest().map_or(fallback, |largest| largest.timestamp);
-                // The age of missing batches is unknown until they are repaired, so their segment does not expire.
-                if segment.is_incomplete && expects_repair {
-                    newest = now;
-                }
+                let newest = segment.time_index.largest().map_or(fallback, |largest| largest.timestamp);
                 SegmentFacts { end: segment.end, size: segment.size, newest }
             })
             .collect();
+
+        // The age of a hole is unknown, so it expires with the records that follow it.
+        let mut following = now;
+        for (fact, segment) in facts.iter_mut().zip(&self.segments).rev() {
+            if segment.is_incomplete {
+                fact.newest = fact.newest.max(following);
+            }
+            if segment.size > 0 {
+                following = fact.newest;
+            }
+        }
         expired(&facts, self.config.retention, self.log_start_offset, high_watermark, now)
     }
 
@@ -86,7 +93,8 @@ impl Log {
         let is_busy = self.flushes.is_running()
             || self.truncations.is_requested()
             || self.trims.is_running()
-            || self.replacements.is_running();
+            || self.replacements.is_running()
+            || self.epoch_checkpoint.is_writing() && self.epoch_checkpoint.has_outdated_start();
         if !self.trims.is_requested || is_busy || self.broken.is_some() {
             return;
         }

@@ -175,6 +175,7 @@ impl Log {
         let base = last.base;
         let end = last.end;
         let lacks_file = last.lacks_file;
+        let is_incomplete = last.is_incomplete;
         let must_remove = match self.truncation().goal {
             TruncationGoal::Truncate(to) => base > to,
             TruncationGoal::DiscardFailedAppends => base > self.log_end_offset,
@@ -207,7 +208,7 @@ impl Log {
                 let written_bytes = self.active_segment().written_bytes;
                 self.shorten_segment(written_bytes, self.log_end_offset, None);
             }
-            TruncationGoal::Truncate(to) if to >= end => self.truncate_epochs(to),
+            TruncationGoal::Truncate(to) if to >= end && !is_incomplete => self.truncate_epochs(to),
             TruncationGoal::Truncate(to) if to <= base => self.shorten_segment(0, base, None),
             TruncationGoal::Truncate(to) => self.find_truncation_position(to),
             TruncationGoal::Reset(_) => unreachable!("every segment is dropped"),

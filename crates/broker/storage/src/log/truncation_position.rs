@@ -78,7 +78,10 @@ impl Log {
                 // No batch reaches `to`, because compaction has removed the last offsets or their bytes are corrupt.
                 VerifierStep::End => {
                     let position = search.verifier.position();
-                    return self.shorten_segment(position, to, newest);
+                    let last_batch_end = search.verifier.next_offset();
+                    // A hole must not stay behind as a gap, so the log then ends before it.
+                    let end = if self.active_segment().is_incomplete { last_batch_end } else { to };
+                    return self.shorten_segment(position, end, newest);
                 }
             };
 

@@ -9,11 +9,17 @@ use protocol::Offset;
 use crate::error::DiskError;
 
 /// Why a fetch from another replica has failed.
-pub type SourceError = Arc<dyn Error + Send + Sync>;
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum SourceError {
+    /// The replica's copy is corrupt, and its own repair is overdue.
+    #[error("its copy is corrupt too")]
+    Corrupt,
+    #[error(transparent)]
+    Other(Arc<dyn Error + Send + Sync>),
+}
 
 /// Why a repair attempt has failed. The log is unchanged in every case.
 #[derive(Clone, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RepairError {
     #[error(transparent)]
     Disk(#[from] DiskError),
@@ -25,6 +31,8 @@ pub enum RepairError {
     Uncommitted(Offset),
     #[error("its batches do not match this log at offset {0}")]
     Differs(Offset),
+    #[error("it lacks records from offset {0} on, which another replica may have")]
+    Lacks(Offset),
     #[error("a log changed during the copy")]
     Changed,
     #[error(

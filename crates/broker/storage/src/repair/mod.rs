@@ -14,20 +14,25 @@
 //!
 //! Replicas compact at different times. If the source has more records in a range, an old value could reappear whose
 //! tombstone this log has already removed. If the source has fewer, a tombstone could be missing whose old value is
-//! still here. So if a compacted range has another size on the source, all closed segments are fetched instead.
+//! still here. So if a compacted range has another size on the source, or if its size is unknown, all closed segments
+//! are fetched instead. They are [swapped in together](crate::Log::swap_when_reopened), because a mixture of old and
+//! new segments has the same faults.
 
 mod error;
+mod merge;
 mod source;
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use instrument::inject;
 use log::{AbortedTransactions, LeaderEpochCache};
 use protocol::{LeaderEpoch, Offset};
 use runtime::{Disk, OpenMode};
 
 pub use self::error::{RepairError, SourceError};
-pub use self::source::{Fetching, RepairSource};
+pub use self::merge::MergedSource;
+pub use self::source::{Fetching, Leniency, RepairSource, SourceTrust};
 use self::source::{RangeDigest, RangeFetcher};
 use crate::batches::StoredBatch;
 use crate::corruption::MarkerFile;
@@ -36,10 +41,8 @@ use crate::names::{FileKind, FileName};
 use crate::rewrite::{CleanedSegment, SegmentWriter, SourceSegment, Staging};
 use crate::scan::VerifiedScan;
 use crate::segment::FileState;
+use crate::segment_id::SegmentId;
 use crate::verify::{Flaw, Verified, Verifier, check_epoch};
-
-/// How many bytes are written at once.
-const WRITE_BYTES: usize = 1 << 20;
 
 /// The facts about a partition that a repair needs from the broker.
 #[derive(Clone, Copy, Debug)]
@@ -83,6 +86,10 @@ pub struct Copied {
     pub(crate) needs_producer_rebuild: bool,
     /// Whether the first new segment omits batches below the log start offset that the old segment had.
     pub(crate) drops_deleted_batches: bool,
+    /// The segments that the new ones replace.
+    pub(crate) sources: Vec<SegmentId>,
+    /// How often the log had been truncated when the repair began.
+    pub(crate) truncation_count: u64,
 }
 
 /// A part of a segment, as file positions and offsets. `Repair::patches` lists the parts to fetch from the source.
@@ -124,11 +131,7 @@ impl OutputSegment {
             return Err(RepairError::TooLarge);
         }
         self.last_epoch = Some(batch.span.epoch);
-        self.writer.buffer_batch(&batch.span, batch.bytes);
-        if self.writer.buffered_bytes() >= WRITE_BYTES {
-            self.writer.write_buffered().await?;
-        }
-        Ok(())
+        Ok(self.writer.add_batch(&batch.span, batch.bytes).await?)
     }
 }
 
@@ -216,7 +219,7 @@ impl Repair {
     ///
     /// Everything is fetched twice. The first pass writes nothing, so an attempt with an unsuitable source is cheap.
     /// The second pass must receive the same batches, which proves that the source was not compacted in between.
-    pub async fn copy_from(&mut self, source: &dyn RepairSource) -> Result<Copied, RepairError> {
+    pub async fn copy_from(&mut self, source: &dyn RepairSource, trust: SourceTrust) -> Result<Copied, RepairError> {
         let corrupt = self.plan.corrupt.clone();
         let mut copied = Copied {
             offsets: corrupt.offsets(),
@@ -225,17 +228,25 @@ impl Repair {
             contradicts_epoch_checkpoint: false,
             needs_producer_rebuild: false,
             drops_deleted_batches: false,
+            sources: Vec::new(),
+            truncation_count: self.plan.staging.truncation_count,
         };
 
-        if let Some(patches) = self.compare_patches(source).await? {
-            self.write_segment(source, &corrupt, patches, &mut copied).await?;
-            return Ok(copied);
+        match self.compare_patches(source).await? {
+            Some(patches) if patches.iter().all(|(patch, digest)| self.fits(patch, digest)) => {
+                self.write_segment(source, &corrupt, patches, &mut copied).await?;
+                return Ok(copied);
+            }
+            _ if trust.leniency == Leniency::SameSize => return Err(RepairError::Differs(corrupt.sizes.base)),
+            _ if self.plan.how.compacted_below.is_some() => self.copy_closed_segments(source, &mut copied).await?,
+            // The source's whole segment could lack records that are intact here.
+            Some(patches) if trust.leniency == Leniency::MissingOffsets => {
+                self.write_segment(source, &corrupt, patches, &mut copied).await?;
+            }
+            _ => self.copy_whole_segment(source, &mut copied).await?,
         }
-
-        if self.plan.how.compacted_below.is_some() {
-            self.copy_closed_segments(source, &mut copied).await?;
-        } else {
-            self.copy_whole_segment(source, &mut copied).await?;
+        if copied.contradicts_epoch_checkpoint && !trust.is_in_sync {
+            return Err(RepairError::Differs(copied.offsets.start));
         }
 
         // The fetched batches may contain aborted transactions that this log does not know yet.
@@ -246,8 +257,8 @@ impl Repair {
         Ok(copied)
     }
 
-    /// Fetches each patch without writing it, and returns its digest. `None` if the source's batches do not fit one of
-    /// the patches exactly.
+    /// Fetches each patch without writing it, and returns its digest. `None` if the source's batches have other offsets
+    /// or leader epochs than one of the patches.
     async fn compare_patches(
         &self,
         source: &dyn RepairSource,
@@ -267,14 +278,18 @@ impl Repair {
                 }
             }
 
-            let digest = fetcher.finish().await?;
-            let is_deleted = patch.offsets.start < log_start && patch.offsets.end <= log_start;
-            if digest.bytes != patch.positions.end - patch.positions.start && !is_deleted {
-                return Ok(None);
-            }
-            patches.push((patch, digest));
+            patches.push((patch, fetcher.finish().await?));
         }
         Ok(Some(patches))
+    }
+
+    /// Whether the source has the very batches that a patch lacks.
+    fn fits(&self, patch: &Patch, digest: &RangeDigest) -> bool {
+        let is_deleted = patch.offsets.start < self.plan.log_start && patch.offsets.end <= self.plan.log_start;
+        // The size of a hole is unknown, so a source that has nothing there proves nothing.
+        let mut is_hole = self.plan.is_incomplete && patch.positions.start == self.plan.corrupt.sizes.log;
+        inject!(empty_source_fills_hole, is_hole = false);
+        is_deleted || !is_hole && digest.bytes == patch.positions.end - patch.positions.start
     }
 
     async fn copy_whole_segment(&mut self, source: &dyn RepairSource, copied: &mut Copied) -> Result<(), RepairError> {
@@ -285,9 +300,9 @@ impl Repair {
         }
 
         let digest = RangeFetcher::new(source, whole.offsets.clone(), self.plan.log_start).finish().await?;
-        // The topic is not compacted, so an offset gap means that the source has lost records. Keep the local bytes.
-        if digest.has_gap && digest.bytes < corrupt.sizes.log {
-            return Err(RepairError::Differs(whole.offsets.start));
+        // This log is not compacted, so an offset gap may mean that the source has lost records.
+        if digest.has_gap && (digest.bytes < corrupt.sizes.log || self.plan.is_incomplete) {
+            return Err(RepairError::Lacks(whole.offsets.start));
         }
         self.write_segment(source, &corrupt, vec![(whole, digest)], copied).await
     }
@@ -299,19 +314,13 @@ impl Repair {
         copied: &mut Copied,
     ) -> Result<(), RepairError> {
         let RepairHow { compacted_below, can_reopen, .. } = self.plan.how;
-        let mut segments = self.plan.closed_segments.clone();
+        let segments = self.plan.closed_segments.clone();
         let end = segments.last().map_or(Offset::NONE, |last| last.sizes.end);
         if !can_reopen || end < copied.offsets.end || Some(end) < compacted_below {
             return Err(RepairError::CompactedDifferently);
         }
         copied.offsets = segments[0].sizes.base..end;
         copied.is_compacted_differently = true;
-
-        // The corrupt segment is replaced last. If the process exits earlier, the segment's marker file is still there,
-        // and the next process starts the repair again.
-        let corrupt = self.plan.corrupt.clone();
-        segments.retain(|segment| segment.id != corrupt.id);
-        segments.push(corrupt);
 
         let mut digests = Vec::new();
         for segment in &segments {
@@ -332,6 +341,7 @@ impl Repair {
         copied: &mut Copied,
     ) -> Result<(), RepairError> {
         self.staged_bases.push(old.sizes.base);
+        copied.sources.push(old.id);
         let writer = SegmentWriter::create(&self.disk, &self.plan.staging, std::slice::from_ref(old)).await?;
         let mut output = OutputSegment { writer, bytes: 0, last_epoch: None };
 

@@ -13,18 +13,39 @@ use crate::batches::{StoredBatch, peek_header};
 /// The pending response to a [`RepairSource::fetch`].
 pub type Fetching<'a> = Pin<Box<dyn Future<Output = Result<Chunks, SourceError>> + Send + 'a>>;
 
-/// An in-sync replica from which a log is repaired.
+/// A replica from which a log is repaired.
 pub trait RepairSource: Sync {
     /// Fetches committed batches, beginning with the batch that contains the offset `from`, or else with the next
     /// batch.
     fn fetch(&self, from: Offset) -> Fetching<'_>;
 }
 
+/// What a repair may take from a source on its word.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SourceTrust {
+    /// Whether the source is known to have the same committed records. Otherwise its batches count only if their
+    /// leader epochs agree with this log's.
+    pub is_in_sync: bool,
+    pub leniency: Leniency,
+}
+
+/// How far a source's batches may differ from what the corrupt segment had. A repair tries these in order.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Leniency {
+    /// They must have exactly the size of the corrupt bytes.
+    SameSize,
+    /// Whole segments may be copied instead.
+    WholeSegments,
+    /// Offsets may be missing although this log is not compacted. That is allowed once no replica has them: the topic
+    /// was compacted earlier, or an operator has given them up.
+    MissingOffsets,
+}
+
 /// A summary of the batches that a source replica has for a range of offsets, to compare two fetches of that range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct RangeDigest {
     pub bytes: u64,
-    /// Whether some offsets have no batch.
+    /// Whether some offsets have no batch, or an empty one.
     pub has_gap: bool,
     /// A checksum over the base offset, leader epoch and CRC of each batch.
     crc: u32,
@@ -62,7 +83,7 @@ impl<'a> RangeFetcher<'a> {
             if span.end() <= self.next_offset {
                 return Err(RepairError::Differs(span.base));
             }
-            self.digest.has_gap |= span.base > self.next_offset;
+            self.digest.has_gap |= span.base > self.next_offset || span.size as usize == HEADER_SIZE;
             self.next_offset = span.end();
             if span.base >= self.expected.end {
                 break;

@@ -8,6 +8,7 @@ mod gaps;
 mod golden;
 mod guarantees;
 mod in_use;
+mod losses;
 mod model;
 mod repair;
 mod support;

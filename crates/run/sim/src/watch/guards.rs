@@ -64,6 +64,8 @@ struct Settings {
 struct GuardedPartition {
     armed: SortedMap<&'static str, Armed>,
     crashes: Vec<Crash>,
+    /// The guard of the replica that opens its log next.
+    recovering: Option<Armed>,
     leader: Option<NodeId>,
     /// The log end offset of each replica at its last clean shutdown.
     snapshots: SortedMap<NodeId, Offset>,
@@ -141,14 +143,19 @@ impl Guards {
                 let condition = declaration(guard).condition.expect("a guard that is armed has a condition");
                 let partition = TopicPartition::new(topic.as_str(), partition);
                 let mut armed = Armed { guard, condition, offset: Offset(offset), at };
+                let is_committed = self.high_watermarks.get(&partition).is_some_and(|end| armed.offset < *end);
                 if condition == Condition::IsCommitted {
-                    if self.high_watermarks.get(&partition).is_some_and(|committed| armed.offset < *committed) {
+                    if is_committed {
                         self.record(guard, &partition, at);
                     }
                     return;
                 }
 
                 let state = self.partitions.entry(partition.clone()).or_default();
+                if condition == Condition::LeadsAfterRecovery {
+                    state.recovering = is_committed.then_some(armed);
+                    return;
+                }
                 if condition == Condition::InProducerSnapshot {
                     if state
                         .leader
@@ -268,6 +275,7 @@ impl Guards {
             state.snapshots.remove(&node);
         }
 
+        state.crashes.extend(state.recovering.take().map(|armed| Crash { armed, node, has_restarted: true }));
         state.crashes.retain_mut(|crash| {
             if crash.node != node {
                 return true;

@@ -8,8 +8,8 @@ use super::state::Driver;
 
 impl Driver {
     /// Refuses a request for this node's vote, or discards a vote for it. Returns what the machine is to get.
-    pub fn abstain_if_empty(&mut self, mut event: Event) -> Option<Event> {
-        if self.log.log_end_offset() > Offset::ZERO {
+    pub fn abstain_until_copied(&mut self, mut event: Event) -> Option<Event> {
+        if !self.is_copying_log(&event) {
             return Some(event);
         }
         let epoch = self.machine.view().epoch;
@@ -38,12 +38,26 @@ impl Driver {
         Some(event)
     }
 
+    /// Whether this node began with an empty log, and lacks records that a leader has reported as committed. It may
+    /// have acknowledged them before it lost its log.
+    fn is_copying_log(&mut self, event: &Event) -> bool {
+        let Some(needed_end) = &mut self.end_to_copy else { return false };
+        if let Event::Response { result: Ok(Response::Fetch(fetch)), .. } = event
+            && *needed_end == Offset::ZERO
+        {
+            *needed_end = fetch.high_watermark.unwrap_or(Offset::ZERO);
+        }
+
+        let end = self.log.log_end_offset();
+        self.end_to_copy.take_if(|needed_end| end > Offset::ZERO && end >= *needed_end).is_none()
+    }
+
     fn report_abstention(&mut self) {
         instrument::sometimes!("empty_voter_abstained");
         instrument::guards::acted("empty-voter", &format_args!("node {}", self.voters.own_key().id.0));
         if self.abstention_warning.allows(self.env.mono()) {
             tracing::warn!(
-                "the metadata log is empty although the cluster exists, so this controller does not vote until it has \
+                "the metadata log was empty although the cluster exists, so this controller does not vote until it has \
                  copied the log from a leader. Start the other controllers, or mount its disk\n  if a majority of the \
                  controllers has no log for good, stop all and copy the folder __cluster_metadata-0 from the node with \
                  the newest one"

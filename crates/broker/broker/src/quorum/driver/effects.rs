@@ -96,6 +96,11 @@ impl Driver {
             Effect::Committed { offset } => {
                 self.env.observe(Observation::QuorumHighWatermark { offset });
                 self.feed.raise(offset);
+                if let Some(reach) = &mut self.reach
+                    && reach.advance(offset.min(self.log.recovery_point()), self.env.mono())
+                {
+                    self.env.spawn_detached("store-reach", reach.clone().write());
+                }
                 lock(&self.origin).is_committed |= offset > Offset::ZERO;
                 if let Some((_, reply)) = self.awaited_change.take_if(|(change, _)| *change < offset) {
                     let _ = reply.send(Ok(())); // the receiver may have stopped waiting

@@ -18,6 +18,7 @@ use crate::quorum::handle::{Ended, Status};
 use crate::quorum::message::{ChangeProposal, Message, Replied};
 use crate::quorum::origin::Origin;
 use crate::quorum::peers::Peers;
+use crate::quorum::reach::Reach;
 use crate::quorum::voters::{Electorate, History};
 use crate::throttle::Throttle;
 
@@ -27,6 +28,8 @@ pub struct Start {
     pub machine: Quorum,
     pub log: Log,
     pub file: QuorumStateFile,
+    /// `None` unless the node is a controller.
+    pub reach: Option<Reach>,
     /// The voters that the log has named.
     pub history: History,
     /// The voters and their addresses, as the rest of the node sees them.
@@ -48,6 +51,8 @@ pub struct Driver {
     pub machine: Quorum,
     pub log: Log,
     pub file: QuorumStateFile,
+    /// `None` unless the node is a controller.
+    pub reach: Option<Reach>,
     /// The voters that the log has named.
     pub history: History,
     /// The voters and their addresses, as the rest of the node sees them.
@@ -86,6 +91,9 @@ pub struct Driver {
     pub proposed_change: Option<Box<ChangeProposal>>,
     /// The offset of a change that is not committed, and who waits for it.
     pub awaited_change: Option<(Offset, ChangeReply)>,
+    /// The offset that a log which was empty at the start must reach before the node votes; 0 until a leader has told
+    /// it. `None` if the log was not empty, or has reached that offset.
+    pub end_to_copy: Option<Offset>,
     pub abstention_warning: Throttle,
     pub seen: Option<View>,
     pub stopping: Vec<oneshot::Sender<()>>,
@@ -94,11 +102,13 @@ pub struct Driver {
 
 impl Driver {
     pub fn new(start: Start) -> Self {
+        let end_to_copy = (start.log.log_end_offset() == Offset::ZERO).then_some(Offset::ZERO);
         Self {
             env: start.env,
             machine: start.machine,
             log: start.log,
             file: start.file,
+            reach: start.reach,
             history: start.history,
             voters: start.voters,
             peers: start.peers,
@@ -122,6 +132,7 @@ impl Driver {
             proposed_change: None,
             awaited_change: None,
             origin: start.origin,
+            end_to_copy,
             abstention_warning: Throttle::default(),
             seen: None,
             stopping: Vec::new(),

@@ -108,7 +108,7 @@ impl Driver {
     }
 
     pub async fn step(&mut self, event: Event) {
-        let Some(event) = self.abstain_if_empty(event) else { return };
+        let Some(event) = self.abstain_until_copied(event) else { return };
         if matches!(event, Event::Voters { .. }) {
             self.report_voters();
         }
@@ -124,6 +124,9 @@ impl Driver {
     /// Flushes and closes the log.
     pub async fn close(&mut self) {
         self.ended = None;
+        if let Some(reach) = self.reach.take() {
+            reach.write().await;
+        }
         let ticket = self.log.close();
         self.wait_for(|event| match event {
             // If there is no room for an index, the log stays unclean, and the next start recovers it.

@@ -128,7 +128,8 @@ fn hosted(slots: &mut SortedMap<TopicIdPartition, Slot>, (partition, opening): L
 impl HostedPartition {
     fn can_be_cleaned(&self) -> bool {
         inject!(cleaner_skips_followers if self.view.role == Role::Follower, return false);
-        let is_repairing = self.repair.as_ref().is_some_and(|repair| repair.is_running()) || self.log.must_reopen();
+        let is_repairing =
+            self.repair.as_ref().is_some_and(|repair| repair.machine.is_attempting()) || self.log.must_reopen();
         let is_idle = !self.cleaning.is_running && !self.is_cutting() && !is_repairing;
         let is_sound = !self.cleaning.has_failed && !self.closed && self.view.role != Role::Offline;
         self.log.config().compacted && is_idle && is_sound

@@ -30,7 +30,8 @@ impl HostedPartition {
         if self.view.log_start_offset > start {
             self.arm_guard("deleted-records", self.view.log_start_offset);
         }
-        self.store_start(ctx);
+        self.store_start();
+        self.settle(ctx);
     }
 
     /// Deletes the records below an offset for this partition's coordinator, which does not wait for the followers.
@@ -39,7 +40,6 @@ impl HostedPartition {
             let token = ctx.token();
             self.run(ctx, Event::DeleteRecords { token, before: Some(before) });
             self.run(ctx, Event::Unwatch { token });
-            self.store_start(ctx);
         }
     }
 

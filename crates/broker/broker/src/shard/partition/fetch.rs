@@ -95,6 +95,15 @@ impl HostedPartition {
                 data.error = error;
                 None
             }
+            // An outdated follower must keep its log while that may have the only intact copy of a batch.
+            Ok(FetchPlan::Diverging { diverging, .. })
+                if diverging.end == Offset::ZERO
+                    && self.machine.is_outdated(&part.from)
+                    && self.log.first_corrupt_segment().is_some_and(|base| base < offset) =>
+            {
+                data.error = ErrorCode::KafkaStorageError;
+                None
+            }
             Ok(FetchPlan::Diverging { diverging, high_watermark, last_stable_offset, log_start_offset }) => {
                 if diverging.end == Offset::ZERO && self.machine.is_outdated(&part.from) {
                     tracing::info!(

@@ -78,12 +78,14 @@ impl HostedPartition {
                 }
                 self.cleaning.cut(end);
                 // A log that was emptied may start at a lower offset than before.
-                self.store_start(ctx);
+                self.store_start();
                 self.release_appends(ctx);
                 self.assign_again();
             }
             LogEvent::EpochStored { ticket, epoch, .. } => {
-                self.tickets.remove(&ticket);
+                if let Some(Purpose::LogStart(start)) = self.tickets.remove(&ticket) {
+                    return self.checkpoint_start(ctx, start);
+                }
                 if std::mem::take(&mut self.has_warned_of_full_disk) {
                     tracing::info!(partition = %self.name, "the disk has room for the leader epoch checkpoint again");
                 }
@@ -147,10 +149,14 @@ impl HostedPartition {
                     );
                 }
             }
+            Some(Purpose::LogStart(start)) => self.start_stored(ctx, start, false),
+            Some(Purpose::Read(read)) if matches!(error, LogError::Disk(error) if error.is_damage()) => {
+                self.machine.note_unreadable(read.from.replica, read.from.offset);
+                read.failed(ctx, self.corruption_error());
+            }
             Some(Purpose::Read(read)) => read.failed(
                 ctx,
                 match error {
-                    LogError::Disk(error) if error.is_damage() => self.corruption_error(),
                     LogError::Disk(_) | LogError::Busy(_) => ErrorCode::KafkaStorageError,
                     LogError::Truncated => ErrorCode::NotLeaderOrFollower,
                     LogError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
@@ -182,8 +188,9 @@ impl HostedPartition {
     pub fn retry(&mut self, ctx: &mut Context) {
         // Most partitions have nothing to repeat. Only the others are marked as touched, since there may be thousands
         // of idle ones.
-        self.store_start(ctx);
-        if self.log.retry() | self.assign_again() {
+        let has_unstored_start = self.start.requested != self.log.log_start_offset();
+        self.store_start();
+        if has_unstored_start | self.log.retry() | self.assign_again() {
             self.settle(ctx);
         }
     }

@@ -1,6 +1,7 @@
 //! Tells the controller how far a log reaches, if an election may have to compare it with the other replicas' logs.
 
 use metadata::controller::LogReport;
+use protocol::Offset;
 use replication::Role;
 use storage::{OpenHow, Redundancy};
 
@@ -10,7 +11,13 @@ use crate::shard::context::Context;
 impl HostedPartition {
     /// Decides whether the log that was just opened may have lost records. `how` is what the last process has left.
     pub fn assess_opened_log(&mut self, how: &OpenHow) {
-        self.is_in_doubt = !how.clean || self.log.log_end_offset() < how.recovery_point.max(how.high_watermark);
+        self.is_in_doubt = !how.clean || self.log.log_end_offset() < how.known_end();
+        if !how.clean {
+            self.machine.note_crash();
+        }
+        if let Some(offset) = self.log.unconfirmed_from() {
+            self.machine.note_unconfirmed(offset);
+        }
     }
 
     /// Sends the log's report if it has changed.
@@ -41,16 +48,19 @@ impl HostedPartition {
             return self.is_in_doubt.then_some(LogReport::IN_DOUBT);
         }
 
-        // A former leader has an entry for its epoch even if it wrote nothing.
-        let end = self.log.log_end_offset();
+        // A former leader has an entry for its epoch even if it wrote nothing. An epoch that no leader has had is
+        // corrupt, and would make the log look different from all others.
+        let end = self.log.log_end_offset().min(self.machine.confirmed_end());
         let entries = self.log.epochs().entries();
-        let with_records = &entries[..entries.partition_point(|entry| entry.start < end)];
+        let count = entries.partition_point(|entry| entry.start < end && entry.epoch < self.view.leader_epoch);
+        let with_records = &entries[..count];
         let newest = &with_records[with_records.len().saturating_sub(LogReport::MAX_EPOCHS)..];
         Some(LogReport {
             is_in_doubt: self.is_in_doubt,
             leaderless_in: self.view.leader_epoch,
             end,
-            high_watermark: self.view.high_watermark,
+            // The epochs of a corrupt log may be wrong, so they must not count as committed.
+            high_watermark: if self.repair.is_some() { Offset::ZERO } else { self.view.high_watermark },
             epochs: newest.iter().map(|entry| (entry.epoch, entry.start)).collect(),
         })
     }

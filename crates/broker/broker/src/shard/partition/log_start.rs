@@ -5,12 +5,14 @@ use protocol::{ErrorCode, Offset};
 use replication::Token;
 
 use super::state::HostedPartition;
+use super::waiting::Purpose;
 use crate::shard::checkpoint::LogStart;
 use crate::shard::context::Context;
 
 impl HostedPartition {
-    /// Reports the start of the log to the checkpoint if it has changed.
-    pub fn store_start(&mut self, ctx: &mut Context) {
+    /// Begins to store the start of the log if it has changed, first in the leader epoch checkpoint. Recovery would
+    /// otherwise take the new start for corruption. The caller must [settle](Self::settle) the partition.
+    pub fn store_start(&mut self) {
         let start = self.log.log_start_offset();
         if start != self.start.requested && !self.is_switching {
             self.start.requested = start;
@@ -18,13 +20,20 @@ impl HostedPartition {
                 self.start.stored = start;
                 return;
             });
-            ctx.starts.push(LogStart {
-                of: (self.id, self.opening),
-                name: self.name.clone(),
-                start,
-                directory: self.place.directory,
-            });
+            let ticket = self.log.store_log_start();
+            self.tickets.insert(ticket, Purpose::LogStart(start));
         }
+    }
+
+    /// Reports a start that the leader epoch checkpoint has to the checkpoint of log starts.
+    pub(super) fn checkpoint_start(&mut self, ctx: &mut Context, start: Offset) {
+        if self.is_switching {
+            // The end of the move reports the start again.
+            self.start.requested = self.start.stored;
+            return;
+        }
+        let of = (self.id, self.opening);
+        ctx.starts.push(LogStart { of, name: self.name.clone(), start, directory: self.place.directory });
     }
 
     /// The checkpoint has the start, or (`done` is false) there was no room to write it.

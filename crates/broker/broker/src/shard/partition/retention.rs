@@ -29,7 +29,7 @@ impl HostedPartition {
             instrument::sometimes!("log_expired");
             tracing::info!(partition = %self.name, start = %offset, ?why, "records expired");
             self.log.raise_log_start(offset);
-            self.store_start(ctx);
+            self.store_start();
             self.run(ctx, Event::LogStart { offset });
         }
 

@@ -171,7 +171,7 @@ impl HostedPartition {
     /// The error for a read that corruption prevents. Clients retry it by themselves as long as another replica may
     /// help; Java's consumer throws an exception for CORRUPT_MESSAGE.
     pub fn corruption_error(&self) -> ErrorCode {
-        let is_overdue = self.repair.as_ref().is_some_and(|repair| repair.overdue_at.is_none());
+        let is_overdue = self.repair.as_ref().is_some_and(|repair| repair.machine.is_overdue());
         if self.log.redundancy() == Redundancy::OtherReplicas && !is_overdue {
             ErrorCode::KafkaStorageError
         } else {

@@ -209,7 +209,7 @@ impl HostedPartition {
                         tracing::warn!(partition = %self.name, %error, "append refused");
                         self.append_error = Some(append_error(&error));
                         if let Some(repair) = &mut self.repair {
-                            repair.blocked_in = Some(self.view.leader_epoch);
+                            repair.machine.note_refused_append(self.view.leader_epoch);
                         }
                         self.later(Event::AppendFailed { from: base });
                     }
@@ -231,7 +231,7 @@ impl HostedPartition {
             }
             Effect::RaiseLogStart { to } => {
                 self.log.raise_log_start(to);
-                self.store_start(ctx);
+                self.store_start();
             }
             Effect::AlterPartition(change) => self.alter_partition(ctx, change),
             Effect::Fire { token, why } => self.fire(ctx, token, why),

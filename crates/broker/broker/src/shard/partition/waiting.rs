@@ -71,6 +71,8 @@ pub enum Purpose {
     /// An append, with its first offset.
     Append(Offset),
     Epoch(LeaderEpoch),
+    /// The leader epoch checkpoint takes this log start. The checkpoint of log starts follows.
+    LogStart(Offset),
     Read(Box<ReadWait>),
     Scan(Box<Scan>),
     /// A read for the coordinator, which loads the log.

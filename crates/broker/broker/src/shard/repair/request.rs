@@ -10,6 +10,9 @@ pub enum RepairRequest {
     Prepare(Copied, oneshot::Sender<()>),
     /// Puts a new segment in its place. The response is whether the log has taken it.
     Replace(Box<CleanedSegment>, oneshot::Sender<bool>),
+    /// Closes the log, so that it takes all new segments when it is opened again. The response is whether it will. If
+    /// so, the attempt is over.
+    SwapAll(Copied, oneshot::Sender<bool>),
     /// The attempt is over. `repaired` is `None` if it has failed.
     End { repaired: Option<Copied> },
 }

@@ -1,4 +1,4 @@
-//! Fetches committed batches from another in-sync replica.
+//! Fetches committed batches from a replica.
 //!
 //! The requests have Kafka's replica id for debugging. Followers respond to them too, and a leader does not take them
 //! for this replica's progress.
@@ -23,11 +23,13 @@ struct Refused(ErrorCode);
 
 pub struct Peer {
     pub node: NodeId,
+    /// Whether it is known to have the same committed records.
+    pub is_in_sync: bool,
     pub channel: Channel,
     pub fetch_version: i16,
     pub partition: TopicIdPartition,
     pub topic: Str,
-    /// The epoch in which both replicas are in the ISR. In another one the peer refuses.
+    /// The epoch in which the attempt has begun. In another one the peer refuses.
     pub leader_epoch: LeaderEpoch,
 }
 
@@ -62,13 +64,14 @@ impl Peer {
     }
 
     async fn send(&self, from: Offset) -> Result<Chunks, SourceError> {
-        let mut response =
-            self.channel.send(self.request(from)).await.map_err(|error| Arc::new(error) as SourceError)?;
+        let sent = self.channel.send(self.request(from)).await;
+        let mut response = sent.map_err(|error| SourceError::Other(Arc::new(error)))?;
+
         let data = response.responses.pop().and_then(|mut topic| topic.partitions.pop());
-        match data {
-            Some(data) if data.error_code == ErrorCode::None.code() => Ok(data.records.unwrap_or_default()),
-            Some(data) => Err(Arc::new(Refused(ErrorCode::from_code(data.error_code)))),
-            None => Err(Arc::new(Refused(ErrorCode::from_code(response.error_code)))),
+        match (ErrorCode::from_code(data.as_ref().map_or(response.error_code, |data| data.error_code)), data) {
+            (ErrorCode::None, Some(data)) => Ok(data.records.unwrap_or_default()),
+            (ErrorCode::CorruptMessage, _) => Err(SourceError::Corrupt),
+            (error, _) => Err(SourceError::Other(Arc::new(Refused(error)))),
         }
     }
 }

@@ -1,71 +1,34 @@
-//! What a partition remembers from the moment at which its log is found corrupt until it is whole again.
+//! What a shard remembers about its search for corruption, and about a corrupt log until it is whole again.
 
 use std::time::Duration;
 
-use protocol::{LeaderEpoch, Monotonic, Offset, PartitionEpoch};
+use protocol::{Monotonic, Offset, TopicIdPartition};
+use replication::Repair;
 use storage::Opening;
 use tokio::sync::oneshot;
 
-/// The pause after the first failed attempt. It doubles with each further one.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-
 pub struct RepairState {
-    /// When readers are no longer asked to wait for the repair; `None` once that time has passed.
-    pub overdue_at: Option<Monotonic>,
-    pub stage: Stage,
-    /// The number of failed attempts.
-    pub failures: usize,
-    /// The state of the partition at the last attempt. A new ISR or leader is a reason to try again at once.
-    pub tried_in: PartitionEpoch,
-    /// The leader epoch in which the log has last refused the batches of a leader that had found no divergence.
-    pub blocked_in: Option<LeaderEpoch>,
-    pause: Duration,
-}
-
-pub enum Stage {
-    /// The next attempt begins at this time, or once it is possible.
-    Waiting(Option<Monotonic>),
-    Running {
-        /// The task ends when this is dropped.
-        _cancel: oneshot::Sender<()>,
-        /// The task waits for the cleaner's checkpoint.
-        preparing: Option<oneshot::Sender<()>>,
-    },
-    /// The log is being closed, to be opened again.
-    Closing,
+    pub machine: Repair,
+    /// The task of the running attempt ends when this is dropped.
+    pub cancel: Option<oneshot::Sender<()>>,
+    /// Set while that task waits for the cleaner's checkpoint.
+    pub preparing: Option<oneshot::Sender<()>>,
+    /// The number of corrupt segments for which the operator has got advice; `None` until the repair is overdue.
+    pub advised: Option<usize>,
 }
 
 impl RepairState {
-    pub const fn new(overdue_at: Monotonic) -> Self {
-        Self {
-            overdue_at: Some(overdue_at),
-            stage: Stage::Waiting(None),
-            failures: 0,
-            tried_in: PartitionEpoch::NONE,
-            blocked_in: None,
-            pause: FIRST_PAUSE,
-        }
+    pub fn new(now: Monotonic, timeout: Duration) -> Self {
+        Self { machine: Repair::new(now, timeout), cancel: None, preparing: None, advised: None }
     }
+}
 
-    pub fn deadline(&self) -> Option<Monotonic> {
-        let next_attempt = if let Stage::Waiting(at) = self.stage { at } else { None };
-        next_attempt.into_iter().chain(self.overdue_at).min()
-    }
-
-    pub const fn is_running(&self) -> bool {
-        matches!(self.stage, Stage::Running { .. })
-    }
-
-    /// Waits for a flush or a truncation of the log.
-    pub fn wait_for_log(&mut self, now: Monotonic) {
-        self.stage = Stage::Waiting(Some(now + FIRST_PAUSE));
-    }
-
-    pub fn note_failure(&mut self, now: Monotonic, longest_pause: Duration) {
-        self.failures += 1;
-        self.stage = Stage::Waiting(Some(now + self.pause));
-        self.pause = (2 * self.pause).min(longest_pause).max(FIRST_PAUSE);
-    }
+/// How far the scrubber of a shard has come.
+pub struct ScrubState {
+    /// When the next step begins; [`Monotonic::NEVER`] while one is running, or if the scrubber is off.
+    pub next_at: Monotonic,
+    /// The partition and offset of the next step; `None` before the first pass.
+    pub position: Option<(TopicIdPartition, Offset)>,
 }
 
 /// What the next opening of a repaired log takes from the closed one, instead of from the checkpoints of the last

@@ -1,11 +1,14 @@
-//! One attempt to repair a corrupt segment. It tries each other member of the ISR.
+//! One attempt to repair a corrupt segment. It tries each other replica.
 
 use std::pin::pin;
 
 use futures_util::future::select;
+use instrument::inject;
 use protocol::{NodeId, TopicPartition};
 use runtime::{Disk, Env};
-use storage::{Copied, Repair, RepairError, RepairPlan};
+use storage::{
+    Copied, Leniency, MergedSource, Repair, RepairError, RepairPlan, RepairSource, SourceError, SourceTrust,
+};
 use tokio::sync::oneshot;
 
 use super::request::RepairRequest;
@@ -18,6 +21,15 @@ pub struct Attempt {
     pub shard: ShardPost,
     pub log: LogId,
     pub name: TopicPartition,
+}
+
+/// The replicas that an attempt can fetch from.
+pub struct Sources {
+    pub peers: Vec<Peer>,
+    /// Whether the partition has no further replica.
+    pub are_all_replicas: bool,
+    /// The corrupt replica itself, if its log is compacted.
+    pub own: Option<Peer>,
 }
 
 /// New segments that the log has not taken yet.
@@ -42,29 +54,25 @@ fn describe(failures: &[(NodeId, RepairError)]) -> String {
 
 impl Attempt {
     /// A cancelled attempt leaves its files. They are removed with the log, or when it is opened.
-    pub fn start(self, disk: Disk, plan: RepairPlan, peers: Vec<Peer>, cancelled: oneshot::Receiver<()>) {
+    pub fn start(self, disk: Disk, plan: RepairPlan, sources: Sources, cancelled: oneshot::Receiver<()>) {
         self.env.clone().spawn_detached("repair-log", async move {
-            select(cancelled, pin!(self.run(disk, plan, peers))).await;
+            select(cancelled, pin!(self.run(disk, plan, sources))).await;
         });
     }
 
-    async fn run(&self, disk: Disk, plan: RepairPlan, peers: Vec<Peer>) {
-        let repaired = match self.repair(disk, plan, peers).await {
-            Ok(copied) => Some(copied),
-            Err(why) => {
-                instrument::sometimes!("log_repair_failed");
-                tracing::warn!(
-                    partition = %self.name,
-                    "a corrupt segment is not repaired yet; nothing is deleted, and the repair is tried again: {why}"
-                );
-                None
-            }
-        };
-        self.submit(RepairRequest::End { repaired });
+    async fn run(&self, disk: Disk, plan: RepairPlan, sources: Sources) {
+        if let Err(why) = self.repair(disk, plan, sources).await {
+            instrument::sometimes!("log_repair_failed");
+            tracing::warn!(
+                partition = %self.name,
+                "a corrupt segment is not repaired yet; nothing is deleted, and the repair is tried again: {why}"
+            );
+            self.submit(RepairRequest::End { repaired: None });
+        }
     }
 
-    async fn repair(&self, disk: Disk, plan: RepairPlan, peers: Vec<Peer>) -> Result<Copied, Failure> {
-        let Written { mut repair, copied, source } = self.env.in_background(copy(disk, plan, peers)).await?;
+    async fn repair(&self, disk: Disk, plan: RepairPlan, sources: Sources) -> Result<(), Failure> {
+        let Written { mut repair, copied, source } = self.env.in_background(copy(disk, plan, sources)).await?;
 
         if let Err(error) = self.replace(&mut repair, &copied).await {
             repair.abandon().await;
@@ -74,13 +82,22 @@ impl Attempt {
             partition = %self.name, %source, from = %copied.offsets.start, to = %copied.offsets.end,
             bytes = copied.bytes, "a corrupt segment was repaired from another replica; check this disk"
         );
-        Ok(copied)
+        Ok(())
     }
 
+    /// Gives the new segments to the log, and ends the attempt if it takes them.
     async fn replace(&self, repair: &mut Repair, copied: &Copied) -> Result<(), RepairError> {
         let (reply, is_prepared) = oneshot::channel();
         self.submit(RepairRequest::Prepare(copied.clone(), reply));
         is_prepared.await.map_err(|_| RepairError::Changed)?;
+
+        let mut swaps_all = copied.is_compacted_differently;
+        inject!(copy_swapped_by_segment, swaps_all = false);
+        if swaps_all {
+            let (reply, is_taken) = oneshot::channel();
+            self.submit(RepairRequest::SwapAll(copied.clone(), reply));
+            return if is_taken.await.unwrap_or(false) { Ok(()) } else { Err(RepairError::Changed) };
+        }
 
         while let Some(segment) = repair.next_segment().await? {
             let (reply, is_taken) = oneshot::channel();
@@ -89,6 +106,7 @@ impl Attempt {
                 return Err(RepairError::Changed);
             }
         }
+        self.submit(RepairRequest::End { repaired: Some(copied.clone()) });
         Ok(())
     }
 
@@ -98,16 +116,53 @@ impl Attempt {
 }
 
 /// Writes the new segments with the help of the first peer that can provide the batches.
-async fn copy(disk: Disk, plan: RepairPlan, peers: Vec<Peer>) -> Result<Written, Failure> {
+async fn copy(disk: Disk, plan: RepairPlan, sources: Sources) -> Result<Written, Failure> {
     let mut repair = Repair::survey(disk, plan).await?;
 
+    // A whole copy may lack what an operator has given up on that peer, so it is the second choice.
     let mut failures = Vec::new();
-    for peer in peers {
-        match repair.copy_from(&peer).await {
-            Ok(copied) => return Ok(Written { repair, copied, source: peer.node }),
-            Err(error) => failures.push((peer.node, error)),
+    for leniency in [Leniency::SameSize, Leniency::WholeSegments] {
+        failures.clear();
+        for peer in &sources.peers {
+            match copy_from(&mut repair, peer, peer.is_in_sync, leniency).await {
+                Ok(copied) => return Ok(Written { repair, copied, source: peer.node }),
+                Err(error) => failures.push((peer.node, error)),
+            }
         }
-        repair.abandon().await;
+        if failures.iter().all(|(_, error)| !matches!(error, RepairError::Differs(_))) {
+            break;
+        }
+    }
+
+    // No replica is whole, so the best that they have together must do.
+    let lack_all = sources.are_all_replicas && failures.iter().all(|(_, error)| matches!(error, RepairError::Lacks(_)));
+    for (peer, (_, error)) in sources.peers.iter().zip(&mut failures) {
+        let result = match (&*error, &sources.own) {
+            (RepairError::Unavailable { why: SourceError::Corrupt, .. }, Some(own)) => {
+                instrument::sometimes!("compacted_logs_merged");
+                copy_from(&mut repair, &MergedSource([own, peer]), peer.is_in_sync, Leniency::WholeSegments).await
+            }
+            _ if lack_all => copy_from(&mut repair, peer, peer.is_in_sync, Leniency::MissingOffsets).await,
+            _ => continue,
+        };
+        match result {
+            Ok(copied) => return Ok(Written { repair, copied, source: peer.node }),
+            Err(second_error) => *error = second_error,
+        }
     }
     Err(Failure::Sources(failures))
+}
+
+/// Leaves no file behind if it fails.
+async fn copy_from(
+    repair: &mut Repair,
+    source: &dyn RepairSource,
+    is_in_sync: bool,
+    leniency: Leniency,
+) -> Result<Copied, RepairError> {
+    let result = repair.copy_from(source, SourceTrust { is_in_sync, leniency }).await;
+    if result.is_err() {
+        repair.abandon().await;
+    }
+    result
 }

@@ -51,6 +51,8 @@ effects! {
     validation: "wavetank.record.validation", misnumbered,
         ["records" => ErrorCode::UnknownServerError, "headers" => ErrorCode::None];
     tail: "wavetank.log.tail.bytes", bytes_read_from_disk, ["0" => 1.., "1000000" => 0];
+    scrub_rate: "wavetank.log.scrub.bytes.per.second", bytes_scrubbed, ["0" => 0, "4194304" => 5_000..];
+    scrub_pause: "wavetank.log.scrub.pause.ms", bytes_scrubbed, ["1000" => 5_000.., "600000" => 0];
 }
 
 #[test]
@@ -200,6 +202,14 @@ async fn misnumbered(rig: &Rig) -> ErrorCode {
         batch.append_at(delta, Timestamp(1), None, None, &[]);
     }
     ErrorCode::from_code(rig.write_batch(1, rig.topic_id(), 0, batch, -1, 5_000).await.error_code)
+}
+
+async fn bytes_scrubbed(rig: &Rig) -> u64 {
+    rig.one(&[]).await;
+    segments(rig, [0; 5], 1_000).await;
+    let before = rig.world.counters().bytes_read;
+    rig.sleep(60_000).await;
+    rig.world.counters().bytes_read - before
 }
 
 async fn bytes_read_from_disk(rig: &Rig) -> u64 {

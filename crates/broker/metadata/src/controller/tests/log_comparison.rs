@@ -91,10 +91,11 @@ fn the_most_recent_log_that_continues_the_candidates_is_elected() {
 #[test]
 fn a_log_that_differs_from_the_candidates_is_elected_only_if_its_later_records_are_committed() {
     const DIVERGED: Log = (35, &[(0, 0), (1, 30)]);
-    for (high_watermark, expected) in [(30, 3), (31, 1)] {
+    for (high_watermark, of_candidate, expected) in [(30, 30, 3), (31, 30, 1), (31, 31, 3)] {
         let mut blackout = Blackout { high_watermark: Offset(high_watermark), ..Blackout::new(1) };
         blackout.restart_after_crash(1, DIVERGED);
         blackout.restart_after_crash(2, DIVERGED);
+        blackout.high_watermark = Offset(of_candidate);
         assert_eq!(blackout.restart_after_crash(3, SHORT), expected);
     }
 }

@@ -261,6 +261,20 @@ fn replicas_below_the_epochs_start_cannot_join() {
 }
 
 #[test]
+fn an_eligible_replica_joins_without_an_uncommitted_batch_that_is_corrupt() {
+    for (elr, joins) in [(NodeId(3), true), (NodeId(2), false)] {
+        let mut story = Story::new(1, 2, 5, 2);
+        story.partition.note_elr(&[elr]);
+        story.metadata(1, 1, 2, &[1]).fetch(3, 4).took();
+
+        story.partition.note_unreadable(NodeId(3), Offset(4));
+        story.fetch(3, 4);
+
+        assert_eq!(matches!(&story.took()[..], [Effect::AlterPartition(_), ..]), joins, "with {elr:?} in the ELR");
+    }
+}
+
+#[test]
 fn fenced_and_replaced_brokers_cannot_join_the_isr() {
     let mut story = Story::new(1, 1, 0, 0);
     let mut brokers: Brokers = (1..=3).map(|id| (NodeId(id), broker(id))).collect();
@@ -326,6 +340,15 @@ fn new_followers_keep_records_above_the_high_watermark() {
     let story = Story::new(2, 1, 5, 2);
     let position = story.view().fetch.expect("ready");
     assert_eq!((position.offset, position.last_fetched_epoch), (Offset(5), LeaderEpoch(0)));
+}
+
+#[test]
+fn a_follower_drops_unconfirmed_batches_once_it_has_a_leader() {
+    let mut story = Story::new(2, 1, 5, 2);
+    story.partition.note_unconfirmed(Offset(3));
+
+    assert_eq!(story.metadata(-1, 2, 2, &[]).view().next_offset, Offset(5));
+    assert_eq!(story.metadata(1, 3, 3, &[1]).view().next_offset, Offset(3));
 }
 
 #[test]

@@ -22,7 +22,7 @@ pub(crate) struct CheckpointWrite {
     pub step: WriteStep,
 }
 
-/// A call of `Log::assign_epoch`, which is answered once `version` is durable.
+/// A call of `Log::assign_epoch` or `Log::store_log_start`, which is answered once `version` is durable.
 #[derive(Debug)]
 pub(crate) struct EpochRequest {
     pub version: u64,
@@ -38,6 +38,8 @@ pub(crate) struct EpochCheckpoint {
     pub version: u64,
     /// The latest version that is durable in the checkpoint file.
     pub saved_version: u64,
+    /// The version in which the log start offset was last raised.
+    pub start_version: u64,
     pub writing: Option<CheckpointWrite>,
     pub waiting: Vec<EpochRequest>,
     /// The latest epoch that was started with `Log::assign_epoch`, which means that this replica was its leader.
@@ -55,6 +57,11 @@ impl EpochCheckpoint {
 
     pub(crate) const fn is_saved(&self, version: u64) -> bool {
         self.saved_version >= version
+    }
+
+    /// Whether the file still has a lower log start offset.
+    pub(crate) const fn has_outdated_start(&self) -> bool {
+        !self.is_saved(self.start_version)
     }
 
     pub(crate) const fn is_writing(&self) -> bool {

@@ -381,7 +381,8 @@ impl State {
     fn run(&mut self, op: DiskOp) -> DiskResult {
         let needs_space = match &op {
             DiskOp::Open { path, mode } => {
-                !self.names.contains_key(path) && !matches!(mode, OpenMode::Existing | OpenMode::ReadOnly)
+                !self.names.contains_key(path)
+                    && !matches!(mode, OpenMode::Existing | OpenMode::ReadOnly | OpenMode::Uncached)
             }
             op => matches!(op, DiskOp::Append { .. } | DiskOp::WriteAt { .. }),
         };
@@ -474,7 +475,7 @@ impl State {
         let existing = self.names.get(&path).copied();
         let inode = match (existing, mode) {
             (Some(_), OpenMode::CreateNew) => return Err(io::Error::new(io::ErrorKind::AlreadyExists, path)),
-            (None, OpenMode::Existing | OpenMode::ReadOnly) => return Err(not_found(&path)),
+            (None, OpenMode::Existing | OpenMode::ReadOnly | OpenMode::Uncached) => return Err(not_found(&path)),
             (Some(inode), mode) => {
                 if mode == OpenMode::Truncate {
                     self.files.get_mut(&inode).expect("a name has a file").set_len(0);

@@ -8,6 +8,7 @@ pub mod kafka;
 pub mod model;
 pub mod oracle;
 pub mod producers;
+pub mod replica;
 pub mod transactions;
 
 use protocol::batch::{Batch, BatchBuilder, Codec};

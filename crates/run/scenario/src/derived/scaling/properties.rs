@@ -28,8 +28,13 @@ const MIN_FETCH: u64 = 2 << 10;
 const PRODUCER_HISTORY: &str = Scale::ProducerHistoryBytes.property();
 
 /// The properties whose defaults must shrink too. The other defaults are unlimited or 1.
-const SCALED_DEFAULTS: [&str; 4] =
-    ["replica.fetch.max.bytes", "replica.fetch.response.max.bytes", "fetch.max.bytes", "wavetank.log.tail.bytes"];
+const SCALED_DEFAULTS: [&str; 5] = [
+    "wavetank.log.scrub.bytes.per.second",
+    "replica.fetch.max.bytes",
+    "replica.fetch.response.max.bytes",
+    "fetch.max.bytes",
+    "wavetank.log.tail.bytes",
+];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Rule {
@@ -52,9 +57,10 @@ pub(super) fn rule_of(name: &str) -> Option<Rule> {
         "segment.bytes" | "log.segment.bytes" | SMALL_SEGMENTS => Rule::Segment,
         "replica.fetch.max.bytes" | "wavetank.log.tail.bytes" | PRODUCER_HISTORY => Rule::PartitionBuffer,
         "replica.fetch.response.max.bytes" | "fetch.max.bytes" => Rule::Response,
-        "replica.fetch.min.bytes" | "log.cleaner.io.max.bytes.per.second" | "wavetank.disk.reserve.bytes" => {
-            Rule::BrokerBytes
-        }
+        "replica.fetch.min.bytes"
+        | "log.cleaner.io.max.bytes.per.second"
+        | "wavetank.log.scrub.bytes.per.second"
+        | "wavetank.disk.reserve.bytes" => Rule::BrokerBytes,
         _ if name == config::Config::THROTTLED_RATE || is_throttled_rate(name) => Rule::BrokerBytes,
 
         // The network keeps its real sizes.

@@ -103,7 +103,7 @@ async fn node(env: Env, id: i32, seen: Arc<Mutex<QuorumView>>) {
             properties
         }
     };
-    let opened = quorum::open(&env, &config, &log_dir, &properties).await.expect("a quorum");
+    let opened = quorum::open(&env, &config, &log_dir, &properties, false).await.expect("a quorum");
     let handle = opened.handle();
     seen.lock().unwrap().images.insert(config.node_id, Image::new());
     seen.lock().unwrap().handles.insert(config.node_id, handle.clone());
