@@ -37,10 +37,9 @@ reasons! {
     /// lacks committed offsets and follows a later leader. Tested by `unclean_before_isr`.
     pub UNCLEAN_ELECTION: Exemption = "unclean-election", "the record was lost in an unclean leader election";
     /// Covers the same offsets as `unclean-election`. The scenario must have `keep = "nothing"`, and the new leader's
-    /// log must have suffered a power failure, a wipe or corruption. With eligible leader replicas, a crash counts only
-    /// after `min.insync.replicas` replicas have crashed. Stopping with an offline log directory counts as a crash.
-    /// If another disk still has the records, the controller must have waited for it, unless the topic allows unclean
-    /// elections. Tested by `logs_not_compared`.
+    /// log must have suffered a power failure, a wipe or corruption. No other disk may have the records,
+    /// unless the controller has waited for that disk, or the topic allows unclean elections. With eligible leader
+    /// replicas, `min.insync.replicas` disks must have had them. Tested by `logs_not_compared`.
     ///
     /// A duplicate broker is a second process with the same `node.id`. When the duplicate or the original process takes
     /// over from the other, the offsets count as lost from the first batch that differs. If the duplicate is elected

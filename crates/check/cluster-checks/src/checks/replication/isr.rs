@@ -306,6 +306,13 @@ impl Leaders {
                 context.count_unchecked(Guarantee::CommittedFirst, Unknown::EarlierEvent);
                 continue;
             };
+            // A follower cannot pass a corrupt batch, so the records that were really committed must be enough.
+            let needed = match context.model.committed_log(partition) {
+                Some(log) if replica.damage.read_exemption(highest, context.now).is_some() => {
+                    needed.min(log.committed_end.0)
+                }
+                _ => needed,
+            };
             context.with_partition(partition).require(
                 highest >= needed,
                 ISR_JOIN,

@@ -228,9 +228,17 @@ impl ReplicationChecker {
         let was_deleted = increases.any(|increase| increase.at <= *answered_at && increase.to >= deletion.below);
         let is_buffered = was_deleted && sources_since(*answered_at).next().is_none();
 
+        // After an election has lost the offset, it belongs to another record. A deposed leader may confirm a deletion
+        // until the new one has begun.
+        let mut elections = model.committed_log(partition).into_iter().flat_map(|log| &log.elections);
+        let is_reassigned =
+            elections.any(|it| it.loss.offsets.start <= offset && (*answered_at..=at).contains(&Time(it.loss.at_ns)));
+
         let unaware_source =
             sources_since(Time::ZERO).find_map(|node| self.why_unaware_of_deletion(model, node, confirmed, at));
-        unaware_source.or(is_buffered.then_some(FETCHED_BEFORE_DELETION))
+        unaware_source
+            .or(is_reassigned.then_some(LOG_CHANGED_SINCE_DELETION))
+            .or(is_buffered.then_some(FETCHED_BEFORE_DELETION))
     }
 
     /// The nodes that served `offset` during `within`, after some replica had deleted it. At the end of the run the

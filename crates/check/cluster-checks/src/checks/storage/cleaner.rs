@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use protocol::TopicPartition;
 
-use crate::disk::damage::DISK_FAILED;
+use crate::disk::damage::{DAMAGED, DISK_FAILED};
 use crate::protocol_rule::context::{Guarantee, RuleContext, rules};
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Unknown};
 
@@ -26,7 +26,9 @@ pub fn check_uncleanable_log(
         .replica(context.node.id, partition)
         .or_unchecked(Guarantee::ValidAccepted, Unknown::LogContents)?;
     let began_at = context.now - time_spent;
-    let corruption = replica.damage.full_scan_exemption(began_at);
+    // A valid batch looks corrupt if the leader epoch checkpoint is.
+    let wrong_epochs = replica.damage.has_misread_epochs().then_some(DAMAGED);
+    let corruption = replica.damage.full_scan_exemption(began_at).or(wrong_epochs);
     let disk_error = (context.clock().disk_retry_until() > began_at).then_some(DISK_FAILED);
     context.with_partition(partition).require_unless(
         false,

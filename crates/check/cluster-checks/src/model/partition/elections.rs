@@ -5,9 +5,8 @@
 //! 1. It is unclean: the new leader was neither in the ISR nor in the ELR. The topic must allow unclean elections, or a
 //!    client must have requested one.
 //! 2. The new leader had all committed records, but has lost some from its disk, or it was preferred to such a replica.
-//!    The fault budget must allow that. With eligible leader replicas, a crash can explain the loss only if
-//!    `min.insync.replicas` replicas have crashed since the newest committed record was written. And the loss must have
-//!    been unavoidable: no other disk has the records, or the controller has waited for that disk in vain.
+//!    The fault budget must allow that, and no other disk may have the records, unless the controller has waited for
+//!    that disk in vain. With eligible leader replicas, `min.insync.replicas` disks must have had the records.
 //! 3. The new leader is a duplicate broker, which lacks what its original has stored since the disk was copied.
 
 use std::ops::Range;
@@ -18,7 +17,7 @@ use history::{Keep, LossyElection};
 use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
 use crate::defaults::OffsetOrZero;
@@ -166,18 +165,16 @@ impl Model {
         }
         log.requested_unclean_elections = log.requested_unclean_elections.saturating_sub(is_unclean.into());
 
-        // Case 2: the leader has lost the records from its disk.
-        let have_enough_replicas_crashed = || {
-            let newest = log.origins.epoch_at(required_end.plus(-1)).and_then(|epoch| {
-                log.first_appends.range(..(required_end, LeaderEpoch::NONE)).rfind(|((_, of), _)| *of == epoch)
-            });
-            let since = newest.map_or(Time::ZERO, |(_, append)| append.at);
-            let crashes = self.crashes.last_by_node.iter().filter(|(_, at_ns)| Time(*at_ns) >= since);
-            let crashed = crashes.filter(|(node, _)| log.states.iter().any(|state| state.isr.contains(node)));
-            self.setup.may_vanish(partition, crashed.count())
+        // Case 2: the leader has lost the records from its disk. A copy is gone if its disk has lost it, or if its
+        // replica can no longer be elected.
+        let are_enough_copies_gone = || {
+            let is_gone = |(node, other): &(&NodeId, &Replica)| {
+                let is_passed_over = required_end <= other.stored.end && log.was_outside_isr_and_elr(**node, epoch);
+                other.stored.has_lost_up_to(required_end) || is_passed_over
+            };
+            self.setup.may_vanish(partition, replicas.iter().filter(is_gone).count())
         };
-        let explains_loss =
-            |cause| cause == LossCause::Damage || cause == LossCause::Crash && have_enough_replicas_crashed();
+        let explains_loss = |cause| cause == LossCause::Damage || cause == LossCause::Crash && are_enough_copies_gone();
         let has_lost_required_records = |replica: &Replica| {
             replica.stored.lost_end.is_some_and(|lost| required_end <= lost.former_end && explains_loss(lost.cause))
         };

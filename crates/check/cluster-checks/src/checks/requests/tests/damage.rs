@@ -227,11 +227,11 @@ fn the_log_cleaner_may_mark_a_partition_uncleanable_only_after_corruption_or_a_d
         give_up(lab);
     });
 
-    // The node starts on a replaced disk that has a corrupt file. The cleaner reads segments, but not the checkpoint.
+    // The node starts on a replaced disk that has a corrupt file. The cleaner reads no producer snapshot.
     assert_exemption(rule, CORRUPT_FILE_READ, |lab, violate| {
         lab.lead_orders(Batches(2));
         lab.emit_event(Observation::DiskReplaced);
-        restart_with_corrupt_file(lab, ORDERS, if violate { "leader-epoch-checkpoint" } else { "0.log" });
+        restart_with_corrupt_file(lab, ORDERS, if violate { "0.snapshot" } else { "leader-epoch-checkpoint" });
         give_up(lab);
     });
 
