@@ -103,7 +103,9 @@ impl Budget {
             return Ok(());
         }
         for (name, partition) in &self.partitions {
-            self.check_partition(now, name, partition, impact)?;
+            if partition.is_blacked_out || !self.survives_blackout(now, partition, impact) {
+                self.check_partition(now, name, partition, impact)?;
+            }
             self.check_successors(name, partition, impact)?;
         }
         if self.keep == Keep::Service {
@@ -138,6 +140,11 @@ impl Budget {
         partition: &BudgetPartition,
         impact: &Impact,
     ) -> Result<(), BudgetRefusal> {
+        if partition.is_blacked_out {
+            let damaged = partition.damaged.keys().copied().collect();
+            return Err(BudgetRefusal::Partition { partition: name.clone(), damaged });
+        }
+
         let harmed: BTreeSet<NodeId> = impact.harms_data().collect();
         let is_damaged = |id: &NodeId| partition.damaged.contains_key(id) || harmed.contains(id);
         let shows = |id: &NodeId| {
@@ -150,8 +157,8 @@ impl Budget {
         let only_eligible = |id: &NodeId| {
             partition.elr.contains(id) && !partition.last_known.contains(id) && !partition.joining.contains(id)
         };
-        // But if the last sound replica crashes too, it is no longer eligible either, and the last leader is elected,
-        // whichever replica that is.
+        // But if the last sound replica crashes too, it is no longer eligible either, and may return too late for the
+        // comparison of logs.
         // A replica that is about to join does not count: the controller may refuse it.
         let is_member = |id: &NodeId| partition.isr.contains(id) || partition.elr.contains(id);
         let remains = |id: &NodeId| is_member(id) && !is_damaged(id) && !impact.may_end(*id) && self.nodes[id].lives();
@@ -277,9 +284,7 @@ impl Budget {
             Harm::DropsPages | Harm::Lies => self.drops_fsynced_data(*id, impact),
             Harm::Rot | Harm::Wiped | Harm::Twin => true,
         });
-        // A damaged log is cut when it is opened the next time, wherever the damage is.
-        let corrupt = impact.away.iter().filter(|id| self.nodes.get(id).is_some_and(|node| !node.rot.is_empty()));
-        let ids: BTreeSet<NodeId> = harmed.map(|(id, _)| *id).chain(corrupt.copied()).collect();
+        let ids: BTreeSet<NodeId> = harmed.map(|(id, _)| *id).collect();
         ids.into_iter().filter(|id| self.voters.contains_key(id))
     }
 
@@ -292,28 +297,13 @@ impl Budget {
         lies && drops
     }
 
-    /// Whether a voter would lose records at a time when the others may not have everything that it has acknowledged:
-    /// when it notices changed bytes, or when an fsync fails.
-    fn may_forget_later(&self, id: NodeId, impact: &Impact) -> bool {
-        if self.drops_fsynced_data(id, impact) {
-            return true;
-        }
-        let node = &self.nodes[&id];
-        let rots = !node.rot.is_empty() || impact.harm.contains(&(id, Harm::Rot));
-        // A process that is asked to stop goes on for a while.
-        let is_stopping = node.running && !node.ending.is_empty();
-        // A process exits when its replay meets a corrupt batch, and acknowledges new records until then.
-        let will_read = node.running && self.voters[&id].must_replay && impact.harm.contains(&(id, Harm::Rot));
-        rots && (is_stopping || will_read || !node.later.is_empty() || impact.later.contains(&id))
-    }
-
     fn check_quorum(&self, impact: &Impact) -> Result<(), BudgetRefusal> {
         let harmed: BTreeSet<NodeId> = self.would_forget(impact).collect();
         if harmed.is_empty() {
             return Ok(());
         }
         let refuse = |why| Err(BudgetRefusal::Quorum { why });
-        if harmed.iter().any(|id| self.may_forget_later(*id, impact)) {
+        if harmed.iter().any(|id| self.drops_fsynced_data(*id, impact)) {
             return refuse("a voter with a damaged disk would forget records at an unpredictable time");
         }
         let sound = || self.voters.iter().filter(|(id, _)| !harmed.contains(id) && !self.forgetful.contains_key(id));

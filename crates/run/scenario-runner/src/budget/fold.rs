@@ -48,7 +48,6 @@ impl Budget {
                 if let Some(voter) = self.voters.get_mut(&node) {
                     voter.end = *end;
                     voter.flushed = Offset::ZERO;
-                    voter.must_replay = true;
                 }
             }
             Observation::QuorumAppended { last, epoch, .. } => {
@@ -72,9 +71,6 @@ impl Budget {
             Observation::QuorumFlushed { end } => self.quorum_flushed(node, *end),
             Observation::QuorumHighWatermark { offset } => {
                 self.quorum_high_watermark = self.quorum_high_watermark.max(*offset);
-                if let Some(voter) = self.voters.get_mut(&node) {
-                    voter.must_replay = false;
-                }
                 if let Some(changing) = &mut self.changing_voters
                     && let Some(voter) = self.voters.get(&node)
                     && voter.role == QuorumRole::Leader
@@ -101,6 +97,7 @@ impl Budget {
         match &event.what {
             Observation::ProcessStarted => {
                 node.running = true;
+                node.back_at = None;
                 node.serving = false;
                 node.before = node.epoch;
                 node.starts += 1;

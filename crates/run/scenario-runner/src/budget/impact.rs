@@ -5,6 +5,7 @@
 //! fault that turns out to have had no effect is forgiven when it ends ([`Budget::end`](super::Budget::end)).
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use history::hosts::node_id;
 use protocol::NodeId;
@@ -27,6 +28,8 @@ pub struct Impact {
     pub grey: BTreeSet<NodeId>,
     /// Nodes whose data may be damaged.
     pub harm: BTreeSet<(NodeId, Harm)>,
+    /// For a kill or a power failure, the time after which the nodes start again.
+    pub downtime: Option<Duration>,
 }
 
 impl Impact {

@@ -24,8 +24,8 @@
 //! - *A voter that has forgotten data* may vote twice, and may elect a log that lacks committed records. Therefore a
 //!   voter is harmed only while a majority of the voters is unharmed, and all others have durably everything that it
 //!   may have acknowledged, and follow the leader of one epoch. It is whole again once it has durably caught up with
-//!   the high watermark of that moment. A voter with damaged bytes forgets them when its process ends, so that must
-//!   not happen at an unpredictable time. A power failure does not harm a voter, whose log and vote are fsynced before
+//!   the high watermark of that moment. A voter with a corrupt log forgets nothing: it refuses to start, and counts as
+//!   harmed until its disk is replaced. A power failure does not harm a voter, whose log and vote are fsynced before
 //!   it guarantees anything, unless its disk has lied.
 //!
 //! With eligible leader replicas (KIP-966) a partition has more replicas to rely on, and one more danger:
@@ -34,12 +34,14 @@
 //!   and whatever a deaf controller does. It loses its eligibility only by a crash, or when the ISR is large enough
 //!   without it. So it is an anchor.
 //! - *A replica that is known to have crashed* is not elected for the data that it had, unless its disk has lied or
-//!   rots. But if no other replica is left, the last leader is elected, whatever it has lost.
+//!   rots. If no other replica is left, the controller compares the logs of those that return in time. So all replicas
+//!   may crash if an undamaged one returns first, and no further fault follows until the partition has an anchor again.
 //!
 //! The module neither decides what a fault does ([`impact`]) nor when faults fire (the driver), and it has no clock
 //! and no random numbers.
 
 mod ask;
+mod blackout;
 mod core;
 mod fold;
 pub mod impact;

@@ -41,6 +41,8 @@ pub type FaultKey = usize;
 pub(super) struct BudgetNode {
     pub(super) broker: bool,
     pub(super) running: bool,
+    /// When it starts again after a kill or a power failure, if that is planned.
+    pub(super) back_at: Option<Time>,
     /// How many processes have started.
     pub(super) starts: u64,
     /// Whether the controller has unfenced this incarnation.
@@ -105,8 +107,6 @@ pub(super) struct Voter {
     pub(super) flushed: Offset,
     /// The epoch of the last batch that it has appended.
     pub(super) log_epoch: LeaderEpoch,
-    /// Whether its process has yet to read the log that it has opened, which it does once it knows the high watermark.
-    pub(super) must_replay: bool,
     pub(super) role: QuorumRole,
     pub(super) epoch: LeaderEpoch,
     pub(super) leader: NodeId,
@@ -118,7 +118,6 @@ impl Default for Voter {
             end: Offset::ZERO,
             flushed: Offset::ZERO,
             log_epoch: LeaderEpoch::NONE,
-            must_replay: false,
             role: QuorumRole::Unattached,
             epoch: LeaderEpoch::NONE,
             leader: NodeId::NONE,
@@ -146,6 +145,8 @@ pub(super) struct BudgetPartition {
     /// The last known leader, which may lead again when the other lists are empty.
     pub(super) last_known: BTreeSet<NodeId>,
     pub(super) damaged: SortedMap<NodeId, Damage>,
+    /// Whether it relies on a comparison of logs, or has not had an anchor since.
+    pub(super) is_blacked_out: bool,
 }
 
 impl BudgetPartition {
@@ -226,6 +227,7 @@ impl Budget {
     pub fn begin(&mut self, now_ns: u64, key: FaultKey, impact: &Impact) {
         let now = Time(now_ns);
         self.settle(now);
+        self.note_blackouts(now, impact);
         let forgetful: Vec<NodeId> = self.would_forget(impact).collect();
         let owes =
             self.voters.values().map(|voter| voter.end).max().unwrap_or(Offset::ZERO).max(self.quorum_high_watermark);
@@ -271,6 +273,9 @@ impl Budget {
             }
         }
         for (id, node) in &mut self.nodes {
+            if impact.ended.contains(id) {
+                node.back_at = impact.downtime.map(|downtime| now + downtime);
+            }
             // The process may end in a power failure. That takes the data about which the disk has lied while another
             // fault drops pages.
             if impact.ended.contains(id) && !node.losing.is_empty() && !node.lies.is_empty() {
@@ -401,6 +406,10 @@ impl Budget {
             {
                 node.steady = true;
             }
+        }
+        for partition in self.partitions.values_mut().filter(|partition| partition.is_blacked_out) {
+            let is_anchor = |id: &NodeId| self.nodes[id].steady && !partition.damaged.contains_key(id);
+            partition.is_blacked_out = !partition.isr.iter().any(is_anchor);
         }
     }
 }

@@ -2,8 +2,6 @@
 
 use history::Keep;
 use history::hosts::{node_id, partition_of_file};
-use protocol::topics::METADATA_TOPIC;
-use scenario::node::layout;
 use scenario::{FaultKind, FaultLine};
 use scenario_runner::SkipReason;
 
@@ -23,11 +21,6 @@ impl Driver<'_> {
             ("budget", "an unclean leader may lack committed records".to_owned())
         } else if self.moves_damage(line, hosts) {
             ("budget", "a move would copy damaged bytes, and the world would not know them as damaged".to_owned())
-        } else if self.stops_corrupt_voter(line, hosts) {
-            (
-                "budget",
-                "a voter with a corrupt log would acknowledge records while it stops, and forget them".to_owned(),
-            )
         } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
             instrument::sometimes!("damage_skipped_during_creation");
             ("budget", "partitions are being created, and they rely on the disks that are sound now".to_owned())
@@ -48,19 +41,6 @@ impl Driver<'_> {
     fn moves_damage(&self, line: &FaultLine, hosts: &[String]) -> bool {
         let is_sound = |node| self.with_watch(|watch| watch.budget.is_sound(node) && !watch.processes.has_damage(node));
         line.action.kind() == FaultKind::MoveReplicas && !hosts.iter().all(|host| is_sound(node_id(host)))
-    }
-
-    /// A clean stop takes time, so the budget cannot know what the voter will have acknowledged at its end.
-    fn stops_corrupt_voter(&self, line: &FaultLine, hosts: &[String]) -> bool {
-        if line.action.kind() != FaultKind::Stop {
-            return false;
-        }
-        let voters = self.scenario.cluster.controller_hosts();
-        hosts.iter().filter(|host| voters.contains(host)).any(|host| {
-            let id = self.cluster.id(host).expect("a host of the cluster");
-            let damage = self.world.damage(id, &layout(self.scenario, host).for_metadata);
-            damage.iter().any(|it| it.path.starts_with(METADATA_TOPIC) && it.path.ends_with(".log"))
-        })
     }
 
     /// Refuses a power failure that takes a compacted segment while it is renamed. No broker can tell that gap from

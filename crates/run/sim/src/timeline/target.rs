@@ -1,6 +1,7 @@
 //! The simulated world as a target of the player.
 
 use std::convert::Infallible;
+use std::time::Duration;
 
 use history::hosts::{host_of, node_id};
 use protocol::run_time::Time;
@@ -54,6 +55,9 @@ impl<'a> Target<'a> for Driver<'a> {
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
         let mut impact = Impact::of_action(&line.action, hosts, sides, &self.scenario.cluster);
+        if matches!(line.action.kind(), FaultKind::Kill | FaultKind::PowerOff) {
+            impact.downtime = line.restart_after.map(Duration::from_nanos);
+        }
         if line.action.kind() == FaultKind::BadStart {
             self.admit_bad_start(hosts)?;
         }

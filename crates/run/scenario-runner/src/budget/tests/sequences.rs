@@ -51,15 +51,6 @@ fn the_last_member_may_not_leave_later_while_a_replica_that_may_still_lose_data_
 }
 
 #[test]
-fn the_disk_of_a_voter_rots_only_when_its_stop_is_over() {
-    let mut fixture = BudgetFixture::new(Keep::Nothing);
-    fixture.begin(&kill(&[2]));
-    assert!(matches!(fixture.ask(&harm(2, Harm::Rot)), Err(BudgetRefusal::Quorum { .. })));
-    fixture.ended(2, ProcessEnd::Exited);
-    assert_eq!(fixture.ask(&harm(2, Harm::Rot)), Ok(()));
-}
-
-#[test]
 fn a_leaving_replica_is_no_anchor() {
     let mut fixture = BudgetFixture::new(Keep::Committed);
     assert_eq!(fixture.ask(&power_off(&[2, 3])), Ok(()), "there is b1");
@@ -229,20 +220,6 @@ fn a_voter_is_wiped_only_if_others_have_its_log() {
     assert!(fixture.budget.is_forgetful(NodeId(2)));
     fixture.quorum_appends(2, 6);
     assert!(!fixture.budget.is_forgetful(NodeId(2)));
-}
-
-#[test]
-fn a_corrupt_voter_must_not_end_unpredictably() {
-    let crash_at = Impact { later: ids(&[2]).into_iter().collect(), ..kill(&[2]) };
-    let mut fixture = BudgetFixture::new(Keep::Committed);
-    fixture.begin(&harm(2, Harm::Rot));
-    fixture.isr(1, 1, &[1, 3]);
-    assert_eq!(fixture.ask(&kill(&[2])), Ok(()), "the others have everything now");
-    assert!(matches!(fixture.ask(&crash_at), Err(BudgetRefusal::Quorum { .. })), "they may not then");
-    let mut fixture = BudgetFixture::new(Keep::Committed);
-    fixture.begin(&crash_at);
-    fixture.isr(1, 1, &[1, 3]);
-    assert!(matches!(fixture.ask(&harm(2, Harm::Rot)), Err(BudgetRefusal::Quorum { .. })));
 }
 
 #[test]
@@ -419,14 +396,30 @@ fn a_voter_with_a_diverging_log_has_not_caught_up() {
 }
 
 #[test]
-fn the_disk_of_a_running_voter_rots_only_after_its_replay() {
-    let mut fixture = BudgetFixture::new(Keep::Nothing);
-    for node in 1..=3 {
-        fixture.quorum_appends(node, 5);
-    }
-    fixture.emit(3, Observation::QuorumOpened { start: Offset::ZERO, end: Offset(5) });
-    assert!(matches!(fixture.ask(&harm(3, Harm::Rot)), Err(BudgetRefusal::Quorum { .. })));
+fn a_corrupt_voter_may_end_at_any_time() {
+    let crash_at = Impact { later: ids(&[2]).into_iter().collect(), ..kill(&[2]) };
+    let mut fixture = BudgetFixture::new(Keep::Committed);
+    fixture.begin(&harm(2, Harm::Rot));
+    fixture.isr(1, 1, &[1, 3]);
+    fixture.quorum_appends(2, 5);
 
-    fixture.emit(3, Observation::QuorumHighWatermark { offset: Offset(5) });
-    assert_eq!(fixture.ask(&harm(3, Harm::Rot)), Ok(()));
+    assert_eq!(fixture.ask(&crash_at), Ok(()));
+}
+
+#[test]
+fn all_replicas_may_crash_if_a_whole_one_returns_first() {
+    let lasting = |seconds, impact| Impact { downtime: Some(std::time::Duration::from_secs(seconds)), ..impact };
+    let mut fixture = BudgetFixture::new(Keep::Committed);
+    fixture.budget.has_elr = true;
+    fixture.budget.voters.clear();
+    fixture.begin(&lasting(2, kill(&[2, 3])));
+    for node in [2, 3] {
+        fixture.ended(node, ProcessEnd::Killed);
+    }
+
+    assert!(refused_for_partition(&fixture.ask(&lasting(1, power_off(&[1])))));
+    assert_eq!(fixture.ask(&lasting(3, power_off(&[1]))), Ok(()));
+
+    fixture.begin(&lasting(3, power_off(&[1])));
+    assert!(refused_for_partition(&fixture.ask(&pause(&[2]))), "nothing may delay its return");
 }
