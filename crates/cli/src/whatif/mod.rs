@@ -6,6 +6,7 @@ mod stopping;
 use std::path::Path;
 
 use clap::Args;
+use history::Keep;
 use local_machine::folder::marked;
 use local_machine::pool;
 use pages::plot::Axis;
@@ -280,6 +281,7 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let mut seconds = 0.0;
     for (index, named) in cases.iter().copied().enumerate() {
         let mut pending = Vec::new();
+        let mut may_lose = false;
         for &seed in seeds.iter().skip(index % turns).step_by(turns) {
             for (side, word) in sides.iter().zip(SIDES) {
                 let name = format!("{}-{seed}-{word}", named.file);
@@ -291,11 +293,12 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
                     plan.early_end = true;
                     plan.await_consumers = true;
                 }
+                may_lose |= may_lose_records(&plan);
                 seconds += estimate::seconds_per_run(&plan);
                 pending.push(batch.child(&file, &plan, seed));
             }
         }
-        planned.push(CaseRuns { named, pending, finished: Vec::new() });
+        planned.push(CaseRuns { named, may_lose, pending, finished: Vec::new() });
     }
 
     let count: usize = planned.iter().map(|case| case.pending.len()).sum();
@@ -315,9 +318,18 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     report(arguments, &sides[0], planned, &out, terminal)
 }
 
+/// Whether a run may lose acknowledged records without violating a guarantee.
+fn may_lose_records(plan: &Scenario) -> bool {
+    let has_weak_acks =
+        plan.loads.iter().any(|load| matches!(&load.work, Work::Produce(produce) if produce.acks != -1));
+    plan.expect.keep == Keep::Nothing || has_weak_acks && !plan.faults.is_empty()
+}
+
 /// The runs of a case. Each seed has one run before the change, followed by one after it.
 struct CaseRuns {
     named: NamedCase,
+    /// A loss may show in only one seed, so such a case never stops early.
+    may_lose: bool,
     pending: Vec<ChildRun>,
     finished: Vec<FinishedRun>,
 }
@@ -339,7 +351,7 @@ fn run_round(
     let mut owners = Vec::new();
     for (index, case) in cases.iter_mut().enumerate() {
         let differences = compare(case.named.case, case.pairs(), &arguments.metrics);
-        if !stopping::is_decided(&differences, case.pairs().len()) {
+        if case.may_lose || !stopping::is_decided(&differences, case.pairs().len()) {
             let count = case.pending.len().min(2 * seed_count - case.finished.len());
             children.extend(case.pending.drain(..count));
             owners.resize(children.len(), index);

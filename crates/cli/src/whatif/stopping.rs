@@ -1,5 +1,5 @@
-//! Decides when a case needs no more seeds.
 //! Decides when a case of `simctl whatif` needs no more seeds.
+//!
 //! Without `--seeds`, a case is tested after 6, 10, 14 and 20 seeds. It stops once every metric is settled:
 //!
 //! - Its 99.9 % confidence interval excludes zero. With four tests, chance causes that in at most 0.4 % of the metrics.
@@ -10,7 +10,7 @@
 //! - Or its whole confidence interval is below the resolution of the measurement.
 //! - Or both sides have only a lower bound, which no further seed can change.
 //!
-//! A data loss that only a rare seed shows has fewer chances to appear. The output says so.
+//! A case that may lose records is not subject to these rules, and runs all seeds.
 
 use report::metrics::LOSSES;
 

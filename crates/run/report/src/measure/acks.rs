@@ -14,9 +14,13 @@ pub fn count(history: &History, read_back: &ReadBack, logs: &Logs) -> Vec<AcksRo
     count_by_load(history, read_back, logs, &|send| send.acks != -1)
 }
 
-/// A row for each load, with any `acks` setting.
+/// A row for each load, with any `acks` setting, and one for the lost records of each internal topic.
 pub(crate) fn count_all(history: &History, read_back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {
-    count_by_load(history, read_back, logs, &|_| true)
+    let mut rows = count_by_load(history, read_back, logs, &|_| true);
+    for (topic, lost) in &logs.lost_internal {
+        rows.push(AcksRow { load: topic.clone(), acks: -1, acked: *lost, ..AcksRow::default() });
+    }
+    rows
 }
 
 fn count_by_load(

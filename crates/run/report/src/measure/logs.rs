@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use collections::{SortedMap, SortedSet};
 use history::topics::is_first_of_its_name;
-use history::{History, PartitionRead, ReadBack, Run, SendOutcome, SendRef};
+use history::{History, LossyElection, PartitionRead, ReadBack, Run, SendOutcome, SendRef};
 use history_checks::record_outcome::{RecordOutcome, RecordOutcomes};
 use protocol::{Offset, TopicPartition};
 
@@ -102,6 +102,8 @@ pub struct Logs {
     lost_before_removal: SortedSet<u64>,
     /// The sends that compaction has removed from the final logs. One without an offset may have been lost instead.
     compacted_away: SortedSet<u64>,
+    /// For each internal topic, the number of committed records that elections have lost, such as offset commits.
+    pub(crate) lost_internal: SortedMap<String, u64>,
     /// The partitions that had not recovered at the end. Their leaders may hold records above the high watermark.
     pub(crate) stuck: SortedSet<TopicPartition>,
     /// When the end of the run made consumers drop their work. What they read from then on was not processed.
@@ -129,6 +131,7 @@ impl Logs {
             final_offsets,
             lost_before_removal: SortedSet::new(),
             compacted_away: SortedSet::new(),
+            lost_internal: SortedMap::new(),
             stuck: SortedSet::new(),
             final_starts: final_reads.iter().map(|read| read.map_or(Offset(0), |read| read.start)).collect(),
             removed: history.partitions.iter().map(empty_log).collect(),
@@ -163,9 +166,19 @@ impl Logs {
     /// Finds out why acknowledged records are missing at the end. Call this after all other information was added.
     pub fn explain_missing_records(&mut self, run: &Run<'_>) {
         let outcomes = LazyCell::new(|| RecordOutcomes::new(run));
+        self.count_lost_internal(run);
         self.find_lost_before_removal(run, &outcomes);
         if !run.setup.compacted.is_empty() {
             self.find_compacted_away(run, &outcomes);
+        }
+    }
+
+    fn count_lost_internal(&mut self, run: &Run<'_>) {
+        for (partition, facts) in run.log_facts.partitions.iter().filter(|(it, _)| it.topic.starts_with("__")) {
+            for LossyElection { offsets, .. } in facts.elections.iter().filter(|it| !it.offsets.is_empty()) {
+                *self.lost_internal.entry(partition.topic.to_string()).or_default() +=
+                    offsets.end.0.abs_diff(offsets.start.0);
+            }
         }
     }
 

@@ -47,7 +47,8 @@ impl KafkaRisk {
 
     /// Whether the run predicts Kafka, and has kept records that Kafka may lose.
     pub fn hides_loss(&self) -> bool {
-        self.is_in_headline && Guard::named(&self.guard).is_some_and(|guard| guard.risk == Risk::Loss)
+        self.is_in_headline
+            && Guard::named(&self.guard).is_some_and(|guard| matches!(guard.risk, Risk::Loss | Risk::MetadataLoss))
     }
 
     /// Describes the risk. `place` says when and where the guard has acted.

@@ -241,6 +241,9 @@ fn lost_metric(result: &RunResult) -> Option<KeyMetric> {
 
     let has_logs = identity.conditions.timers.is_some();
     let has_records = measured.phases.iter().any(|row| row.acked > 0);
-    let note = "acknowledged records".to_owned();
+    let mut note = "acknowledged records".to_owned();
+    for row in result.measurements.delivery.losses.iter().filter(|row| row.load.starts_with("__")) {
+        note.push_str(&format!("; {} in {}", count(row.gone()), row.load));
+    }
     (is_known && has_logs && has_records).then(|| KeyMetric::bad_records("lost", measured.lost, note))
 }

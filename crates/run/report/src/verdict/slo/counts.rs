@@ -51,7 +51,8 @@ impl CountSources<'_> {
         let own = || self.measured.phases.iter().filter(|row| self.scope.has_writer(&row.load, &row.topic));
         match self.kept {
             Kept::Records(all) => {
-                let rows = || all.iter().filter(|row| own().any(|own| own.load == row.load));
+                let is_whole_run = self.scope.topic.is_none() && self.scope.writer.is_none();
+                let rows = || all.iter().filter(|row| is_whole_run || own().any(|own| own.load == row.load));
                 let number = rows().map(AcksRow::gone).sum();
                 let samples = rows().map(|row| row.acked).sum();
                 let unread: u64 = rows().map(|row| row.unread).sum();
