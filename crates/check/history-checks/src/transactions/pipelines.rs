@@ -32,7 +32,8 @@ rules! {
 
 reasons! {
     /// Used by `exactly-once`. Covers a duplicate of a record. The topic must have been deleted before the second copy.
-    /// Tested by `aborted_offsets_kept_after_deletion`.
+    /// For a record of the new topic, the first copy must have begun before the cluster had to recover from its last
+    /// fault. Tested by `aborted_offsets_kept_after_deletion`.
     INPUT_TOPIC_RECREATED: ByDesign = "input-topic-recreated",
         "the input topic was recreated, which deleted its committed offsets";
 }
@@ -190,8 +191,9 @@ impl Pipeline<'_> {
 
         // Committed offsets are deleted with their topic. The coordinator may do that only after the topic was
         // recreated and the group has committed offsets for the new topic.
+        let recovered_ns = self.facts.run.recovery.map_or(u64::MAX, |it| it.healed_ns.saturating_add(it.bound_ns));
         let is_deleted = history.gone[index] && self.last_commit_ns[index] < second_transaction.began_ns
-            || !is_first_of_its_name(&position.0.topic);
+            || !is_first_of_its_name(&position.0.topic) && history.transactions[first].began_ns <= recovered_ns;
         let sent_ns = self.input_sent_ns(first, position).min(history.sent_ns(input.value));
         let exemption = self.lost_commit_exemption(position, sent_ns, first, Time(second_transaction.began_ns));
         if let Some(reason) = exemption.or(is_deleted.then_some(INPUT_TOPIC_RECREATED)) {

@@ -58,7 +58,7 @@ impl ReplicationChecker {
             }
             self.log_matching.checked += 1;
             match replica.stored.content_at(*base) {
-                OffsetContent::Batch(held) if held == *batch => {}
+                OffsetContent::Batch(held) if committed_log.is_copy_of(held, *batch) => {}
                 OffsetContent::Unseen => {}
                 held => {
                     mismatch = Some((*base, *batch, held));

@@ -62,6 +62,9 @@ pub struct CommittedLog {
     pub compacted_below: OffsetOrZero,
     /// The committed batches that no replica has compacted or deleted yet, by base offset.
     pub batches: SortedMap<Offset, HeldBatch>,
+    /// Whether a replica has led with both corrupt batches and a corrupt leader epoch checkpoint. A batch's epoch is
+    /// stored nowhere else, so the replica may have passed on intact records with another epoch.
+    pub has_lost_epochs: bool,
     /// The leader epoch and the producer of each committed offset.
     pub origins: Origins,
     /// The leader's high watermark has passed all offsets below this one.
@@ -119,10 +122,15 @@ impl CommittedLog {
     /// The first committed batch in these offsets that the replica lacks, or holds with different content.
     pub fn first_mismatch(&self, replica: &Replica, offsets: impl RangeBounds<Offset>) -> Option<CommittedMismatch> {
         self.batches.range(offsets).find_map(|(base, committed)| match replica.stored.content_at(*base) {
-            OffsetContent::Batch(held) if held == *committed => None,
+            OffsetContent::Batch(held) if self.is_copy_of(held, *committed) => None,
             OffsetContent::Unseen => None,
             held => Some(CommittedMismatch { base: *base, committed: *committed, held }),
         })
+    }
+
+    /// Whether a replica's batch is the `committed` one.
+    pub fn is_copy_of(&self, held: HeldBatch, committed: HeldBatch) -> bool {
+        held == committed || self.has_lost_epochs && HeldBatch { epoch: committed.epoch, ..held } == committed
     }
 
     /// The committed batches from this offset on, including those that were compacted or deleted.

@@ -142,6 +142,7 @@ impl Model {
         let replica = replicas.get(&event.node)?;
         let began = (replica.stored.last_epoch(), end);
         log.leader_start_logs.insert(epoch, began);
+        log.has_lost_epochs |= replica.damage.has_misread_epochs() && replica.damage.has_misread_batches();
         let required_end = log.committed_end.max(log.acknowledged_end).0;
         let name = name_of(&partition.topic);
         let lost_end = replica.stored.lost_end;
@@ -323,7 +324,10 @@ impl CommittedLog {
     /// The offset up to which a replica's log agrees with the committed log, at most `end`.
     fn common_prefix_end(&self, replica: &Replica, end: Offset) -> Offset {
         let mut batches = replica.stored.batches(Offset::ZERO, end);
-        let shared = batches.rfind(|(base, batch)| self.origins.epoch_at(*base) == Some(batch.epoch));
+        let shared = batches.rfind(|(base, batch)| {
+            self.origins.epoch_at(*base) == Some(batch.epoch)
+                || self.batches.get(base).is_some_and(|committed| self.is_copy_of(*batch, *committed))
+        });
         shared.map_or(replica.stored.producers_known_from, |(_, batch)| batch.last.plus(1)).min(end)
     }
 
