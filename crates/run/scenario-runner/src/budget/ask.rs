@@ -200,7 +200,10 @@ impl Budget {
                 }
                 // Without eligible leader replicas, a member that is not well cannot be relied on anyway.
                 let crashes = self.has_elr && impact.may_end(*id) && self.nodes[id].lives();
+                // After a crash, a corrupt replica cannot tell whether a batch that no other has was committed.
+                let forgets_high_watermark = self.is_corrupt(*id) && self.nodes[id].running && impact.may_end(*id);
                 newly
+                    || forgets_high_watermark
                     || (!is_damaged(id) && crashes)
                     || (!is_damaged(id)
                         && ((disturbs(id) && self.nodes[id].calm_since.is_some())

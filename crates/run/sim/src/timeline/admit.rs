@@ -19,8 +19,6 @@ impl Driver<'_> {
             ("nobody", format!("{host} is down already"))
         } else if line.details.unclean && self.scenario.expect.keep != Keep::Nothing {
             ("budget", "an unclean leader may lack committed records".to_owned())
-        } else if self.moves_damage(line, hosts) {
-            ("budget", "a move would copy damaged bytes, and the world would not know them as damaged".to_owned())
         } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
             instrument::sometimes!("damage_skipped_during_creation");
             ("budget", "partitions are being created, and they rely on the disks that are sound now".to_owned())
@@ -36,11 +34,6 @@ impl Driver<'_> {
             }
         };
         Err(SkipReason { reason, why })
-    }
-
-    fn moves_damage(&self, line: &FaultLine, hosts: &[String]) -> bool {
-        let is_sound = |node| self.with_watch(|watch| watch.budget.is_sound(node) && !watch.processes.has_damage(node));
-        line.action.kind() == FaultKind::MoveReplicas && !hosts.iter().all(|host| is_sound(node_id(host)))
     }
 
     /// Refuses a power failure that takes a compacted segment while it is renamed. No broker can tell that gap from

@@ -423,3 +423,22 @@ fn all_replicas_may_crash_if_a_whole_one_returns_first() {
     fixture.begin(&lasting(3, power_off(&[1])));
     assert!(refused_for_partition(&fixture.ask(&pause(&[2]))), "nothing may delay its return");
 }
+
+#[test]
+fn two_replicas_may_be_corrupt_beside_a_sound_one() {
+    let mut fixture = BudgetFixture::new(Keep::Committed);
+    fixture.begin(&harm(2, Harm::Rot));
+
+    assert_eq!(fixture.ask(&harm(3, Harm::Rot)), Ok(()));
+}
+
+#[test]
+fn a_corrupt_replica_may_not_crash_while_it_is_the_last_in_sync_one() {
+    let mut fixture = BudgetFixture::new(Keep::Committed);
+    fixture.begin(&harm(2, Harm::Rot));
+    assert_eq!(fixture.ask(&kill(&[2])), Ok(()));
+
+    fixture.isr(2, 2, &[2]);
+
+    assert!(refused_for_partition(&fixture.ask(&kill(&[2]))));
+}
