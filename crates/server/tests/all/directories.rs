@@ -94,9 +94,12 @@ fn a_controller_leaves_a_corrupt_metadata_log_alone_until_the_operator_accepts_t
     let length: usize = advice.split(' ').next().and_then(|it| it.parse().ok()).expect("a number of bytes");
     std::fs::write(&segment, &bytes[..length]).expect("a sound disk");
     let (status, errors) = start(root.path(), &settings).end();
-    assert!(!status.success() && errors.contains("committed-offset.deleted"), "a shortened log is refused: {errors}");
+    assert!(!status.success() && errors.contains("lost-changes"), "a shortened log is refused: {errors}");
 
-    std::fs::remove_file(segment.with_file_name("committed-offset.deleted")).expect("the controller has written it");
+    let marker = segment.with_file_name("lost-changes");
+    std::fs::write(&marker, "").expect("a sound disk");
+    start_and_stop(root.path(), &settings);
+    assert!(!marker.exists(), "the loss is accepted only once");
     start_and_stop(root.path(), &settings);
 }
 

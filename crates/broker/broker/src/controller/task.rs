@@ -119,11 +119,13 @@ pub struct Found {
     pub is_alone: bool,
     /// The records that `kafka-storage format` wrote for the beginning of the log.
     pub formatted: Option<Vec<MetadataRecord>>,
+    /// Whether an operator has said that the metadata log lacks its latest committed changes.
+    pub has_lost_changes: bool,
 }
 
 /// Starts the controller's task. The callback is for the quorum, whose handle must then be [attached](Handle::attach).
 pub fn start(env: &Env, config: &Config, cluster_id: Str, incarnation: Option<Uuid>) -> (Handle, HostCallback) {
-    start_with(env, config, cluster_id, Found { incarnation, is_alone: config.voters.len() == 1, formatted: None })
+    start_with(env, config, cluster_id, Found { incarnation, is_alone: config.voters.len() == 1, ..Found::default() })
 }
 
 /// Like [`start`], for a controller whose node already knows more.
@@ -136,6 +138,7 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
         Some(own) if found.is_alone => Some((config.node_id, own)),
         _ => None,
     };
+    machine.has_lost_changes = found.has_lost_changes;
     if let Some(formatted) = found.formatted {
         machine.bootstrap = bootstrap::opening(formatted, config.numbers.min_insync_replicas);
     }

@@ -19,7 +19,7 @@ use super::host::{HostCallback, ImageCallback};
 use super::message::Message;
 use super::origin::Origin;
 use super::peers::Peers;
-use super::reach::{REACH_FILE, Reach};
+use super::reach::{LOST_CHANGES_FILE, Reach};
 use super::survey::{Unknown, check_snapshot, read_first_crc, survey};
 use super::voters::{Electorate, History, Voters, initial};
 use super::wire::{Identity, METADATA_TOPIC};
@@ -52,9 +52,8 @@ pub enum OpenError {
     #[error(
         "the metadata log is corrupt at position {position} of {path}: {why}. If the other controllers have the metadata, \
          move the file's directory away: this node then copies it from them. Otherwise restore that directory from a \
-         broker or a backup; or accept the loss of all later changes, truncate the file to {position} bytes, and remove \
-         the later segments and {REACH_FILE}. After losing changes, only copy the topics to a new cluster: this one would \
-         reuse producer ids, and drop new records as duplicates"
+         broker. Or accept the loss of all later changes: restore a backup, or truncate the file to {position} bytes and \
+         remove the later segments; in both cases, create the empty file {LOST_CHANGES_FILE} in that directory"
     )]
     Corrupt { path: String, position: u64, why: String },
     /// The log contains something that this version does not support.
@@ -318,6 +317,11 @@ impl Opened {
     /// The records that `kafka-storage format` wrote, if the cluster has yet to begin with them.
     pub fn take_formatted(&mut self) -> Option<Vec<MetadataRecord>> {
         self.formatted.take()
+    }
+
+    /// Whether an operator has said that the log lacks its latest committed changes.
+    pub fn has_lost_changes(&self) -> bool {
+        self.reach.as_ref().is_some_and(Reach::has_lost_changes)
     }
 
     /// Starts the task. It ends when the process stops it, or when the process must end.

@@ -157,6 +157,7 @@ impl Broker {
                 incarnation: broker.as_ref().map(|(lifecycle, _)| lifecycle.incarnation()),
                 is_alone: common.votes_alone() && config.bootstrap_servers.len() <= 1,
                 formatted: Some(first),
+                has_lost_changes: opened.has_lost_changes(),
             };
             let (callback, unopened) = parts.controller(&common, quorum.clone(), found)?;
             controller_link::membership::start(&env, &config, quorum.clone());

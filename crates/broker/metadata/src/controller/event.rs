@@ -35,6 +35,8 @@ pub struct Config {
     pub lone_broker: Option<(NodeId, Uuid)>,
     /// The first records of an empty log; see [`bootstrap::records`].
     pub bootstrap: Vec<Record>,
+    /// Whether an operator has said that the log lacks its latest committed changes.
+    pub has_lost_changes: bool,
 }
 
 impl Default for Config {
@@ -51,6 +53,7 @@ impl Default for Config {
             topic_defaults: BTreeMap::new(),
             lone_broker: None,
             bootstrap: bootstrap::records(0, 1),
+            has_lost_changes: false,
         }
     }
 }

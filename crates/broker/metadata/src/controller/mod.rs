@@ -39,6 +39,7 @@ pub mod features;
 mod leaders;
 mod log_comparison;
 mod log_reports;
+mod lost_changes;
 mod missing;
 mod partitions;
 mod placement;
@@ -278,6 +279,9 @@ impl Controller {
             for record in work.config.bootstrap.clone() {
                 work.push(record);
             }
+        }
+        if work.config.has_lost_changes {
+            work.skip_lost_ids_and_epochs();
         }
         work.finish(None, out);
     }
