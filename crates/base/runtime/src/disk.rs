@@ -146,6 +146,12 @@ pub trait RawDisk: Send + Sync {
         None
     }
 
+    /// A word that changes whenever the machine reboots, and may thereby have lost writes that were not fsynced. `None`
+    /// if that cannot be known.
+    fn boot_id(&self) -> Option<String> {
+        None
+    }
+
     /// Takes all permissions on a file or directory from everyone but its owner. A simulated disk has no other users.
     fn restrict_to_owner(&self, _path: &str) -> io::Result<()> {
         Ok(())

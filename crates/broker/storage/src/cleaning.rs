@@ -17,6 +17,7 @@ use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchError};
 use protocol::{LeaderEpoch, Offset, Timestamp};
 use runtime::{Disk, OpenMode};
 
+use crate::compaction_record::CompactionRecord;
 use crate::config::LogConfig;
 use crate::error::DiskError;
 use crate::names::{FileKind, FileName};
@@ -42,6 +43,8 @@ pub struct CleaningPlan {
     pub(crate) epochs: LeaderEpochCache,
     /// Whether all transaction markers and tombstones are retained, because a replica may not have fetched them yet.
     pub keeps_markers: bool,
+    /// The offset below which the log may already lack transaction markers and tombstones.
+    pub dropped_below: Offset,
 }
 
 /// The settings of one compaction.
@@ -190,10 +193,18 @@ impl Cleaning {
                     let mut cleaned = self.finish_segment(filter.take_aborted()).await?;
                     cleaned.dropped_below = filter.dropped_below();
                     cleaned.expired = filter.expired();
+                    if cleaned.dropped_below > self.plan.dropped_below {
+                        self.plan.dropped_below = cleaned.dropped_below;
+                        self.write_record(self.plan.from).await?;
+                    }
+                    self.unfinished_base = None;
                     self.stage = Some(Stage::Filtering(filter));
                     return Ok(CleaningStep::Segment(Box::new(cleaned)));
                 }
-                None if self.groups.is_empty() => return Ok(CleaningStep::Done(self.summary(&filter))),
+                None if self.groups.is_empty() => {
+                    self.write_record(filter.end()).await?;
+                    return Ok(CleaningStep::Done(self.summary(&filter)));
+                }
                 None => self.begin_segment().await?,
             }
         }
@@ -366,9 +377,13 @@ impl Cleaning {
     async fn finish_segment(&mut self, aborted: Vec<AbortedTransaction>) -> Result<CleanedSegment, DiskError> {
         self.fill_trailing_gap();
         self.write_buffered().await?;
-        let cleaned = self.output.take().expect("a segment is being written").writer.finish(aborted).await?;
-        self.unfinished_base = None;
-        Ok(cleaned)
+        self.output.take().expect("a segment is being written").writer.finish(aborted).await
+    }
+
+    /// Records that the log is clean below `cleaned`, and where it may lack tombstones from now on.
+    async fn write_record(&self, cleaned: Offset) -> Result<(), DiskError> {
+        let record = CompactionRecord { cleaned, dropped_below: self.plan.dropped_below };
+        record.write(&self.disk, &self.plan.staging.dir).await
     }
 
     /// Kafka's cleaner may have removed the last batches of the source segments, which leaves an offset gap to fill.

@@ -18,6 +18,7 @@
 mod batches;
 mod checksums;
 mod cleaning;
+mod compaction_record;
 mod config;
 mod corruption;
 mod descriptors;
@@ -46,6 +47,7 @@ mod verify;
 pub use self::log::Log;
 pub use checksums::{INDEX_CHECKSUMS, IndexChecksums, SegmentChecksums};
 pub use cleaning::{Cleaning, CleaningHow, CleaningPlan, CleaningStep, CleaningSummary};
+pub use compaction_record::CompactionRecord;
 pub use config::{Cleaner, LogConfig, OpenHow, Opening};
 pub use corruption::Redundancy;
 pub use descriptors::Descriptors;

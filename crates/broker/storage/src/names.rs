@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use collections::SortedSet;
 use protocol::{Offset, TopicPartition, Uuid};
 
 /// The name of the leader epoch checkpoint in a partition directory.
@@ -107,7 +108,7 @@ impl std::fmt::Display for FileName {
     }
 }
 
-/// The name of a backup of the bytes that recovery has truncated from a log: `cut-OFFSET`. Kafka ignores such files.
+/// The name of a backup of bytes that were truncated from a log: `cut-OFFSET`. Kafka ignores such files.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct BackupName {
     /// The offset at which the truncated bytes began.
@@ -117,6 +118,12 @@ pub(crate) struct BackupName {
 }
 
 impl BackupName {
+    /// The next free name for a backup of the bytes from the offset `from` on.
+    pub(crate) fn unused(from: Offset, existing: &SortedSet<Self>) -> Self {
+        let last = existing.range(Self { from, copy: 0 }..=Self { from, copy: u32::MAX }).last();
+        Self { from, copy: last.map_or(0, |last| last.copy + 1) }
+    }
+
     /// Parses a file name; `None` if it is not the name of a backup.
     pub(crate) fn parse(name: &str) -> Option<Self> {
         let rest = name.strip_prefix("cut-")?;

@@ -82,6 +82,8 @@ pub struct CleanedSegment {
     pub(crate) index_kinds: Vec<FileKind>,
     pub(crate) dropped_below: Offset,
     pub(crate) expired: Expired,
+    /// Whether the segment still has corrupt bytes, which a later repair must replace.
+    pub(crate) is_corrupt: bool,
 }
 
 impl CleanedSegment {
@@ -118,6 +120,7 @@ pub(crate) struct SegmentWriter {
     buffer: Chunks,
     /// The offset after the last batch that was added.
     end: Offset,
+    is_corrupt: bool,
 }
 
 impl SegmentWriter {
@@ -138,6 +141,7 @@ impl SegmentWriter {
             segment,
             sources: sources.iter().map(|source| source.id).collect(),
             buffer: Chunks::new(),
+            is_corrupt: false,
         })
     }
 
@@ -159,6 +163,15 @@ impl SegmentWriter {
         self.segment.size += u64::from(span.size);
         self.segment.written_bytes = self.segment.size;
         self.end = span.end();
+        self.buffer.append(bytes);
+    }
+
+    /// Buffers corrupt bytes that stand for the offsets until `end`.
+    pub(crate) fn buffer_corrupt_bytes(&mut self, bytes: Chunks, end: Offset) {
+        self.segment.size += bytes.len() as u64;
+        self.segment.written_bytes = self.segment.size;
+        self.end = end;
+        self.is_corrupt = true;
         self.buffer.append(bytes);
     }
 
@@ -222,14 +235,15 @@ impl SegmentWriter {
             index_kinds.push(kind);
         }
 
-        let Self { staging, file, mut segment, sources, .. } = self;
+        let Self { staging, file, mut segment, sources, is_corrupt, .. } = self;
         segment.file_state = FileState::Open(file);
         segment.lacks_file = false;
         segment.is_name_durable = true;
         segment.are_indexes_saved = true;
         segment.has_txn_index = index_kinds.contains(&FileKind::TxnIndex);
         let dropped_below = Offset::ZERO;
-        Ok(CleanedSegment { staging, segment, sources, aborted, index_kinds, dropped_below, expired: Expired::NONE })
+        let expired = Expired::NONE;
+        Ok(CleanedSegment { staging, segment, sources, aborted, index_kinds, dropped_below, expired, is_corrupt })
     }
 
     async fn sync_log_file(&self) -> Result<(), DiskError> {

@@ -41,6 +41,8 @@ pub(crate) enum Flaw {
     Incomplete,
     #[error("the offsets from {from} until the next segment at {to} are missing")]
     Missing { from: Offset, to: Offset },
+    #[error("the segment was replaced by a version from before its compaction")]
+    Outdated,
 }
 
 impl Flaw {

@@ -44,6 +44,16 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "recovery truncates a batch with one flipped bit if its records contain a sector of zeros",
     },
     Plant {
+        name: "zeros_are_torn_without_reboot",
+        source: "Apache Kafka",
+        about: "recovery truncates valid batches after a zeroed sector, although the machine has not rebooted",
+    },
+    Plant {
+        name: "cleaner_checkpoint_believed",
+        source: "Apache Kafka",
+        about: "a flipped bit raises the first dirty offset, so compaction removes tombstones without the older values",
+    },
+    Plant {
         name: "corrupt_metadata_truncated",
         source: "this broker",
         about: "a controller truncates its metadata log at a corrupt batch, and forgets what follows",

@@ -137,6 +137,7 @@ pub const PROBES: &[Probe] = &[
     probe("log_recovered_unclean", "a log was opened after an unclean shutdown, and its batches were checked"),
     probe("log_torn_tail_cut", "log recovery truncated a torn tail"),
     probe("log_cut_kept", "log recovery saved the truncated bytes in a separate file"),
+    probe("truncated_records_kept", "a follower saved truncated records that may have been committed"),
     probe("log_base_offset_restored", "log recovery repaired a batch's corrupt base offset or leader epoch"),
     probe("log_segments_dropped", "log recovery removed the segments after a truncation point or gap"),
     probe("log_index_rebuilt", "log recovery rebuilt an index"),

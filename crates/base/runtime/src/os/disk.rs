@@ -85,6 +85,10 @@ impl RawDisk for OsDisk {
         std::path::absolute(&*self.root).ok()?.into_os_string().into_string().ok()
     }
 
+    fn boot_id(&self) -> Option<String> {
+        Some(std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?.trim().to_owned())
+    }
+
     fn restrict_to_owner(&self, path: &str) -> io::Result<()> {
         const OF_OTHERS: u32 = 0o077;
 

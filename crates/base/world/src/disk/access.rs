@@ -59,6 +59,11 @@ impl RawDisk for SimDisk {
         }
     }
 
+    fn boot_id(&self) -> Option<String> {
+        let boot = self.world.with(|inner| inner.device_mut(self.host, &self.device).boot);
+        Some(format!("{}.{boot}", self.host.index()))
+    }
+
     fn part_bytes_min(&self) -> Option<u64> {
         self.part_bytes_min
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use instrument::inject;
 use metadata::{Change, Image, PartitionRegistration, ResourceKind, TopicImage};
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{Offset, Str, TopicIdPartition, TopicPartition, Uuid};
+use protocol::{Str, TopicIdPartition, TopicPartition, Uuid};
 use rand::Rng;
 use replication::{BrokerState, Event, FetcherEvent, Partition, PartitionState};
 use runtime::Observation;
@@ -294,7 +294,8 @@ impl Shard {
         let brokers = Arc::clone(&self.brokers);
         let make = |facts| Partition::new(node, config, brokers, facts);
         let mut hosted = HostedPartition::new(id, name, opening, (log, place), upkeep, make, high_watermark);
-        hosted.assess_opened_log(&self.ctx.directories.all[directory].storage.startup.how(&hosted.name));
+        let how = self.ctx.directories.all[directory].storage.startup.how(&hosted.name);
+        hosted.assess_opened_log(&how, image.version());
         // The configuration may have changed since the opening began.
         hosted.log.configure(rules::log_config(&image, &self.ctx.config, &hosted.name.topic));
         if let Some(reopening) = self.reopenings.remove(&id) {
@@ -305,9 +306,9 @@ impl Shard {
             let cleaned = self.ctx.directories.all[directory].storage.startup.cleaned.as_ref();
             let cleaned = cleaned.and_then(|cleaned| cleaned.offsets.get(&hosted.name)).copied();
             let active = hosted.log.segment_bases().last().expect("a log has a segment");
-            hosted.cleaning.restore(cleaned, hosted.log.log_start_offset(), active);
-            // What former processes have dropped is not stored. It lies in the part that they have cleaned.
-            hosted.machine.note_dropped_below(hosted.cleaning.cleaned.unwrap_or(Offset::ZERO));
+            let record = hosted.log.compaction_record();
+            let dropped_below = hosted.cleaning.restore(cleaned, record, hosted.log.log_start_offset(), active);
+            hosted.machine.note_dropped_below(dropped_below);
         }
         if hosted.log.config().compacted {
             self.cleaner.configure(&image);

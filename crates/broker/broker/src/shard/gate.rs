@@ -110,13 +110,6 @@ impl Gate {
             }
         }
 
-        if !image.version().has_directories() && self.directories.are_several {
-            tracing::warn!(
-                "`log.dirs` has several directories, but `metadata.version` is below 3.7-IV2: the broker cannot detect \
-                 a disk that was removed or that returns with outdated logs, and either can lose acknowledged \
-                 records\n  raise the level with `kafka-features.sh upgrade --metadata 3.7-IV2`"
-            );
-        }
         if !irreplaceable.is_empty() {
             (self.directories.fatal)(format!(
                 "this broker is the last in-sync replica of {}, but no log directory has their logs. Is every disk \

@@ -268,6 +268,10 @@ impl RawDisk for Guarded {
         self.disk.0.root()
     }
 
+    fn boot_id(&self) -> Option<String> {
+        self.disk.0.boot_id()
+    }
+
     fn restrict_to_owner(&self, path: &str) -> std::io::Result<()> {
         self.disk.0.restrict_to_owner(path)
     }

@@ -128,7 +128,11 @@ impl Follower {
             inject!(diverging_below_start if fetched.log_start_offset > replica.log_end_offset, {
                 return self.mistrust("a log start above the log's end", out);
             });
-            let to = truncation_offset(replica, diverging);
+            let mut to = truncation_offset(replica, diverging);
+            // No epoch shows that the batches before `to` are the leader's, as when corruption has hidden their epochs.
+            if to > replica.log_start_offset && replica.epochs.epoch_of(to.plus(-1)).is_none() {
+                to = to.min(replica.high_watermark);
+            }
             return self.truncate(replica, to, fetched.log_start_offset, out);
         }
         self.leader_high_watermark = Some(fetched.high_watermark);

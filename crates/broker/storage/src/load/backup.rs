@@ -42,7 +42,7 @@ impl Loader<'_> {
             return Ok(());
         }
 
-        let name = self.unused_backup_name(end);
+        let name = BackupName::unused(end, &self.backups);
         match self.copy_to_file(file, position, data_end, &name.path(self.dir)).await {
             Ok(()) => self.record_backup(name),
             // The backup is skipped, because a log on a full disk must still open.
@@ -82,7 +82,7 @@ impl Loader<'_> {
             if is_empty {
                 self.remove_file(&log).await?;
             } else {
-                let name = self.unused_backup_name(*base);
+                let name = BackupName::unused(*base, &self.backups);
                 self.disk.rename(&log, &name.path(self.dir)).await.map_err(disk_error("rename", &log))?;
                 self.record_backup(name);
             }
@@ -97,19 +97,13 @@ impl Loader<'_> {
     /// Renames a corrupt `.swap` log file to a backup, because it cannot replace the segments that it was made from.
     pub(super) async fn discard_swap(&mut self, swap: FileName) -> Result<(), OpenError> {
         let path = swap.path(self.dir);
-        let name = self.unused_backup_name(swap.base);
+        let name = BackupName::unused(swap.base, &self.backups);
         self.disk.rename(&path, &name.path(self.dir)).await.map_err(disk_error("rename", &path))?;
         self.record_backup(name);
         for kind in COMPANION_KINDS {
             self.remove_file(&FileName::new(swap.base, kind).with_suffix(swap.suffix).path(self.dir)).await?;
         }
         self.disk.sync_dir(self.dir).await.map_err(disk_error("sync the names in", self.dir)).map_err(Into::into)
-    }
-
-    /// The next free name for a backup of the bytes from the offset `from` on.
-    fn unused_backup_name(&self, from: Offset) -> BackupName {
-        let existing = self.backups.range(BackupName { from, copy: 0 }..=BackupName { from, copy: u32::MAX });
-        BackupName { from, copy: existing.last().map_or(0, |last| last.copy + 1) }
     }
 
     fn record_backup(&mut self, name: BackupName) {

@@ -22,8 +22,10 @@ use protocol::batch::HEADER_SIZE;
 use protocol::{LeaderEpoch, Offset};
 use runtime::{Disk, DiskResult, OpenFile, OpenMode};
 
+use self::boot::BootFiles;
 use crate::batches::peek_header;
 use crate::checksums::IndexCrcs;
+use crate::compaction_record::CompactionRecord;
 use crate::config::{LogConfig, OpenHow, Opening};
 use crate::corruption::{Corruption, MarkerFile, Redundancy};
 use crate::error::{DiskError, OpenError};
@@ -38,6 +40,7 @@ use crate::verify::Flaw;
 mod aborted;
 mod backup;
 mod batch_epochs;
+mod boot;
 mod corruption;
 mod epochs;
 mod files;
@@ -102,6 +105,7 @@ struct Loader<'a> {
     corruption: Corruption,
     /// The corruption marker files that exist in the directory.
     marker_files: SortedSet<MarkerFile>,
+    boot_files: BootFiles,
     recovery: Recovery,
     last_segment_id: u64,
     /// Each leader epoch in the batches that were read, with the offset at which it begins.
@@ -191,6 +195,7 @@ impl<'a> Loader<'a> {
             how: opening.how,
             corruption: Corruption { redundancy: opening.redundancy, ..Corruption::default() },
             marker_files: SortedSet::new(),
+            boot_files: BootFiles::default(),
             recovery: Recovery::default(),
             last_segment_id: 0,
             batch_epoch_starts: Vec::new(),
@@ -228,6 +233,9 @@ impl<'a> Loader<'a> {
         let (producers, replayed_aborts) = self.load_producers(&segments, end, rebuild_from).await?;
         let aborted = self.load_aborted(&mut segments, replayed_aborts, rebuild_from).await?;
         self.reconcile_marker_files(&segments).await?;
+        self.record_boot().await?;
+        let compaction_record =
+            if self.opening.cleaned.is_some() { CompactionRecord::read(self.disk, self.dir).await? } else { None };
 
         let snapshots = std::mem::take(&mut self.snapshots);
         let backups = std::mem::take(&mut self.backups);
@@ -244,6 +252,7 @@ impl<'a> Loader<'a> {
             checkpointed_recovery_point: self.opening.checkpointed_recovery_point,
             corruption: std::mem::take(&mut self.corruption),
             cleaner: self.how.cleaner,
+            compaction_record,
         })
     }
 
@@ -300,6 +309,14 @@ impl<'a> Loader<'a> {
         let checksums = &self.opening.checksums;
         let index = checksums.binary_search_by_key(&(segment.base.0, size), |it| (it.base, it.size)).ok()?;
         Some(checksums[index].crc)
+    }
+
+    /// Whether a compacted segment has grown since a clean shutdown, so that it was restored from an older backup. It
+    /// may then have values whose tombstones are gone.
+    fn is_from_before_compaction(&self, base: Offset, size: u64) -> bool {
+        let Opening { checksums, cleaned, swaps_from, .. } = self.opening;
+        let listed = checksums.binary_search_by_key(&base.0, |it| it.base).ok().map(|index| checksums[index]);
+        self.how.clean && swaps_from.is_none() && *cleaned > Some(base) && listed.is_some_and(|it| it.size < size)
     }
 
     /// Whether a segment's index files may be used without reading its batches. A corrupt entry can look valid, so a
@@ -380,6 +397,9 @@ impl<'a> Loader<'a> {
         let path = FileName::new(base, FileKind::Log).path(self.dir);
         let mut file = self.disk.open(&path, OpenMode::Existing).await.map_err(disk_error("open", &path))?;
         let file_len = self.disk.len(&file).await.map_err(disk_error("measure", &path))?;
+        if self.is_from_before_compaction(base, file_len) {
+            self.mark_suspect(base, 0, Flaw::Outdated).await?;
+        }
         let mut segment = Segment::new(self.next_segment_id(), base);
         segment.lacks_file = false;
         segment.is_name_durable = true;

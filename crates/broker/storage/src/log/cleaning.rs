@@ -5,11 +5,17 @@ use protocol::{Offset, Timestamp};
 
 use super::Log;
 use crate::cleaning::CleaningPlan;
+use crate::compaction_record::CompactionRecord;
 use crate::names::Suffix;
 use crate::rewrite::SourceSegment;
 use crate::segment::Segment;
 
 impl Log {
+    /// What the previous process has recorded about its compactions, if the cleaner's checkpoint lists the log.
+    pub const fn compaction_record(&self) -> Option<CompactionRecord> {
+        self.compaction_record
+    }
+
     /// Splits the log into its clean and its dirty part. `cleaned` is the first dirty offset after the previous
     /// compaction, and `stable` is the last stable offset. Records that are not durable yet are excluded.
     pub fn dirty(&self, cleaned: Option<Offset>, stable: Offset, now: Timestamp, rules: &CleaningRules) -> Dirty {
@@ -39,6 +45,7 @@ impl Log {
         let start = sources.first().map_or(dirty.to, |first| first.sizes.base);
         CleaningPlan {
             keeps_markers: false,
+            dropped_below: Offset::ZERO,
             staging: self.staging(Suffix::Cleaned),
             config: self.config.clone(),
             aborted: self.aborted.overlapping(start..dirty.to).copied().collect(),

@@ -9,6 +9,7 @@ use collections::SortedSet;
 use protocol::{LeaderEpoch, Offset};
 use runtime::{DiskOutput, DiskResult};
 
+use crate::compaction_record::CompactionRecord;
 use crate::config::{Cleaner, LogConfig};
 use crate::corruption::Corruption;
 use crate::descriptors::Descriptors;
@@ -35,6 +36,7 @@ mod state;
 mod time;
 mod trim;
 mod truncate;
+mod truncation_backup;
 mod truncation_position;
 
 use state::PendingAppend;
@@ -113,6 +115,8 @@ pub struct Log {
     /// The evidence of Kafka's cleaner with which the log was opened. It is passed on when the log is reopened.
     cleaner: Cleaner,
     is_closing: bool,
+    /// What the previous process has recorded about its compactions.
+    compaction_record: Option<CompactionRecord>,
     /// The disk error after which the log accepts no further requests.
     broken: Option<DiskError>,
     events: VecDeque<LogEvent>,
@@ -128,8 +132,9 @@ pub(crate) struct Loaded {
     pub aborted: AbortedTransactions,
     /// The offsets of the producer snapshot files.
     pub snapshots: SortedSet<Offset>,
-    /// The backups of bytes that recovery has truncated.
+    /// The backups of truncated bytes.
     pub backups: SortedSet<BackupName>,
+    pub compaction_record: Option<CompactionRecord>,
     pub log_start: Offset,
     pub end: Offset,
     pub recovery_point: Offset,
@@ -168,6 +173,7 @@ impl Log {
             replacements: Replacements::default(),
             corruption: loaded.corruption,
             cleaner: loaded.cleaner,
+            compaction_record: loaded.compaction_record,
             is_closing: false,
             broken: None,
             events: VecDeque::new(),

@@ -89,7 +89,7 @@ impl Log {
 
     fn start_replacement(&mut self, cleaned: CleanedSegment, ticket: Ticket, sources: Range<usize>) {
         instrument::sometimes!("log_segments_replaced");
-        let CleanedSegment { mut segment, aborted, index_kinds, staging, .. } = cleaned;
+        let CleanedSegment { mut segment, aborted, index_kinds, staging, is_corrupt, .. } = cleaned;
         segment.id = self.next_segment_id();
         if let FileState::Open(file) = &segment.file_state {
             self.io.adopt(file);
@@ -109,8 +109,9 @@ impl Log {
         self.replaced_segments.extend(old.into_iter().filter(|segment| self.reads.is_reading(segment.id)));
 
         let (steps, deleted_files) = plan_renames(&staging, &index_kinds, &old_bases);
+        let sound_bases = if is_corrupt { Vec::new() } else { old_bases };
         self.replacements.current =
-            Some(Replacement { ticket, steps, allows_missing_files: false, ops_left: 0, deleted_files, old_bases });
+            Some(Replacement { ticket, steps, allows_missing_files: false, ops_left: 0, deleted_files, sound_bases });
         self.next_replacement_step();
     }
 
@@ -124,9 +125,9 @@ impl Log {
             }
             return;
         }
-        let Replacement { ticket, deleted_files, old_bases, .. } =
+        let Replacement { ticket, deleted_files, sound_bases, .. } =
             self.replacements.current.take().expect("it has just ended");
-        for base in old_bases {
+        for base in sound_bases {
             self.unmark_corrupt(base);
         }
         self.events.push_back(LogEvent::Trimmed { files: deleted_files });

@@ -32,12 +32,18 @@ impl Log {
     ///
     /// Meanwhile appends are rejected, and reads above `to` fail with [`LogError::Truncated`].
     pub fn truncate(&mut self, to: Offset) -> Ticket {
-        self.request_truncation(TruncationGoal::Truncate(to), to)
+        let ticket = self.next_ticket();
+        self.request_truncation_to(to, ticket)
+    }
+
+    pub(super) fn request_truncation_to(&mut self, to: Offset, ticket: Ticket) -> Ticket {
+        self.request_truncation(TruncationGoal::Truncate(to), to, ticket)
     }
 
     /// Empties the log, which then begins at `start`. [`LogEvent::Truncated`] follows when that is durable.
     pub fn reset(&mut self, start: Offset) -> Ticket {
-        self.request_truncation(TruncationGoal::Reset(start), Offset(-1))
+        let ticket = self.next_ticket();
+        self.request_truncation(TruncationGoal::Reset(start), Offset(-1), ticket)
     }
 
     /// Whether an operation is stalled on a full disk, and needs [`Self::retry`].
@@ -58,12 +64,11 @@ impl Log {
         was_stalled
     }
 
-    fn request_truncation(&mut self, goal: TruncationGoal, readable_end: Offset) -> Ticket {
+    fn request_truncation(&mut self, goal: TruncationGoal, readable_end: Offset, ticket: Ticket) -> Ticket {
         assert!(
             matches!(goal, TruncationGoal::Truncate(Offset(0..)) | TruncationGoal::Reset(Offset(0..))),
             "cut at a negative offset: {goal:?}"
         );
-        let ticket = self.next_ticket();
         if let Some(error) = &self.broken {
             let error = error.clone().into();
             self.fail_request(ticket, error);
@@ -222,13 +227,16 @@ impl Log {
         }
         let log = FileName::new(last.base, FileKind::Log);
         let from = log.path(&self.dir);
-        let to = log.with_suffix(Suffix::Deleted).path(&self.dir);
+        let to = match self.reserve_backup(0, log.base) {
+            Some(backup) => backup.path(&self.dir),
+            None => log.with_suffix(Suffix::Deleted).path(&self.dir),
+        };
         self.truncation().step = TruncationStep::RenameSegment;
         self.io.submit(DiskOp::Rename { from, to }, OpKind::Truncate);
     }
 
     /// Shortens the last segment's file to `position` and fsyncs it. The log then ends at the offset `end`.
-    pub(super) fn shorten_segment(&mut self, position: u64, end: Offset, newest: Option<TimeEntry>) {
+    pub(super) fn shorten_segment_file(&mut self, position: u64, end: Offset, newest: Option<TimeEntry>) {
         self.truncation().step = TruncationStep::ShortenSegment { ops_left: 2, position, end, newest };
         let id = self.segments.last().expect("there is a segment").id;
         self.submit_file_op(id, FileOp::SetLen(position), OpKind::Truncate);
@@ -315,6 +323,7 @@ impl Log {
 
     pub(super) fn on_truncation_op_completed(&mut self, result: DiskResult) {
         match (result, &self.truncation().step) {
+            (result, TruncationStep::BackUpTail(_)) => self.continue_tail_backup(result),
             (Ok(output), _) => self.continue_truncation(output),
             (Err(error), TruncationStep::RenameSegment | TruncationStep::RemoveSnapshots(_))
                 if error.kind() == io::ErrorKind::NotFound =>
@@ -391,6 +400,9 @@ impl Log {
                     self.on_segment_shortened(position, end, newest);
                 }
             }
+            &mut TruncationStep::SyncBackupName { position, end, newest } => {
+                self.shorten_segment_file(position, end, newest);
+            }
             TruncationStep::CreateSegment => {
                 self.truncation().step = TruncationStep::SyncCreation;
                 self.io.submit(DiskOp::SyncDir { path: dir.to_string() }, OpKind::Truncate);
@@ -406,8 +418,8 @@ impl Log {
                 self.recovery_point = start;
                 self.truncate_producer_state();
             }
-            TruncationStep::ClearEpochs(_) | TruncationStep::WriteEpochs(_) => {
-                unreachable!("the leader epochs have completions of their own")
+            TruncationStep::BackUpTail(_) | TruncationStep::ClearEpochs(_) | TruncationStep::WriteEpochs(_) => {
+                unreachable!("backups and leader epochs have completions of their own")
             }
         }
     }
@@ -415,6 +427,7 @@ impl Log {
     pub(super) fn finish_truncation(&mut self) {
         let truncation = self.truncations.current.take().expect("a cut under way");
         self.truncations.completed_count += 1;
+        self.truncations.with_backup.retain(|ticket| Some(*ticket) != truncation.ticket);
         instrument::sometimes!("log_cut");
         self.events.push_back(LogEvent::Truncated {
             ticket: truncation.ticket,

@@ -264,6 +264,10 @@ impl RawDisk for MovableDisk {
         self.current_disk().0.root()
     }
 
+    fn boot_id(&self) -> Option<String> {
+        self.current_disk().0.boot_id()
+    }
+
     fn restrict_to_owner(&self, path: &str) -> std::io::Result<()> {
         self.current_disk().0.restrict_to_owner(path)
     }

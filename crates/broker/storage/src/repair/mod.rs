@@ -110,6 +110,8 @@ pub struct Repair {
     disk: Disk,
     plan: RepairPlan,
     patches: Vec<Patch>,
+    /// The file position from which corrupt bytes stay as they are, because no replica would serve their offsets.
+    keeps_corruption_from: u64,
     /// The base offsets of the new segments for which `.repaired` files may exist.
     staged_bases: Vec<Offset>,
     /// The completed new segments, in the order in which the log must swap them in.
@@ -139,8 +141,14 @@ impl Repair {
     /// Reads the corrupt segment, and determines which parts of it must be fetched from another replica.
     pub async fn survey(disk: Disk, plan: RepairPlan) -> Result<Self, RepairError> {
         let whole = Patch::whole(&plan.corrupt);
-        let mut repair =
-            Self { disk, plan, patches: Vec::new(), staged_bases: Vec::new(), ready_segments: VecDeque::new() };
+        let mut repair = Self {
+            disk,
+            plan,
+            patches: Vec::new(),
+            keeps_corruption_from: u64::MAX,
+            staged_bases: Vec::new(),
+            ready_segments: VecDeque::new(),
+        };
 
         let path = repair.corrupt_path();
         let mut scan = repair.open_scan(&path, whole.clone()).await?;
@@ -188,12 +196,23 @@ impl Repair {
             repair.patches = vec![whole];
         }
 
-        match repair.patches.last() {
-            Some(last) if last.offsets.end > repair.plan.how.committed => {
-                Err(RepairError::Uncommitted(last.offsets.end.plus(-1)))
-            }
-            _ => Ok(repair),
+        repair.postpone_uncommitted_patches()?;
+        Ok(repair)
+    }
+
+    /// Only committed batches can be fetched. They are repaired first, so that readers need not wait for the others.
+    fn postpone_uncommitted_patches(&mut self) -> Result<(), RepairError> {
+        let committed = self.patches.partition_point(|patch| patch.offsets.end <= self.plan.how.committed);
+        let postponed = self.patches.split_off(committed);
+        let Some(first) = postponed.first() else { return Ok(()) };
+
+        // The new segment could not tell missing batches from a gap.
+        let has_hole = self.plan.is_incomplete || postponed.iter().any(|patch| patch.positions.is_empty());
+        if self.patches.is_empty() || has_hole {
+            return Err(RepairError::Uncommitted(first.offsets.end.plus(-1)));
         }
+        self.keeps_corruption_from = first.positions.start;
+        Ok(())
     }
 
     /// Adds a part to fetch, and merges it with the previous part if they are adjacent.
@@ -376,7 +395,7 @@ impl Repair {
         Ok(())
     }
 
-    /// Copies a valid part of the corrupt segment to the new segment.
+    /// Copies a part of the corrupt segment that is not fetched to the new segment.
     async fn copy_local_batches(&self, part: Patch, output: &mut OutputSegment) -> Result<(), RepairError> {
         if part.positions.is_empty() {
             return Ok(());
@@ -384,8 +403,16 @@ impl Repair {
         let path = self.corrupt_path();
         let mut scan = self.open_scan(&path, part).await?;
         while let Some(verified) = scan.next().await.map_err(read_failed(&path))? {
-            let Verified::Valid(_, batch) = verified else { return Err(RepairError::Changed) };
-            output.add_batch(batch).await?;
+            match verified {
+                Verified::Valid(_, batch) => output.add_batch(batch).await?,
+                Verified::Corrupt(range) if range.positions.start >= self.keeps_corruption_from => {
+                    let Range { start, end } = range.positions;
+                    let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(read_failed(&path))?;
+                    let bytes = self.disk.read_at(&file, start, end - start).await.map_err(read_failed(&path))?;
+                    output.writer.buffer_corrupt_bytes(bytes, range.offsets.end);
+                }
+                Verified::Corrupt(_) => return Err(RepairError::Changed),
+            }
         }
         Ok(())
     }
@@ -395,7 +422,9 @@ impl Repair {
         let mut scan =
             self.open_scan(&path, Patch { positions: 0..new.segment.size, offsets: new.segment.offsets() }).await?;
         while let Some(verified) = scan.next().await.map_err(read_failed(&path))? {
-            if let Verified::Corrupt(range) = verified {
+            if let Verified::Corrupt(range) = verified
+                && !(new.is_corrupt && range.offsets.end > self.plan.how.committed)
+            {
                 return Err(DiskError::corrupt(path, range.positions.start, &range.flaw).into());
             }
         }

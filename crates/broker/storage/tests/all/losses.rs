@@ -47,6 +47,101 @@ fn zeros_in_a_record_do_not_make_a_flipped_bit_a_torn_write() {
 }
 
 #[test]
+fn a_zeroed_sector_is_a_torn_write_only_after_a_reboot() {
+    let source = log_of(&[0, 1, 2].map(|offset| (offset, "key", Some(vec![1; 1500]))));
+    for (has_rebooted, end, corrupt_segments) in [(false, 3, 1), (true, 1, 0)] {
+        let mut replica = Replica::copy_of(&source, 1 << 20);
+        replica.close();
+        let disk = replica.driver.disk.clone();
+        if has_rebooted {
+            disk.lose_power(&mut replica.random);
+        }
+        let mut bytes = disk.read_file(&segment_path(0)).unwrap();
+        bytes[2048..2560].fill(0);
+        disk.overwrite_in_place(&segment_path(0), &bytes);
+
+        replica.open(after_crash());
+
+        let log = &replica.driver.log;
+        assert_eq!((log.log_end_offset(), log.corrupt_segments()), (Offset(end), corrupt_segments));
+    }
+}
+
+#[test]
+fn a_truncation_can_keep_the_removed_batches_in_backups() {
+    let source = SourceReplica::plain();
+    let mut replica = Replica::copy_of(&source, 3 * BATCH_BYTES);
+    let disk = replica.driver.disk.clone();
+    disk.set_short_write_interval(Some(2));
+    let to = source.batches[0].0;
+
+    replica.driver.log.truncate_with_backup(Offset(to));
+    replica.run_until_idle();
+    disk.lose_power(&mut replica.random);
+    replica.open(after_crash());
+
+    let mut content = replica.content();
+    assert!(content == source.bytes_below(to));
+    for backup in disk.file_names().iter().filter(|name| name.contains("cut-")) {
+        content.extend(disk.read_file(backup).unwrap());
+    }
+    assert!(content == source.bytes_below(END));
+}
+
+#[test]
+fn a_full_disk_does_not_prevent_a_truncation_with_backups() {
+    let source = SourceReplica::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.driver.disk.set_free_space(Some(0));
+    let to = source.batches[0].0;
+
+    replica.driver.log.truncate_with_backup(Offset(to));
+    replica.run_until_idle();
+
+    assert!(replica.content() == source.bytes_below(to));
+}
+
+#[test]
+fn a_committed_batch_is_repaired_although_a_later_corrupt_one_is_not_committed() {
+    let source = SourceReplica::plain();
+    for uncommitted in [5, 7] {
+        let mut replica = Replica::copy_of(&source, 1 << 20);
+        replica.flip_bit(0, RECORD_BYTE, 0);
+        replica.flip_bit(0, uncommitted * BATCH_BYTES + RECORD_BYTE, 0);
+        replica.read(0, false).expect_err("the first batch is corrupt");
+        let committed = source.batches[uncommitted - 1].0;
+        replica.committed = Some(Offset(committed));
+
+        replica.repair_segment(&source, None).expect("the first batch is committed");
+
+        replica.read(0, false).expect("the first batch is repaired");
+        replica.read(committed, false).expect_err("the later batch is still corrupt");
+        assert!(matches!(replica.repair_segment(&source, None), Err(RepairError::Uncommitted(_))));
+        replica.committed = None;
+        replica.repair(&source);
+        assert!(replica.content() == source.bytes_below(END));
+    }
+}
+
+#[test]
+fn a_segment_that_is_restored_from_before_its_compaction_needs_a_repair() {
+    let source = SourceReplica::plain();
+    let compacted = SourceReplica::plain().without_batches_ending_at(&[source.batches[0].0]);
+    let mut replica = Replica::copy_of(&compacted, 2 * BATCH_BYTES);
+    replica.config.compacted = true;
+    let mut opening = replica.close();
+    opening.cleaned = Some(Offset(END));
+    replica.open(opening.clone());
+    assert_eq!(replica.driver.log.corrupt_segments(), 0);
+
+    replica.close();
+    replica.driver.disk.write_durably(&segment_path(0), &source.bytes_below(source.batches[2].0));
+    replica.open(opening);
+
+    assert_eq!(replica.driver.log.corrupt_segments(), 1);
+}
+
+#[test]
 fn an_only_replica_does_not_assign_the_offsets_of_a_corrupt_last_batch_again() {
     let mut replica = Replica::copy_of(&SourceReplica::plain(), 1 << 20);
     replica.flip_bit(0, 7 * BATCH_BYTES + RECORD_BYTE, 0);
@@ -337,6 +432,7 @@ fn the_scrubber_finds_every_corrupt_segment_without_a_reader() {
 fn the_tests_find_the_injected_bugs() {
     for (bug, test) in [
         ("padding_is_torn_write", "zeros_in_a_record"),
+        ("zeros_are_torn_without_reboot", "a_zeroed_sector"),
         ("corrupt_metadata_truncated", "a_log_that_refuses_corruption"),
         ("overdue_hole_is_gap", "no_read_passes_a_hole"),
         ("empty_source_fills_hole", "a_source_with_the_same_hole"),

@@ -91,6 +91,7 @@ impl Shard {
         let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), self.ctx.now.wall, &rules);
         let mut plan = hosted.log.plan_cleaning(&dirty);
         plan.keeps_markers = image.partition(log.0).is_none_or(|it| it.isr.len() < it.replicas.len());
+        plan.dropped_below = hosted.machine.dropped_below();
         Some(CleaningJob {
             plan,
             disk: hosted.place.disk.clone(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use instrument::inject;
 use protocol::Offset;
+use storage::CompactionRecord;
 
 use super::request::CleaningEnd;
 
@@ -23,11 +24,31 @@ pub struct CleaningState {
 }
 
 impl CleaningState {
-    /// Takes the first dirty offset of the checkpoint. No cleaning ends in the active segment: if the offset is above
-    /// its base, the log was cut or replaced since, and all of it is dirty.
-    pub fn restore(&mut self, checkpointed: Option<Offset>, log_start: Offset, active: Offset) {
+    /// Takes the first dirty offset of the checkpoint, as far as the log's `record` confirms it. Returns the offset
+    /// below which earlier processes may have removed markers or tombstones.
+    pub fn restore(
+        &mut self,
+        checkpointed: Option<Offset>,
+        record: Option<CompactionRecord>,
+        log_start: Offset,
+        active: Offset,
+    ) -> Offset {
+        // No cleaning ends in the active segment. If the offset is above its base, the log was truncated or replaced
+        // since, and all of it is dirty.
         self.is_lowered = checkpointed.is_some_and(|cleaned| cleaned > active.max(log_start));
         self.cleaned = if self.is_lowered { Some(log_start) } else { checkpointed };
+        let cleaned = self.cleaned.unwrap_or(Offset::ZERO);
+        inject!(cleaner_checkpoint_believed, return cleaned);
+
+        match record {
+            None => cleaned,
+            Some(record) if record.cleaned >= cleaned => record.dropped_below.min(active),
+            // The checkpoint is corrupt, or a release that writes no record has compacted the log since.
+            Some(record) => {
+                self.cleaned = Some(record.cleaned);
+                cleaned
+            }
+        }
     }
 
     /// Whether the checkpoint may have a higher first dirty offset. Nothing is appended then: a start would take those
@@ -105,10 +126,25 @@ mod tests {
     }
 
     #[test]
+    fn the_record_of_a_log_limits_the_checkpoint_and_tells_which_tombstones_are_gone() {
+        let restored = |checkpointed, record| {
+            let mut state = CleaningState::default();
+            let dropped_below = state.restore(Some(Offset(checkpointed)), record, Offset::ZERO, Offset(30));
+            (state.cleaned.unwrap().0, dropped_below.0)
+        };
+        let record = Some(CompactionRecord { cleaned: Offset(20), dropped_below: Offset(7) });
+
+        assert_eq!(restored(20, record), (20, 7));
+        assert_eq!(restored(10, record), (10, 7), "a truncation has lowered the checkpoint");
+        assert_eq!(restored(28, record), (20, 28), "a flipped bit has raised the checkpoint");
+        assert_eq!(restored(20, None), (20, 20));
+    }
+
+    #[test]
     fn the_checkpoint_of_a_longer_log_does_not_count() {
         let restored = |checkpointed| {
             let mut state = CleaningState::default();
-            state.restore(Some(Offset(checkpointed)), Offset(5), Offset(30));
+            state.restore(Some(Offset(checkpointed)), None, Offset(5), Offset(30));
             (state.cleaned, state.is_lowered)
         };
         assert_eq!(restored(30), (Some(Offset(30)), false));

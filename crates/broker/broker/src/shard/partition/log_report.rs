@@ -1,5 +1,6 @@
 //! Tells the controller how far a log reaches, if an election may have to compare it with the other replicas' logs.
 
+use metadata::MetadataVersion;
 use metadata::controller::LogReport;
 use protocol::Offset;
 use replication::Role;
@@ -10,8 +11,9 @@ use crate::shard::context::Context;
 
 impl HostedPartition {
     /// Decides whether the log that was just opened may have lost records. `how` is what the last process has left.
-    pub fn assess_opened_log(&mut self, how: &OpenHow) {
-        self.is_in_doubt = !how.clean || self.log.log_end_offset() < how.known_end();
+    pub fn assess_opened_log(&mut self, how: &OpenHow, version: MetadataVersion) {
+        // Without directory ids, nothing shows that a disk was removed, or has returned with outdated logs.
+        self.is_in_doubt = !how.clean || self.log.log_end_offset() < how.known_end() || !version.has_directories();
         if !how.clean {
             self.machine.note_crash();
         }

@@ -49,6 +49,8 @@ pub struct HostedPartition {
     pub lags: bool,
     /// The high watermark in the last fetch response. A fetch session repeats it only when it changes.
     pub leader_high_watermark: Option<Offset>,
+    /// Whether the truncation that the machine has just decided may remove committed records.
+    pub may_truncate_committed: bool,
     /// Appends that wait until the log has been truncated and its first dirty offset is in the cleaner's checkpoint.
     pub held_appends: VecDeque<(Effect, Option<Incoming>)>,
     /// An epoch that the log could not store because the disk was full, or that waits for the cleaner's checkpoint.
@@ -138,6 +140,7 @@ impl HostedPartition {
             append_error: None,
             lags: true,
             leader_high_watermark: None,
+            may_truncate_committed: false,
             held_appends: VecDeque::new(),
             unassigned: None,
             has_warned_of_full_disk: false,

@@ -91,7 +91,7 @@ impl HostedPartition {
             ctx.env.observe(Observation::Truncating { partition: self.name.clone(), to: Offset::ZERO });
         }
         if view != self.view {
-            self.log_truncation(&view);
+            self.assess_truncation(&view);
             let before = std::mem::replace(&mut self.view, view);
             if before.leader_epoch != self.view.leader_epoch {
                 self.mistrusted = false;
@@ -128,9 +128,15 @@ impl HostedPartition {
         ctx.effects = effects;
     }
 
-    fn log_truncation(&self, after: &View) {
+    /// Logs a truncation that leads to the view `after`, and decides whether the removed records need a backup.
+    fn assess_truncation(&mut self, after: &View) {
         let View { log_end_offset: from, high_watermark, .. } = self.view;
         let to = after.log_end_offset;
+        // An outdated follower of a compacted log copies all records again.
+        let is_copied_again =
+            self.log.config().compacted && to == Offset::ZERO && self.leader_high_watermark >= Some(from);
+        self.may_truncate_committed = (to < high_watermark || self.is_in_doubt) && !is_copied_again;
+
         if to < high_watermark {
             tracing::warn!(partition = %self.name, %from, %to, %high_watermark, "truncating below the high watermark");
         } else if to < from {
@@ -222,7 +228,8 @@ impl HostedPartition {
             }
             Effect::Truncate { to } => {
                 ctx.env.observe(Observation::Truncating { partition: self.name.clone(), to });
-                let ticket = self.log.truncate(to);
+                let ticket =
+                    if self.may_truncate_committed { self.log.truncate_with_backup(to) } else { self.log.truncate(to) };
                 self.cuts.insert(ticket);
             }
             Effect::Restart { at } => {

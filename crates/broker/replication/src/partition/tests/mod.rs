@@ -381,6 +381,17 @@ fn followers_limit_the_leaders_high_watermark() {
 }
 
 #[test]
+fn a_diverging_follower_keeps_no_uncommitted_batch_whose_epoch_is_unknown() {
+    let mut story = Story::new(2, 1, 9, 2);
+    story.partition.replica.epochs = LeaderEpochCache::new();
+    story.partition.replica.epochs.assign(LeaderEpoch(1), Offset(5));
+
+    story.fetched(9, 4, Some((0, 4)), &[]);
+
+    assert_eq!(story.took(), [Effect::Truncate { to: Offset(2) }]);
+}
+
+#[test]
 fn batches_of_a_later_epoch_are_left_out() {
     let mut story = Story::new(2, 1, 0, 0);
     story.fetched(0, 0, None, &[(0, 0, 1), (1, 1, 2)]);

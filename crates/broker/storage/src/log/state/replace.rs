@@ -29,8 +29,8 @@ pub(crate) struct Replacement {
     pub ops_left: usize,
     /// The `.deleted` paths of the old segments' files, which the log's owner must delete afterwards.
     pub deleted_files: Vec<String>,
-    /// The base offsets of the old segments.
-    pub old_bases: Vec<Offset>,
+    /// The base offsets of the old segments, unless the new one is still corrupt.
+    pub sound_bases: Vec<Offset>,
 }
 
 #[derive(Debug, Default)]

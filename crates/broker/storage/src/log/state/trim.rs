@@ -30,7 +30,7 @@ pub(crate) struct Trims {
     pub step: Option<TrimStep>,
     /// The `.deleted` paths so far, which the log's owner must delete afterwards.
     pub deleted_files: Vec<String>,
-    /// The backups of bytes that recovery has truncated. They are deleted once the log start offset has passed them.
+    /// The backups of truncated bytes. They are deleted once the log start offset has passed them.
     pub backups: SortedSet<BackupName>,
 }
 

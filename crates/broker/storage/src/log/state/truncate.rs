@@ -4,10 +4,12 @@ use std::collections::VecDeque;
 
 use ::log::TimeEntry;
 use protocol::Offset;
+use runtime::OpenFile;
 
 use super::producers::ProducerRebuild;
 use crate::error::LogError;
 use crate::event::Ticket;
+use crate::names::BackupName;
 use crate::verify::Verifier;
 
 /// The state in which a truncation must leave the log.
@@ -38,6 +40,10 @@ pub(crate) enum TruncationStep {
     RemoveSegmentFiles(usize),
     /// The last segment is being read to find the file position of the truncation offset.
     FindPosition(Box<PositionSearch>),
+    /// The bytes that the last segment is about to lose are being copied to a backup.
+    BackUpTail(Box<TailBackup>),
+    /// The directory is being fsynced after that backup was written.
+    SyncBackupName { position: u64, end: Offset, newest: Option<TimeEntry> },
     /// The last segment's file is being shortened to `position` and fsynced. The log then ends at the offset `end`.
     /// `newest` is the largest remaining timestamp, if it had to be searched.
     ShortenSegment { ops_left: u32, position: u64, end: Offset, newest: Option<TimeEntry> },
@@ -63,6 +69,19 @@ pub(crate) struct PositionSearch {
     /// The last offset that the offset index predicts for the first batch read. `None` once that batch was checked.
     pub unconfirmed_index_entry: Option<Offset>,
     /// The largest timestamp that has been found below `to` so far.
+    pub newest: Option<TimeEntry>,
+}
+
+/// The copy of the bytes from `position` on, after which the segment is shortened to the offset `end`.
+#[derive(Debug)]
+pub(crate) struct TailBackup {
+    pub name: BackupName,
+    /// `None` until the backup is created, and again after it was fsynced.
+    pub file: Option<OpenFile>,
+    /// How many bytes have been read. They are written before the next read.
+    pub copied: u64,
+    pub position: u64,
+    pub end: Offset,
     pub newest: Option<TimeEntry>,
 }
 
@@ -94,6 +113,8 @@ impl Truncation {
 pub(crate) struct Truncations {
     pub queued: VecDeque<(TruncationGoal, Option<Ticket>)>,
     pub current: Option<Truncation>,
+    /// The requests whose removed bytes stay next to the log as backups.
+    pub with_backup: Vec<Ticket>,
     /// The number of truncations that have completed since the log was opened.
     pub completed_count: u64,
     /// Whether a reset is stalled because the disk had no space to create the new first segment.

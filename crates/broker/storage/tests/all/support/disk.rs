@@ -150,6 +150,7 @@ struct State {
     op_count: u64,
     /// The number of file fsyncs so far.
     sync_count: u64,
+    power_failures: u64,
 }
 
 struct Inode(u64);
@@ -169,6 +170,10 @@ impl RawDisk for MemDisk {
             _ => None,
         };
         self.0.lock().unwrap().pending.push_back(PendingOp { inode, op, done });
+    }
+
+    fn boot_id(&self) -> Option<String> {
+        Some(self.0.lock().unwrap().power_failures.to_string())
     }
 
     fn part_bytes_min(&self) -> Option<u64> {
@@ -317,6 +322,7 @@ impl MemDisk {
         self.kill_process(random);
         let mut guard = self.0.lock().unwrap();
         let state = &mut *guard;
+        state.power_failures += 1;
         // Either a prefix of the directory changes survives, as with a journal, or a random subset does.
         let prefix = random.one_in(2).then(|| random.below(state.unsynced_changes.len() as u64 + 1) as usize);
         let mut names = state.durable_names.clone();

@@ -93,6 +93,8 @@ pub struct Replica {
     pub driver: Driver,
     pub random: Random,
     pub config: LogConfig,
+    /// The high watermark, if it is below the log end offset.
+    pub committed: Option<Offset>,
 }
 
 /// The variable by which a test asks a child process to run with an injected bug.
@@ -127,7 +129,7 @@ impl Replica {
         let opening = Opening::new(OpenHow::UNKNOWN, Vec::new());
         let driver = open(&MemDisk::default(), &mut random, &config, opening);
 
-        let mut replica = Self { driver, random, config };
+        let mut replica = Self { driver, random, config, committed: None };
         for (_, bytes) in &source.batches {
             replica.driver.log.append_as_follower(bytes.clone().into(), LeaderEpoch(9), NOW).expect("a sound batch");
             replica.run_until_idle();
@@ -213,7 +215,8 @@ impl Replica {
         compacted_below: Option<Offset>,
         trust: SourceTrust,
     ) -> Result<Copied, RepairError> {
-        let how = RepairHow { committed: self.driver.log.log_end_offset(), compacted_below, can_reopen: true };
+        let committed = self.committed.unwrap_or(self.driver.log.log_end_offset());
+        let how = RepairHow { committed, compacted_below, can_reopen: true };
         let plan = (0..4).find_map(|_| {
             self.run_until_idle();
             self.driver.log.plan_repair(0, how, NOW)
