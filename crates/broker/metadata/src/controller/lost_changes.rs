@@ -14,10 +14,11 @@ const SKIPPED_EPOCHS: i32 = 1_000_000;
 impl Work<'_> {
     pub(super) fn skip_lost_ids_and_epochs(&mut self) {
         // A block of ids must belong to a registered broker.
-        if let Some((id, broker)) = self.state.brokers.iter().next() {
+        let registered = self.state.brokers.iter().next().map(|(id, broker)| (*id, broker.epoch));
+        if let Some((id, epoch)) = registered {
             let record = ProducerIdsRecord {
                 broker_id: id.0,
-                broker_epoch: broker.epoch.0,
+                broker_epoch: epoch.0,
                 next_producer_id: self.state.next_producer_id.get().saturating_add(SKIPPED_PRODUCER_IDS),
                 ..Default::default()
             };
