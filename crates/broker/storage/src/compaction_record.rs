@@ -11,8 +11,7 @@ use runtime::Disk;
 use crate::error::DiskError;
 use crate::names::join;
 
-/// Kafka deletes files with this suffix at startup, so the record cannot outlive a compaction by Kafka.
-const FILE: &str = "compaction.deleted";
+const FILE: &str = "compaction-checkpoint";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CompactionRecord {

@@ -6,6 +6,7 @@ use collections::SortedMap;
 use protocol::{FilePart, Offset};
 use runtime::{Disk, DiskOp, DiskOutput, DiskResult, OpenFile};
 
+use crate::boot::boot_file_path;
 use crate::descriptors::{DescriptorAccount, Descriptors};
 use crate::event::{Ticket, Token};
 use crate::names::FileKind;
@@ -69,6 +70,13 @@ struct Submitted {
 }
 
 impl Io {
+    /// Removes the [boot file](crate::boot) of the log in `dir`. Nothing waits for that, because the log has failed.
+    pub(crate) fn remove_boot_file(&self, dir: &str) {
+        if let Some(path) = boot_file_path(&self.disk, dir) {
+            self.disk.submit(DiskOp::Remove { path }, drop);
+        }
+    }
+
     pub(crate) fn new(disk: Disk, completions: Completions) -> Self {
         let (segments, small_files) = Descriptors::new(usize::MAX, usize::MAX).accounts();
         Self { disk, completions, next_token: 0, in_flight: SortedMap::new(), segments, small_files }

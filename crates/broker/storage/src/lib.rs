@@ -16,6 +16,7 @@
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
 mod batches;
+mod boot;
 mod checksums;
 mod cleaning;
 mod compaction_record;

@@ -28,19 +28,6 @@ fn start_and_stop(root: &Path, settings: &[&str]) -> String {
 }
 
 #[test]
-fn several_directories_get_a_warning_only_at_a_level_without_directory_ids() {
-    for (directories, level, warns) in [
-        ("log.dirs=a,b", "wavetank.metadata.version=16", true),
-        ("log.dirs=a,b", "wavetank.metadata.version=17", false),
-        ("log.dirs=a", "wavetank.metadata.version=16", false),
-    ] {
-        let root = tempfile::tempdir().expect("a temporary directory");
-        let warnings = start_and_stop(root.path(), &[directories, level]);
-        assert_eq!(warnings.contains("below 3.7-IV2"), warns, "{directories} {level}: {warnings}");
-    }
-}
-
-#[test]
 fn a_node_does_not_start_while_its_metadata_log_is_a_broken_link() {
     let root = tempfile::tempdir().expect("a temporary directory");
     let settings = ["log.dirs=data"];

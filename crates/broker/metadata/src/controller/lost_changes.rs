@@ -1,8 +1,8 @@
 //! Continues a cluster whose latest metadata changes are lost, as after restoring its only controller from a backup.
 //!
-//! The partitions' logs still have the producer ids and leader epochs that those changes assigned. If a new producer got
-//! such an id, leaders would drop its records as duplicates. A leader with a lower epoch than its log would make the log
-//! look corrupt. So the controller skips more ids and epochs than the lost changes can have used.
+//! The partitions' logs still have the producer ids and leader epochs that those changes assigned. If a new producer
+//! got such an id, leaders would drop its records as duplicates. A leader with a lower epoch than its log would make
+//! the log look corrupt. So the controller skips more ids and epochs than the lost changes can have used.
 
 use protocol::messages::producer_ids_record::ProducerIdsRecord;
 

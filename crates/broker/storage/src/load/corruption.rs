@@ -2,7 +2,7 @@
 //!
 //! Recovery truncates a torn tail. But truncating at a corrupt batch would remove committed records, and the other
 //! replicas would remove them too if this replica were elected. The two cases are distinguished by their bytes: a write
-//! that did not reach the disk leaves a short file or, after a [reboot](super::boot), zeroed sectors. A partition's
+//! that did not reach the disk leaves a short file or, after a [reboot](crate::boot), zeroed sectors. A partition's
 //! only replica keeps corrupt bytes too, because it would otherwise drop the intact batches after them, and assign
 //! their offsets again.
 
@@ -83,7 +83,7 @@ impl Loader<'_> {
 
     /// The offset after an invalid range if the range is known to be corruption; `None` if it may be a torn tail.
     fn end_of_kept_range(&self, loading: &LoadingSegment, range: &CorruptRange) -> Option<Offset> {
-        let mut may_be_unwritten = self.boot_files.may_have_rebooted() || range.next_epoch.is_none();
+        let mut may_be_unwritten = self.boot_files.may_have_lost_writes() || range.next_epoch.is_none();
         inject!(zeros_are_torn_without_reboot, may_be_unwritten = true);
         if range.has_zeroed_sector && !loading.is_trusted && may_be_unwritten {
             return None;

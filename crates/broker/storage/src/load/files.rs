@@ -7,8 +7,8 @@ use instrument::inject;
 use protocol::Offset;
 use runtime::{DirEntry, OpenMode};
 
-use super::boot::BootFiles;
 use super::{Loader, SegmentFiles, disk_error};
+use crate::boot::BootFiles;
 use crate::corruption::MarkerFile;
 use crate::error::OpenError;
 use crate::names::{BackupName, FileKind, FileName, Suffix};
@@ -139,7 +139,7 @@ impl Loader<'_> {
         let names = || entries.iter().filter(|entry| !entry.is_dir);
         self.backups = names().filter_map(|DirEntry { name, .. }| BackupName::parse(name)).collect();
         self.marker_files = names().filter_map(|DirEntry { name, .. }| MarkerFile::parse(name)).collect();
-        self.boot_files = BootFiles::find(self.disk.0.boot_id(), names().map(|entry| &entry.name));
+        self.boot_files = BootFiles::find(self.disk, self.dir, names().map(|entry| &entry.name));
         Ok(names().filter_map(|DirEntry { name, .. }| FileName::parse(name)).collect())
     }
 

@@ -22,11 +22,11 @@ use protocol::batch::HEADER_SIZE;
 use protocol::{LeaderEpoch, Offset};
 use runtime::{Disk, DiskResult, OpenFile, OpenMode};
 
-use self::boot::BootFiles;
 use crate::batches::peek_header;
+use crate::boot::{BootFiles, boot_file_path};
 use crate::checksums::IndexCrcs;
 use crate::compaction_record::CompactionRecord;
-use crate::config::{LogConfig, OpenHow, Opening};
+use crate::config::{Cleaner, LogConfig, OpenHow, Opening};
 use crate::corruption::{Corruption, MarkerFile, Redundancy};
 use crate::error::{DiskError, OpenError};
 use crate::event::Token;
@@ -40,7 +40,6 @@ use crate::verify::Flaw;
 mod aborted;
 mod backup;
 mod batch_epochs;
-mod boot;
 mod corruption;
 mod epochs;
 mod files;
@@ -75,7 +74,14 @@ impl Log {
         completions: impl Fn(Token, DiskResult) + Send + Sync + 'static,
     ) -> Result<(Self, Recovery), OpenError> {
         let mut loader = Loader::new(&disk, dir, &config, opening);
-        let mut loaded = loader.load().await?;
+        let loaded = loader.load().await;
+        if matches!(loaded, Err(OpenError::Disk(_)))
+            && let Some(path) = boot_file_path(&disk, dir)
+        {
+            let _ = disk.remove(&path).await;
+        }
+
+        let mut loaded = loaded?;
         let mut next_opening = loader.stage_given_up_segments(&loaded).await?;
         if loader.skip_lost_tail(loaded.end).await? {
             next_opening.get_or_insert_with(|| opening.clone());
@@ -233,9 +239,13 @@ impl<'a> Loader<'a> {
         let (producers, replayed_aborts) = self.load_producers(&segments, end, rebuild_from).await?;
         let aborted = self.load_aborted(&mut segments, replayed_aborts, rebuild_from).await?;
         self.reconcile_marker_files(&segments).await?;
-        self.record_boot().await?;
-        let compaction_record =
-            if self.opening.cleaned.is_some() { CompactionRecord::read(self.disk, self.dir).await? } else { None };
+        if self.corruption.redundancy != Redundancy::Unmanaged {
+            self.boot_files.record_boot(self.disk).await?;
+        }
+
+        // Kafka's cleaner does not update the record.
+        let has_record = self.opening.cleaned.is_some() && self.how.cleaner == Cleaner::Absent;
+        let compaction_record = if has_record { CompactionRecord::read(self.disk, self.dir).await? } else { None };
 
         let snapshots = std::mem::take(&mut self.snapshots);
         let backups = std::mem::take(&mut self.backups);

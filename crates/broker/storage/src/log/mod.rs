@@ -440,6 +440,7 @@ impl Log {
         }
         instrument::sometimes!("log_broken");
         self.broken = Some(error.clone());
+        self.io.remove_boot_file(&self.dir);
 
         let mut tickets: Vec<Ticket> = self.pending_appends.drain(..).map(|pending| pending.ticket).collect();
         tickets.extend(self.reads.clear());

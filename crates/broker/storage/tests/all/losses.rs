@@ -68,6 +68,19 @@ fn a_zeroed_sector_is_a_torn_write_only_after_a_reboot() {
 }
 
 #[test]
+fn a_failed_fsync_may_lose_writes_without_a_reboot() {
+    let mut replica = Replica::copy_of(&SourceReplica::plain(), 1 << 20);
+    let disk = replica.driver.disk.clone();
+    let has_boot_file = || disk.file_names().iter().any(|name| name.contains("boot-"));
+    assert!(has_boot_file());
+
+    disk.fail_sync_after(0);
+    replica.close();
+
+    assert!(!has_boot_file());
+}
+
+#[test]
 fn a_truncation_can_keep_the_removed_batches_in_backups() {
     let source = SourceReplica::plain();
     let mut replica = Replica::copy_of(&source, 3 * BATCH_BYTES);

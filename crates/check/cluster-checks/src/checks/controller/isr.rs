@@ -269,7 +269,9 @@ impl IsrChecker {
             {
                 self.check_maximal_isr(model, event, partition, *leader);
                 for node in replicas {
-                    if model.replica(*node, partition).is_some_and(|replica| replica.stored.may_be_incomplete) {
+                    // Without directory ids, a broker cannot tell whether its disk has returned with an outdated log.
+                    let replica = model.replica(*node, partition);
+                    if replica.is_some_and(|it| it.stored.may_be_incomplete || !model.has_directory_ids(*node)) {
                         self.incomplete_logs.entry((partition.clone(), *leader_epoch)).or_default().insert(*node);
                     }
                 }

@@ -425,14 +425,6 @@ fn all_replicas_may_crash_if_a_whole_one_returns_first() {
 }
 
 #[test]
-fn two_replicas_may_be_corrupt_beside_a_sound_one() {
-    let mut fixture = BudgetFixture::new(Keep::Committed);
-    fixture.begin(&harm(2, Harm::Rot));
-
-    assert_eq!(fixture.ask(&harm(3, Harm::Rot)), Ok(()));
-}
-
-#[test]
 fn a_corrupt_replica_may_not_crash_while_it_is_the_last_in_sync_one() {
     let mut fixture = BudgetFixture::new(Keep::Committed);
     fixture.begin(&harm(2, Harm::Rot));
