@@ -1,8 +1,8 @@
 //! Tells a killed process from a reboot, by the empty file `boot-ID` that each recovery leaves in the log.
 //!
-//! Only a reboot or a disk error loses writes that were not fsynced, so a log removes the file at a disk error. While the
-//! file exists, zeros between valid batches are corruption rather than a torn write. The file needs no fsync, because
-//! its absence proves nothing.
+//! Only a reboot or a disk error loses writes that were not fsynced, so a log removes the file at a disk error. While
+//! the file exists, zeros between valid batches are corruption rather than a torn write. The file needs no fsync,
+//! because its absence proves nothing.
 
 use std::io;
 

@@ -1,6 +1,6 @@
 //! Recovery and repairs lose no record that some disk has, and bring no deleted key back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::batch::{BatchBuilder, Batches, Codec};
 use protocol::{Chunks, LeaderEpoch, Offset, Timestamp};
@@ -38,6 +38,7 @@ fn zeros_in_a_record_do_not_make_a_flipped_bit_a_torn_write() {
     let batch_bytes = source.batches[0].1.len();
     for byte in (batch_bytes..2 * batch_bytes).step_by(7) {
         let mut replica = Replica::copy_of(&source, 1 << 20);
+        replica.reboot();
         replica.flip_bit(0, byte, (byte % 8) as u8);
 
         replica.open(after_crash());
@@ -51,11 +52,10 @@ fn a_zeroed_sector_is_a_torn_write_only_after_a_reboot() {
     let source = log_of(&[0, 1, 2].map(|offset| (offset, "key", Some(vec![1; 1500]))));
     for (has_rebooted, end, corrupt_segments) in [(false, 3, 1), (true, 1, 0)] {
         let mut replica = Replica::copy_of(&source, 1 << 20);
-        replica.close();
-        let disk = replica.driver.disk.clone();
         if has_rebooted {
-            disk.lose_power(&mut replica.random);
+            replica.reboot();
         }
+        let disk = replica.driver.disk.clone();
         let mut bytes = disk.read_file(&segment_path(0)).unwrap();
         bytes[2048..2560].fill(0);
         disk.overwrite_in_place(&segment_path(0), &bytes);
@@ -95,8 +95,8 @@ fn a_truncation_can_keep_the_removed_batches_in_backups() {
 
     let mut content = replica.content();
     assert!(content == source.bytes_below(to));
-    for backup in disk.file_names().iter().filter(|name| name.contains("cut-")) {
-        content.extend(disk.read_file(backup).unwrap());
+    for backup in BTreeSet::from_iter(disk.file_names().into_iter().filter(|name| name.contains("cut-"))) {
+        content.extend(disk.read_file(&backup).unwrap());
     }
     assert!(content == source.bytes_below(END));
 }

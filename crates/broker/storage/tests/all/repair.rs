@@ -88,6 +88,7 @@ fn recovery_truncates_no_committed_batch_for_a_flipped_bit() {
 #[test]
 fn recovery_truncates_at_a_zeroed_sector_instead_of_marking_it_for_repair() {
     let mut replica = Replica::copy_of(&SourceReplica::plain(), 1 << 20);
+    replica.reboot();
     let mut bytes = SourceReplica::plain().bytes_below(END);
     bytes[3 * BATCH_BYTES..512].fill(0);
     replica.driver.disk.overwrite_in_place(&segment_path(0), &bytes);

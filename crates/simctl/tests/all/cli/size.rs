@@ -76,7 +76,9 @@ fn a_broker_that_is_down_takes_one_more() {
                    --set load.dashboard.process=10us";
     let printed = words(&workdir().run(&format!("{command} --broker-down"), 0, "\n3 BROKERS\n"));
     assert!(printed.contains("2 of 3 runs, only while one broker is down"), "{printed}");
-    workdir().run(command, 0, "A smaller number is not valid: topic clicks has 2 replicas");
+    // Under a backlog, it depends on the seed whether two brokers with short timeouts keep up.
+    let command = format!("{command} --set cluster.timers=kafka");
+    workdir().run(&command, 0, "A smaller number is not valid: topic clicks has 2 replicas");
 }
 
 #[test]

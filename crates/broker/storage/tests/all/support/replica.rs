@@ -165,6 +165,12 @@ impl Replica {
         self.driver.log.reopening(true, self.driver.log.log_end_offset())
     }
 
+    /// Makes the log durable, and then reboots its machine. Only after a reboot can zeros be a torn write.
+    pub fn reboot(&mut self) {
+        self.close();
+        self.driver.disk.lose_power(&mut self.random);
+    }
+
     pub fn open(&mut self, opening: Opening) {
         self.driver = open(&self.driver.disk.clone(), &mut self.random, &self.config, opening);
     }
