@@ -1,4 +1,5 @@
-//! [`Door`]: the service of a listener. It lets connections in, and passes their requests by the guard to the handlers.
+//! The entry point for the connections and requests of a listener. [`Door`] applies the connection limits, sets up
+//! authentication, and passes each request through authorization and client quotas to the handlers.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use crate::guard::{Call, Role, metering};
 use crate::image::ImageCell;
 use crate::refusal;
 
-/// What the doors of a node share.
+/// The state that all listeners of a node use to authenticate, authorize and throttle clients.
 #[derive(Clone)]
 pub struct Checks {
     pub config: Arc<Config>,
@@ -24,18 +25,20 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// `None` if the node has yet to load the ACLs that decide.
+    /// The permissions of a request's principal. `None` if they depend on ACLs that this node has not loaded yet.
     pub fn rights(&self, context: &RequestContext) -> Option<Rights> {
+        // ApiVersions needs no authorization.
         let authorizer = if context.api_key == ApiKey::ApiVersions { None } else { self.security.authorizer.as_ref() };
         Rights::of(authorizer, context, || self.image.caught_up())
     }
 }
 
-/// The handlers of a kind of listener.
+/// The request handlers of either the broker listeners or the controller listeners.
 pub trait Handlers: Send + Sync + 'static {
     fn handle(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse;
 }
 
+/// The [`Service`] behind a listener.
 pub struct Door {
     pub checks: Checks,
     pub role: Role,
@@ -50,14 +53,16 @@ impl Service for Door {
             tracing::info!(principal, %api, "denied: the ACLs are not loaded yet; controllers must be in super.users");
             return ServiceResponse::CLOSE;
         };
+
         let handler = &|frame: &RequestFrame| self.handlers.handle(&context, frame, rights);
         metering::metered(&Call { context: &context, frame: &frame, rights, handler }, self.role, &self.checks.quotas)
     }
 
     fn is_node(&self, client_id: &str) -> bool {
-        let mut rests =
-            ["replica-", "broker-", "raft-client-"].into_iter().filter_map(|start| client_id.strip_prefix(start));
-        rests.any(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
+        // Nodes use client ids that consist of one of these prefixes and their node id, perhaps followed by more.
+        let mut suffixes =
+            ["replica-", "broker-", "raft-client-"].into_iter().filter_map(|prefix| client_id.strip_prefix(prefix));
+        suffixes.any(|suffix| suffix.starts_with(|first: char| first.is_ascii_digit()))
     }
 
     fn authentication(&self, listener: &str) -> Option<Authentication> {

@@ -1,22 +1,24 @@
-//! [`FileBudget`]: how a node divides its limit of open files.
+//! How a node divides its limit of open file descriptors between replicas, connections and other uses.
 
 use std::sync::Arc;
 
 use config::Config;
 use tokio::sync::Semaphore;
 
-/// The shares of the limit of open files. Together they never exceed it, so whatever a node serves, it can close and
-/// open again.
+/// The number of file descriptors for each use. Together they stay within the limit, so a node can always reopen the
+/// replicas that it was serving when it shut down.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FileBudget {
-    /// The most replicas; each keeps one file open. Connections may use what replicas leave.
+    /// The maximum number of replicas. Each keeps one file open. Connections may use the descriptors that replicas
+    /// leave unused.
     pub replicas: usize,
-    /// The connections that are left to clients, to brokers with a listener of their own, and to controllers each,
-    /// however many replicas there are.
+    /// The number of connections that are guaranteed however many replicas there are. Clients, a separate inter-broker
+    /// listener and the controller listeners each get this many.
     pub connections: usize,
-    /// The finished segments that are open because they are being read or flushed.
+    /// The maximum number of inactive segments that are open because they are being read or flushed.
     pub segments: usize,
-    /// How many small files the logs write at the same time, and how many logs open, close or are removed at a time.
+    /// How many small files the logs may write at the same time, and how many logs may be opened, closed or deleted at
+    /// the same time.
     pub at_once: usize,
 }
 
@@ -24,17 +26,19 @@ impl FileBudget {
     pub fn of(config: &Config) -> Self {
         let limit = config.descriptors_max;
         let connections = (limit / 16).clamp(8, 256);
-        let groups = config.client_listeners().count().min(2) + usize::from(config.is_controller);
+        let listener_groups = config.client_listeners().count().min(2) + usize::from(config.is_controller);
         let segments = (limit / 32).max(8);
         let at_once = (limit / 64).clamp(4, 64);
-        // The runtime, listeners, the metadata log, checkpoints, the cleaner, scrapes, and connections to other nodes.
-        let process = 32 + (limit / 64).min(512);
-        // A log that is being opened has one more file open than afterwards.
-        let others = process + groups * connections + segments + 2 * at_once;
-        Self { replicas: limit.saturating_sub(others).max(limit / 8), connections, segments, at_once }
+
+        // Set aside for the runtime, the listeners, the metadata log, checkpoints, the log cleaner, metrics scrapes,
+        // and connections to other nodes.
+        let process_overhead = 32 + (limit / 64).min(512);
+        // `at_once` counts twice: for the small files, and because a log needs one extra file while it is being opened.
+        let reserved = process_overhead + listener_groups * connections + segments + 2 * at_once;
+        Self { replicas: limit.saturating_sub(reserved).max(limit / 8), connections, segments, at_once }
     }
 
-    /// The descriptors that replicas and connections share.
+    /// Creates the pool of file descriptors that replicas and connections share.
     pub fn room(&self) -> Arc<Semaphore> {
         Arc::new(Semaphore::new(self.replicas.min(Semaphore::MAX_PERMITS)))
     }
@@ -45,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_replicas_of_a_limit_are_those_of_the_manual() {
+    fn the_maximum_number_of_replicas_for_each_file_limit_matches_the_manual() {
         let replicas = |descriptors_max| {
             let properties = [
                 ("node.id", "1"),

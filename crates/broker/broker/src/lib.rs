@@ -15,6 +15,15 @@
 //! effects in order. For example, the Produce handler sends a batch to the shard that owns its partition. The shard
 //! appends the batch to the log, and with acks=all the response waits until the high watermark has passed the batch.
 //!
+//! A few terms recur throughout the crate:
+//!
+//! - A *shard* is a task that owns some of the broker's partitions.
+//! - An *image* is an immutable view of the cluster metadata at one offset, like Kafka's `MetadataImage`.
+//! - A `Post` is the sending end of a task's `Inbox`.
+//! - An *observation* or a *fact* is an event that the node reports to the simulator's checks.
+//! - `inject!` contains a deliberate bug that a simulation can enable, to show that the checks find it. `sometimes!`
+//!   marks a rare code path that the simulator is expected to reach.
+//!
 //! Imports point downwards. A file may import from its own folder and from the folders below it in this list:
 //!
 //! 1. `start`, `released`: startup order, listeners and shutdown; module names of earlier releases

@@ -1,4 +1,5 @@
-//! Names the event of a machine in a span of `tracing`. The story of a panic shows the spans in which it happened.
+//! Formats a state machine's event for a `tracing` span. The report of a panic lists the spans in which it happened,
+//! and so shows which event was being processed.
 
 use std::fmt::{self, Debug, Display, Write};
 
@@ -7,14 +8,16 @@ pub struct Variant<'a>(pub &'a dyn Debug);
 
 impl Display for Variant<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        /// Takes the first piece of a text, and refuses to go on.
-        struct First<'a, 'b>(&'a mut fmt::Formatter<'b>);
-        impl Write for First<'_, '_> {
+        /// Writes the first string that it gets, and then fails in order to stop the formatting. A derived `Debug`
+        /// writes the variant's name first.
+        struct FirstStringOnly<'a, 'b>(&'a mut fmt::Formatter<'b>);
+        impl Write for FirstStringOnly<'_, '_> {
             fn write_str(&mut self, text: &str) -> fmt::Result {
                 self.0.write_str(text).and(Err(fmt::Error))
             }
         }
-        let _ = write!(First(f), "{:?}", self.0);
+
+        let _ = write!(FirstStringOnly(f), "{:?}", self.0);
         Ok(())
     }
 }

@@ -1,8 +1,8 @@
-//! The state of a node, for metrics. It is collected when it is asked for, and not stored.
+//! The state of a node, for metrics. It is collected on demand and not stored.
 //!
-//! [`Watcher::look`] asks each shard for its partitions, and reads the image, the status of the quorum and the counters
-//! of the listeners. The owner of a partition counts its traffic, with a few additions for each batch; no counter is
-//! shared.
+//! [`Watcher::look`] asks each shard for its partitions, and reads the metadata image, the quorum status and the
+//! listeners' counters. Each shard counts the traffic of its own partitions, which costs a few additions per batch and
+//! needs no shared counter.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ pub use coordinator::{Census, GroupState};
 
 pub use crate::shard::vitals::{CleanerVitals, PartitionVitals, ShardVitals, Traffic, TransactionPhase};
 
-/// The state of the cluster in the metadata, as this node knows it.
+/// Counts of brokers, topics and partitions, from this node's metadata image.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ClusterVitals {
     pub active_brokers: usize,
@@ -33,6 +33,7 @@ pub struct ClusterVitals {
     pub preferred_imbalance: usize,
 }
 
+/// The state of a node at one point in time.
 #[derive(Clone, Debug)]
 pub struct Vitals {
     pub node: NodeId,
@@ -41,9 +42,9 @@ pub struct Vitals {
     pub quorum: quorum::Status,
     pub cluster: ClusterVitals,
     pub shards: Vec<ShardVitals>,
-    /// The cleaner of compacted logs; `None` if the node is only a controller.
+    /// The state of the log cleaner; `None` if the node is only a controller.
     pub cleaner: Option<CleanerVitals>,
-    /// The time of this look.
+    /// The time at which this state was collected.
     pub now: Monotonic,
     /// The counters of each listener, by name.
     pub listeners: Vec<(String, Arc<Counters>)>,
@@ -61,7 +62,7 @@ impl Vitals {
     }
 }
 
-/// Observes a node. Clones are cheap, and may outlive the node.
+/// Collects the [`Vitals`] of a node. Clones are cheap, and may outlive the node.
 #[derive(Clone)]
 pub struct Watcher {
     pub(crate) env: Env,
@@ -88,8 +89,9 @@ impl Watcher {
         self.broker.as_ref().map_or(0, |(_, shards)| shards.directories().offline_count())
     }
 
-    /// Collects the present state.
+    /// Collects the current state of the node.
     pub async fn look(&self) -> Vitals {
+        // All shards are asked before the first response is awaited, so that they work in parallel.
         let mut shards = Vec::new();
         if let Some((_, handle)) = &self.broker {
             let mut responses = Vec::new();
@@ -102,11 +104,12 @@ impl Watcher {
                 shards.extend(response.await);
             }
         }
+
         Vitals {
             node: self.node,
-            state: self.broker.as_ref().map(|(lifecycle, _)| lifecycle.status().state),
+            state: self.broker.as_ref().map(|(link, _)| link.status().state),
             quorum: self.quorum.status(),
-            cluster: self.cluster(),
+            cluster: self.summarize_cluster(),
             shards,
             cleaner: self.broker.as_ref().map(|(_, shards)| shards.cleaner()),
             now: self.env.mono(),
@@ -114,7 +117,7 @@ impl Watcher {
         }
     }
 
-    fn cluster(&self) -> ClusterVitals {
+    fn summarize_cluster(&self) -> ClusterVitals {
         let image = self.image.load();
         let fenced_brokers = image.brokers().filter(|broker| broker.fenced).count();
         let mut cluster = ClusterVitals {
@@ -122,6 +125,7 @@ impl Watcher {
             fenced_brokers,
             ..ClusterVitals::default()
         };
+
         for topic in image.topics() {
             cluster.topics += 1;
             for partition in topic.partitions.values() {

@@ -1,9 +1,10 @@
-//! Hosts `metadata::Controller` on the quorum: one task with one inbox, which receives the events of the quorum and the
-//! requests of brokers and clients.
+//! Runs the state machine `metadata::Controller` on top of the quorum, in one task. The task's inbox receives both the
+//! quorum's events and the requests of brokers and clients.
 //!
-//! The task steps the machine, proposes its records, and holds back every response until its records are committed
-//! ([`metadata::controller::Replies`] is the only place that applies this rule). [`rpc`] decodes the requests from the
-//! controller listener. Deliberately absent: any state except the responses that wait.
+//! The task steps the state machine, proposes the resulting records to the quorum, and delays each response until its
+//! records are committed. [`metadata::controller::Replies`] is the only place that applies this rule. The task
+//! deliberately keeps no metadata of its own, only the delayed responses. [`rpc`] decodes the requests that arrive on
+//! the controller listener.
 
 pub(crate) mod envelope;
 mod features;

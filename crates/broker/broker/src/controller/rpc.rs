@@ -1,7 +1,8 @@
-//! The requests that the controller responds on its listener.
+//! Decodes the requests that arrive on the controller listener, and routes them to the controller or the quorum.
 //!
-//! A response is sent once its records are committed. Some requests name a timeout. As in Kafka it covers only the
-//! wait before the controller takes the request, not the commit: with 0 or less nothing is done.
+//! A response is sent once the request's records are committed. Some requests have a timeout. As in Kafka, it covers
+//! only the wait until the controller starts on the request, not the commit. So a request with a timeout of 0 or less
+//! fails without any effect.
 
 use std::pin::Pin;
 
@@ -20,7 +21,7 @@ use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::envelope::{self, Elsewhere};
 use super::features;
 use super::task::Handle;
-use super::voters::Changer;
+use super::voters::VoterChangeHandler;
 use crate::authorizer::CLUSTER_OPERATIONS;
 use crate::{quorum, refusal};
 
@@ -30,10 +31,10 @@ pub struct Rpc {
     pub env: Env,
     /// The controller of this node, active or not.
     pub controller: Handle,
-    /// The quorum that hosts the controller.
+    /// The quorum on which the controller runs.
     pub quorum: quorum::Handle,
     pub cluster_id: Str,
-    /// The voters from the configuration, for a quorum that does not name them.
+    /// The voters from the configuration. They are used while the quorum knows no voters.
     pub voters: Vec<Voter>,
 }
 
@@ -48,7 +49,8 @@ impl Rpc {
         }))
     }
 
-    /// The same for a request without an envelope. It has `elsewhere` if it came in one.
+    /// Like [`Self::call`], for a request that is not an Envelope. `elsewhere` is given if the request was forwarded in
+    /// one.
     pub(crate) fn start(
         &self,
         context: &RequestContext,
@@ -59,18 +61,23 @@ impl Rpc {
         Some(match context.api_key {
             ApiKey::DescribeQuorum => self.describe_quorum(context, frame, elsewhere?),
             ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::UpdateRaftVoter => {
-                let changer =
-                    Changer { env: self.env.clone(), controller: self.controller.clone(), quorum: self.quorum.clone() };
-                changer.call(context.clone(), frame, elsewhere).unwrap_or(ServiceResponse::CLOSE)
+                let handler = VoterChangeHandler {
+                    env: self.env.clone(),
+                    controller: self.controller.clone(),
+                    quorum: self.quorum.clone(),
+                };
+                handler.call(context.clone(), frame, elsewhere).unwrap_or(ServiceResponse::CLOSE)
             }
-            ApiKey::CreateAcls => self.change::<CreateAclsRequest>(context, frame, elsewhere),
-            ApiKey::DeleteAcls => self.change::<DeleteAclsRequest>(context, frame, elsewhere),
-            ApiKey::AlterClientQuotas => self.change::<AlterClientQuotasRequest>(context, frame, elsewhere),
+            ApiKey::CreateAcls => self.change_access::<CreateAclsRequest>(context, frame, elsewhere),
+            ApiKey::DeleteAcls => self.change_access::<DeleteAclsRequest>(context, frame, elsewhere),
+            ApiKey::AlterClientQuotas => self.change_access::<AlterClientQuotasRequest>(context, frame, elsewhere),
             ApiKey::AlterUserScramCredentials => {
-                self.change::<AlterUserScramCredentialsRequest>(context, frame, elsewhere)
+                self.change_access::<AlterUserScramCredentialsRequest>(context, frame, elsewhere)
             }
             ApiKey::AssignReplicasToDirs => match frame.decode(context.api_version) {
-                Ok(request) => respond_when(self.controller.assign_directories(request), context, frame, elsewhere),
+                Ok(request) => {
+                    respond_when_committed(self.controller.assign_directories(request), context, frame, elsewhere)
+                }
                 Err(_) => ServiceResponse::CLOSE,
             },
             ApiKey::DescribeCluster => match frame.decode::<DescribeClusterRequest>(context.api_version) {
@@ -80,9 +87,9 @@ impl Rpc {
             api => match Request::decode(api, &mut Decoder::new(frame.body()), context.api_version)? {
                 Ok(request) => {
                     let context = context.clone();
-                    let requested = self.ask(request);
+                    let pending_response = self.route_request(request);
                     ServiceResponse::later(async move {
-                        let Some(response) = requested.await else { return Reply::Close };
+                        let Some(response) = pending_response.await else { return Reply::Close };
                         elsewhere.inspect(|it| it.set(response.is_not_controller()));
                         context.reply_with(|out| response.encode(out, context.api_version))
                     })
@@ -95,10 +102,11 @@ impl Rpc {
         })
     }
 
-    /// Sends the request at once. The future waits for the response; it returns `None` if the process ends.
-    fn ask(&self, request: Request) -> Pin<Box<dyn Future<Output = Option<Response>> + Send>> {
+    /// Routes a request to the controller, with special handling where `kraft.version` is involved. The future returns
+    /// the response, or `None` if the node is shutting down.
+    fn route_request(&self, request: Request) -> Pin<Box<dyn Future<Output = Option<Response>> + Send>> {
         match request {
-            Request::UpdateFeatures(update) if features::concerns_quorum(&update) => {
+            Request::UpdateFeatures(update) if features::includes_kraft_version(&update) => {
                 Box::pin(features::update(self.controller.clone(), self.quorum.clone(), update))
             }
             Request::BrokerRegistration(ref broker) if features::lacks_kraft_version(broker, &self.quorum) => {
@@ -108,6 +116,7 @@ impl Rpc {
         }
     }
 
+    /// Queues a request for the controller before returning, unless its timeout has already expired.
     fn call_controller(&self, request: Request) -> impl Future<Output = Option<Response>> + Send + 'static {
         let response = match request.patience_ms() {
             Some(..=0) => Err(request.refused(ErrorCode::RequestTimedOut)),
@@ -116,30 +125,32 @@ impl Rpc {
         async move {
             match response {
                 Ok(response) => response.await.ok(),
-                Err(late) => Some(late),
+                Err(timed_out) => Some(timed_out),
             }
         }
     }
 
-    fn change<R: AccessChange>(
+    /// Handles a request that changes ACLs, client quotas or SCRAM credentials.
+    fn change_access<R: AccessChange>(
         &self,
         context: &RequestContext,
         frame: &RequestFrame,
         elsewhere: Option<Elsewhere>,
     ) -> ServiceResponse {
         let Ok(request) = frame.decode::<R>(context.api_version) else { return ServiceResponse::CLOSE };
-        respond_when(self.controller.change_access(request), context, frame, elsewhere)
+        respond_when_committed(self.controller.change_access(request), context, frame, elsewhere)
     }
 
-    /// The quorum responds to this request. If this node does not lead, its response says so at the partition.
+    /// Handles a forwarded DescribeQuorum. If this node does not lead, the quorum reports that as a partition error,
+    /// which is turned into NOT_CONTROLLER for the Envelope.
     fn describe_quorum(&self, context: &RequestContext, frame: &RequestFrame, elsewhere: Elsewhere) -> ServiceResponse {
         let Ok(request) = frame.decode::<DescribeQuorumRequest>(context.api_version) else {
             return ServiceResponse::CLOSE;
         };
         let context = context.clone();
-        let requested = self.quorum.describe(&request, context.api_version);
+        let pending_response = self.quorum.describe(&request, context.api_version);
         ServiceResponse::later(async move {
-            let Some(response) = requested.await else { return Reply::Close };
+            let Some(response) = pending_response.await else { return Reply::Close };
             let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             elsewhere.set(partitions.any(|it| it.error_code == ErrorCode::NotLeaderOrFollower.code()));
             context.reply(&response)
@@ -154,14 +165,16 @@ impl Rpc {
             error_message: Some(Str::from_static(why)),
             ..Default::default()
         };
+
         match request.endpoint_type {
             CONTROLLERS => {}
             _ if version == 0 => return refused(ErrorCode::InvalidRequest, "a controller does not list brokers"),
             BROKERS => return refused(ErrorCode::MismatchedEndpointType, "this is a controller's listener"),
             _ => return refused(ErrorCode::UnsupportedEndpointType, "unknown endpoint type"),
         }
-        let named = self.quorum.voters();
-        let mut controllers: Vec<_> = (if named.is_empty() { &self.voters } else { &named })
+
+        let quorum_voters = self.quorum.voters();
+        let mut controllers: Vec<_> = (if quorum_voters.is_empty() { &self.voters } else { &quorum_voters })
             .iter()
             .map(|voter| DescribeClusterBroker {
                 broker_id: voter.id.0,
@@ -171,6 +184,7 @@ impl Rpc {
             })
             .collect();
         controllers.stable_sort_by_key(|controller| controller.broker_id);
+
         DescribeClusterResponse {
             endpoint_type: CONTROLLERS,
             cluster_id: self.cluster_id.clone(),
@@ -186,8 +200,9 @@ impl Rpc {
     }
 }
 
-/// Responds once a change is committed. `committed` gives `None` if this node has not led until then.
-fn respond_when<M: protocol::Message + Send>(
+/// Responds once a change is committed, or with NOT_CONTROLLER if `committed` returns `None` because this node was not
+/// the active controller until the commit.
+fn respond_when_committed<M: protocol::Message + Send>(
     committed: impl Future<Output = Option<M>> + Send + 'static,
     context: &RequestContext,
     frame: &RequestFrame,

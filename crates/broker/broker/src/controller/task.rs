@@ -1,4 +1,4 @@
-//! The task that hosts the machine of the controller.
+//! The task that runs the controller's state machine.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use protocol::{ErrorCode, MetadataRecord, Monotonic, Offset, Str, Uuid};
 use runtime::{Env, Inbox, Observation, Post, effect, inbox};
 use tokio::sync::oneshot;
 
-use crate::quorum::{self, ChangeOrder, HostCallback, HostEvent, decode_record};
+use crate::quorum::{self, ChangeRequest, HostCallback, HostEvent, decode_record};
 use crate::variant::Variant;
 
 /// The interface to this node's controller. Clones are cheap.
@@ -22,63 +22,67 @@ use crate::variant::Variant;
 pub struct Handle(Post<Message>);
 
 impl Handle {
-    /// Tells the controller its quorum. It does nothing before that.
+    /// Gives the controller its quorum. Until then, the controller only queues its messages.
     pub fn attach(&self, quorum: quorum::Handle) {
         self.0.post(Message::Quorum(quorum));
     }
 
-    /// While `is_disk_full` is set, the controller writes no records that only show that it is alive.
-    pub(crate) fn stay_idle_while(&self, is_disk_full: Arc<AtomicBool>) {
-        self.0.post(Message::Disk(is_disk_full));
+    /// While `is_disk_full` is set, the controller skips the periodic no-op records (`metadata.max.idle.interval.ms`).
+    pub(crate) fn skip_no_op_records_while(&self, is_disk_full: Arc<AtomicBool>) {
+        self.0.post(Message::DiskFullFlag(is_disk_full));
     }
 
-    /// Sends a request, which is in the controller's inbox when this returns. The receiver fails if the process ends.
+    /// Queues a request for the controller before returning. The receiver fails if the node shuts down first.
     pub fn ask(&self, request: Request) -> oneshot::Receiver<Response> {
         let (reply, response) = oneshot::channel();
         self.0.post(Message::Request { request, reply });
         response
     }
 
-    /// Gives the next offset to a change of the voters. The order is dropped if this node does not lead.
-    pub(crate) fn change_voters(&self, order: ChangeOrder) {
-        self.0.post(Message::Voters(Box::new(order)));
+    /// Reserves the next offset for a voter change, and passes the change on to the quorum. The request is dropped if
+    /// this node is not the active controller.
+    pub(crate) fn change_voters(&self, request: ChangeRequest) {
+        self.0.post(Message::ChangeVoters(Box::new(request)));
     }
 
-    /// Like [`Self::ask`]. There is no response if this node does not lead until the change is committed.
+    /// Like [`Self::ask`], for changes of ACLs, client quotas and SCRAM credentials. The future returns `None` unless
+    /// this node is the active controller until the change is committed.
     pub(crate) fn change_access<R: AccessChange>(
         &self,
         request: R,
     ) -> impl Future<Output = Option<R::Response>> + use<R> {
         let (reply, response) = oneshot::channel();
         let (committed, is_committed) = oneshot::channel();
-        self.0
-            .post(Message::Access { change: Box::new(move |draft| drop(reply.send(request.apply(draft)))), committed });
+        self.0.post(Message::ChangeAccess {
+            change: Box::new(move |draft| drop(reply.send(request.apply(draft)))),
+            committed,
+        });
         async move { is_committed.await.and(response.await).ok() }
     }
 
-    /// Like [`Self::change_access`].
+    /// Like [`Self::change_access`], for AssignReplicasToDirs.
     pub(crate) fn assign_directories(
         &self,
         request: AssignReplicasToDirsRequest,
     ) -> impl Future<Output = Option<AssignReplicasToDirsResponse>> + use<> {
         let (reply, response) = oneshot::channel();
         let (committed, is_committed) = oneshot::channel();
-        self.0.post(Message::Directories { request, reply, committed });
+        self.0.post(Message::AssignDirectories { request, reply, committed });
         async move { is_committed.await.and(response.await).ok() }
     }
 }
 
 enum Message {
     Quorum(quorum::Handle),
-    Disk(Arc<AtomicBool>),
+    DiskFullFlag(Arc<AtomicBool>),
     Host(HostEvent),
-    Voters(Box<ChangeOrder>),
-    Directories {
+    ChangeVoters(Box<ChangeRequest>),
+    AssignDirectories {
         request: AssignReplicasToDirsRequest,
         reply: oneshot::Sender<AssignReplicasToDirsResponse>,
         committed: oneshot::Sender<()>,
     },
-    Access {
+    ChangeAccess {
         change: Box<dyn FnOnce(&mut Draft<'_>) + Send>,
         committed: oneshot::Sender<()>,
     },
@@ -88,7 +92,7 @@ enum Message {
     },
 }
 
-/// The configuration of the machine, from the properties of this node and of its log directory.
+/// The configuration of the controller's state machine, from the node's properties and its cluster id.
 pub fn machine_config(config: &Config, cluster_id: Str) -> machine::Config {
     let numbers = &config.numbers;
     let positive = |ms: i64| (ms > 0).then(|| Config::ms(ms));
@@ -110,14 +114,14 @@ pub fn machine_config(config: &Config, cluster_id: Str) -> machine::Config {
     }
 }
 
-/// What a node knows when its controller starts.
+/// What the node has found out during startup that its controller needs.
 #[derive(Debug, Default)]
 pub struct Found {
-    /// The incarnation of the broker in this process.
+    /// The incarnation id of the broker in this process, if there is one.
     pub incarnation: Option<Uuid>,
     /// Whether this node is the only voter.
     pub is_alone: bool,
-    /// The records that `kafka-storage format` wrote for the beginning of the log.
+    /// The bootstrap records with which an empty metadata log starts, such as those from `kafka-storage format`.
     pub formatted: Option<Vec<MetadataRecord>>,
 }
 
@@ -126,12 +130,14 @@ pub fn start(env: &Env, config: &Config, cluster_id: Str, incarnation: Option<Uu
     start_with(env, config, cluster_id, Found { incarnation, is_alone: config.voters.len() == 1, formatted: None })
 }
 
-/// Like [`start`], for a controller whose node already knows more.
+/// Like [`start`], with the findings of the node's startup.
 pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> (Handle, HostCallback) {
     // The inbox needs no bound: the quorum must not wait, and each connection limits its own requests.
     let (post, inbox) = inbox(usize::MAX);
+
     let mut machine = machine_config(config, cluster_id);
-    // The machine need not wait for the session of a broker in this process if no other controller votes.
+    // If this node is the only voter, its own broker may register without waiting for the session of its previous
+    // incarnation to expire: that process must have ended, because this one uses its directory.
     machine.lone_broker = match found.incarnation {
         Some(own) if found.is_alone => Some((config.node_id, own)),
         _ => None,
@@ -139,6 +145,7 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
     if let Some(formatted) = found.formatted {
         machine.bootstrap = bootstrap::opening(formatted, config.numbers.min_insync_replicas);
     }
+
     let machine = Controller::new(machine, env.rng("controller"));
     let driver = Driver {
         env: env.clone(),
@@ -147,33 +154,36 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
         requesters: SortedMap::new(),
         next_id: 0,
         replies: Replies::default(),
-        access_changes: Replies::default(),
+        commit_waiters: Replies::default(),
         effects: Effects::new(),
-        changed: false,
+        has_unreported_changes: false,
         sampling: Sampling::default(),
-        checked: None,
+        checked_change_count: None,
         is_disk_full: Arc::default(),
     };
     env.spawn_detached("controller", driver.run(inbox));
-    let news = post.clone();
-    (Handle(post), Box::new(move |event| news.post(Message::Host(event))))
+    let quorum_events = post.clone();
+    (Handle(post), Box::new(move |event| quorum_events.post(Message::Host(event))))
 }
 
 struct Driver {
     env: Env,
     machine: Controller,
     quorum: Option<quorum::Handle>,
-    /// The receiver of each response that is not sent yet.
+    /// Where to send the response to each request that has not been answered yet.
     requesters: SortedMap<RequestId, oneshot::Sender<Response>>,
     next_id: u64,
+    /// The responses that wait for their records to be committed.
     replies: Replies<(RequestId, Response)>,
-    access_changes: Replies<oneshot::Sender<()>>,
+    /// The callers of [`Handle::change_access`] and [`Handle::assign_directories`] that wait for a commit.
+    commit_waiters: Replies<oneshot::Sender<()>>,
     effects: Effects,
-    /// Whether the state has changed since observers were told of it.
-    changed: bool,
+    /// Whether the metadata has changed since its digest was last reported to the simulator's checks.
+    has_unreported_changes: bool,
+    /// Limits how often that digest is computed.
     sampling: Sampling,
-    /// The number of the last state whose invariants were checked.
-    checked: Option<u64>,
+    /// The state machine's change count when its invariants were last checked.
+    checked_change_count: Option<u64>,
     is_disk_full: Arc<AtomicBool>,
 }
 
@@ -191,9 +201,11 @@ impl Driver {
         for message in early {
             self.handle(message);
         }
+
         loop {
             let due = self.machine.deadline().unwrap_or(Monotonic::NEVER);
-            // The clock is checked first: an inbox that is never empty must not keep sessions alive.
+            // The deadline is checked before the inbox, so that broker sessions expire even if the inbox is never
+            // empty.
             if self.env.mono() >= due {
                 if self.is_disk_full.load(Ordering::Relaxed) {
                     self.machine.skip_idle_record(self.env.mono());
@@ -201,6 +213,7 @@ impl Driver {
                 self.step(Event::Tick);
                 continue;
             }
+
             match self.env.timeout_at(due, inbox.recv()).await {
                 Ok(Some(message)) => self.handle(message),
                 Ok(None) => return,
@@ -218,12 +231,12 @@ impl Driver {
                 self.requesters.insert(id, reply);
                 self.step(Event::Request { id, request });
             }
-            Message::Access { change, committed } => {
+            Message::ChangeAccess { change, committed } => {
                 if let Some(last) = self.machine.change_access(self.env.now(), change, &mut self.effects) {
                     self.confirm_when_committed(last, committed);
                 }
             }
-            Message::Directories { request, reply, committed } => {
+            Message::AssignDirectories { request, reply, committed } => {
                 if let Some((response, last)) =
                     self.machine.assign_directories(self.env.now(), &request, &mut self.effects)
                 {
@@ -231,36 +244,37 @@ impl Driver {
                     self.confirm_when_committed(last, committed);
                 }
             }
-            Message::Voters(order) => {
+            Message::ChangeVoters(request) => {
                 self.machine.write_idle_record(self.env.now(), &mut self.effects);
-                self.carry_out(Some(order));
+                self.execute_effects(Some(request));
             }
-            Message::Disk(is_full) => self.is_disk_full = is_full,
-            Message::Host(event) => self.news(event),
+            Message::DiskFullFlag(is_full) => self.is_disk_full = is_full,
+            Message::Host(event) => self.on_quorum_event(event),
         }
     }
 
+    /// Proposes the pending records, and signals `committed` once the record at offset `last` is committed.
     fn confirm_when_committed(&mut self, last: Offset, committed: oneshot::Sender<()>) {
-        self.carry_out(None);
-        self.access_changes.push(last, committed);
-        self.confirm_access_changes();
+        self.execute_effects(None);
+        self.commit_waiters.push(last, committed);
+        self.notify_commit_waiters();
     }
 
-    fn news(&mut self, event: HostEvent) {
+    fn on_quorum_event(&mut self, event: HostEvent) {
         match event {
             HostEvent::Load(state) => {
                 let last = state.snapshot.id.end.plus(-1);
                 self.machine.load(last, state.records.iter().map(|value| decode_record(last, value)));
-                self.changed = true;
-                self.report_state();
+                self.has_unreported_changes = true;
+                self.report_digest();
             }
             HostEvent::Replay(batches) => {
                 for (offset, value) in batches.iter().flat_map(|batch| &batch.records) {
                     let record = decode_record(*offset, value);
-                    self.changed |= !matches!(record, MetadataRecord::NoOp(_));
+                    self.has_unreported_changes |= !matches!(record, MetadataRecord::NoOp(_));
                     self.machine.replay(*offset, &record);
                 }
-                self.report_state();
+                self.report_digest();
             }
             HostEvent::Elected { epoch, start } => self.step(Event::Elected { epoch, start }),
             HostEvent::Appended { ticket, last } => {
@@ -268,21 +282,21 @@ impl Driver {
             }
             HostEvent::Committed { offset } => {
                 self.step(Event::Committed { offset });
-                self.report_state();
-                self.confirm_access_changes();
+                self.report_digest();
+                self.notify_commit_waiters();
                 for (id, response) in self.replies.committed(offset) {
                     self.respond(id, response);
                 }
             }
             HostEvent::Lost { epoch } => {
                 self.step(Event::Lost { epoch });
-                // The next leader may commit these records or not, so the senders must repeat their requests.
-                self.access_changes.lost();
+                // The next leader may or may not commit these records, so their senders have to retry.
+                self.commit_waiters.lost();
                 for (id, response) in self.replies.lost() {
                     self.respond(id, response.refused(ErrorCode::NotController));
                 }
             }
-            // `Lost` handles these cases.
+            // These need no action: if this node has stopped leading, `Lost` arrives too.
             HostEvent::Refused { .. } | HostEvent::Leader { .. } => {}
         }
     }
@@ -290,26 +304,29 @@ impl Driver {
     fn step(&mut self, event: Event) {
         let _span = tracing::trace_span!("controller", event = %Variant(&event)).entered();
         self.machine.step(self.env.now(), event, &mut self.effects);
-        self.carry_out(None);
+        self.execute_effects(None);
     }
 
-    fn confirm_access_changes(&mut self) {
-        if !self.access_changes.is_empty() {
-            let committed = self.access_changes.committed(self.machine.view().committed.plus(1));
+    /// Signals the waiting callers whose records are committed.
+    fn notify_commit_waiters(&mut self) {
+        if !self.commit_waiters.is_empty() {
+            let committed = self.commit_waiters.committed(self.machine.view().committed.plus(1));
             for requester in committed {
                 requester.send(()).unwrap_or_default();
             }
         }
     }
 
-    /// `change` goes to the quorum with the first append.
-    fn carry_out(&mut self, mut change: Option<Box<ChangeOrder>>) {
+    /// Executes the state machine's pending effects. A voter change, if given, goes to the quorum with the first
+    /// append.
+    fn execute_effects(&mut self, mut change: Option<Box<ChangeRequest>>) {
         if self.effects.is_empty() {
             return;
         }
         if self.env.observed() {
-            self.machine.check_changed(&mut self.checked);
+            self.machine.check_changed(&mut self.checked_change_count);
         }
+
         for effect in std::mem::take(&mut self.effects) {
             let point = match &effect {
                 Effect::Append { .. } => effect!("controller.append"),
@@ -318,13 +335,14 @@ impl Driver {
             self.env.before(point);
             match effect {
                 Effect::Append { ticket, epoch, base, records, replies } => {
-                    self.changed |= records.iter().any(|record| !matches!(record, MetadataRecord::NoOp(_)));
+                    self.has_unreported_changes |=
+                        records.iter().any(|record| !matches!(record, MetadataRecord::NoOp(_)));
                     let last = base.plus(records.len() as i64 - 1);
                     let version = self.machine.version();
                     let values = records.iter().map(|record| version.framed(record)).collect();
                     let quorum = self.quorum.as_ref().expect("waited for at the start");
                     match change.take() {
-                        Some(order) => quorum.propose_change(epoch, ticket.0, values, *order),
+                        Some(request) => quorum.propose_change(epoch, ticket.0, values, *request),
                         None => quorum.propose(epoch, ticket.0, values),
                     }
                     for reply in replies {
@@ -338,9 +356,9 @@ impl Driver {
         }
     }
 
-    /// Reports a digest of the state to observers once all of it is committed.
-    fn report_state(&mut self) {
-        if !self.changed || !self.env.observed() {
+    /// Reports a digest of the controller's metadata to the simulator's checks, at a time when all of it is committed.
+    fn report_digest(&mut self) {
+        if !self.has_unreported_changes || !self.env.observed() {
             return;
         }
         if let Some(offset) = self.machine.settled()
@@ -348,7 +366,7 @@ impl Driver {
         {
             let digest = self.machine.digest();
             self.sampling.paid(digest.things);
-            self.changed = false;
+            self.has_unreported_changes = false;
             self.env.observe(Observation::ControllerApplied { offset, digest: digest.sum });
         }
     }
@@ -365,7 +383,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leaders_are_balanced_unless_it_is_disabled() {
+    fn the_leader_imbalance_check_is_scheduled_only_if_auto_leader_rebalance_is_enabled() {
         let interval = |enabled| {
             let properties = [
                 ("node.id", "1"),

@@ -1,7 +1,12 @@
-//! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853), with Kafka's checks in Kafka's order.
+//! Handles AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853), with the same checks in the same order as
+//! Kafka.
 //!
-//! The quorum decides and writes a change. But the controller counts the offsets of its epoch, so the change goes
-//! through it and gets one of them. The quorum is asked before, so that a refused change rarely costs a record.
+//! The quorum validates and writes a voter change. But the active controller assigns the offsets in its epoch, so a
+//! change takes three steps:
+//!
+//! 1. The quorum checks the change without making it, so that a refused change rarely wastes a record.
+//! 2. The controller reserves an offset by proposing a no-op record.
+//! 3. The quorum checks the change again, and writes the new voter set in place of that record.
 
 use std::cmp::Ordering;
 use std::time::Duration;
@@ -22,16 +27,18 @@ use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
 use super::envelope::Elsewhere;
 use super::task::Handle;
-use crate::quorum::{self, Change, ChangeError, ChangeOrder, Entry};
+use crate::quorum::{self, Change, ChangeError, ChangeRequest, Entry};
 
-const CHANGE: Timer = Timer::of(TimerKind::Timeout, "controller.quorum.request.timeout.ms", "a change of the voters");
+const CHANGE_TIMER: Timer =
+    Timer::of(TimerKind::Timeout, "controller.quorum.request.timeout.ms", "a change of the voters");
 
-const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to find the quorum leader");
-const LEADER_LOOK: Duration = Duration::from_millis(50);
+const LEADER_POLL_TIMER: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to find the quorum leader");
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 type Outcome = Result<(), ChangeError>;
 
-/// The response of a broker to an AddRaftVoter or RemoveRaftVoter for another cluster, which it need not forward.
+/// Lets a broker reject an AddRaftVoter or RemoveRaftVoter with a wrong cluster id, instead of forwarding it. Returns
+/// `None` if the request should be forwarded.
 pub fn refuse_other_cluster(
     quorum: &quorum::Handle,
     context: &RequestContext,
@@ -67,15 +74,15 @@ enum Request {
     Update(UpdateRaftVoterRequest),
 }
 
-/// Serves one of the three requests.
-pub(super) struct Changer {
+/// Handles one AddRaftVoter, RemoveRaftVoter or UpdateRaftVoter request.
+pub(super) struct VoterChangeHandler {
     pub env: Env,
     pub controller: Handle,
     pub quorum: quorum::Handle,
 }
 
-impl Changer {
-    /// `None` if the request cannot be read.
+impl VoterChangeHandler {
+    /// Starts to handle the request. Returns `None` if it cannot be decoded.
     pub fn call(
         self,
         context: RequestContext,
@@ -87,11 +94,12 @@ impl Changer {
             ApiKey::RemoveRaftVoter => Request::Remove(frame.decode(context.api_version).ok()?),
             _ => Request::Update(frame.decode(context.api_version).ok()?),
         };
+
         Some(ServiceResponse::later(async move {
             // As in Kafka, the timeout in an AddRaftVoter has no effect.
             let timeout = self.quorum.identity().request_timeout;
             let outcome = self.env.timeout(timeout, self.serve(request)).await.unwrap_or_else(|_| {
-                CHANGE.ran_out(timeout);
+                CHANGE_TIMER.ran_out(timeout);
                 Err(ChangeError::new(ErrorCode::RequestTimedOut, "the change is not committed, but may still be"))
             });
             if let Some(elsewhere) = elsewhere {
@@ -103,46 +111,52 @@ impl Changer {
 
     async fn serve(&self, request: Request) -> Outcome {
         match request {
-            Request::Add(request) => self.add(&request).await,
-            Request::Remove(request) => self.remove(&request).await,
-            Request::Update(request) => self.update(&request).await,
+            Request::Add(request) => self.add_voter(&request).await,
+            Request::Remove(request) => self.remove_voter(&request).await,
+            Request::Update(request) => self.update_voter(&request).await,
         }
     }
 
-    async fn add(&self, request: &AddRaftVoterRequest) -> Outcome {
-        self.check_addressee(request.cluster_id.as_ref(), None)?;
+    async fn add_voter(&self, request: &AddRaftVoterRequest) -> Outcome {
+        self.check_is_leader(request.cluster_id.as_ref(), None)?;
         let voter = self.quorum.identity().read_add_voter(request)?;
-        let verdict = self.quorum.check_change(&Change::Add(voter.clone())).await;
-        // The node may catch up while it is asked for its levels.
-        if verdict != Err(ChangeRefusal::Behind) {
-            verdict?;
+
+        let precheck = self.quorum.check_change(&Change::Add(voter.clone())).await;
+        // A new voter that lags is not refused yet, because it may catch up during the ApiVersions request.
+        if precheck != Err(ChangeRefusal::Behind) {
+            precheck?;
         }
-        let voter = self.ask_levels(voter).await?;
-        self.write(Change::Add(voter), request.ack_when_committed).await
+
+        let voter = self.query_kraft_versions(voter).await?;
+        self.write_change(Change::Add(voter), request.ack_when_committed).await
     }
 
-    async fn remove(&self, request: &RemoveRaftVoterRequest) -> Outcome {
-        self.check_addressee(request.cluster_id.as_ref(), None)?;
+    async fn remove_voter(&self, request: &RemoveRaftVoterRequest) -> Outcome {
+        self.check_is_leader(request.cluster_id.as_ref(), None)?;
         let voter = self.quorum.identity().read_remove_voter(request)?;
-        self.write(Change::Remove(voter), true).await
+        self.write_change(Change::Remove(voter), true).await
     }
 
-    async fn update(&self, request: &UpdateRaftVoterRequest) -> Outcome {
-        self.check_addressee(request.cluster_id.as_ref(), Some(request.current_leader_epoch))?;
+    async fn update_voter(&self, request: &UpdateRaftVoterRequest) -> Outcome {
+        self.check_is_leader(request.cluster_id.as_ref(), Some(request.current_leader_epoch))?;
         let voter = self.quorum.identity().read_update_voter(request)?;
+
         if self.quorum.kraft_version() == 0 {
-            // Nothing needs to be kept for an upgrade: each fetch tells the directory of its voter.
+            // With static voters there is nothing to store, not even for a later upgrade: every Fetch tells the leader
+            // the voter's directory id.
             let is_voter = self.quorum.voters().iter().any(|known| known.id.0 == voter.voter_id);
             return if is_voter { Ok(()) } else { Err(ChangeRefusal::NotFound.into()) };
         }
+
+        // An unchanged entry is checked like a change, but not written again.
         if self.quorum.has_entry(&voter) {
             return Ok(self.quorum.check_change(&Change::Update(voter)).await?);
         }
-        self.write(Change::Update(voter), false).await
+        self.write_change(Change::Update(voter), false).await
     }
 
-    /// Checks that this node leads the cluster, and the epoch if the request names one.
-    fn check_addressee(&self, cluster_id: Option<&Str>, epoch: Option<i32>) -> Outcome {
+    /// Checks the request's cluster id, its leader epoch if it has one, and that this node is the leader.
+    fn check_is_leader(&self, cluster_id: Option<&Str>, epoch: Option<i32>) -> Outcome {
         let identity = self.quorum.identity();
         identity.check_cluster_of_change(cluster_id)?;
         let status = self.quorum.status();
@@ -154,8 +168,9 @@ impl Changer {
         }
     }
 
-    /// Asks a new voter for its range of `kraft.version`, which also shows that its endpoint can be reached.
-    async fn ask_levels(&self, voter: Entry) -> Result<Entry, ChangeError> {
+    /// Asks a new voter for its supported `kraft.version` range with ApiVersions, which also proves that its endpoint
+    /// is reachable.
+    async fn query_kraft_versions(&self, voter: Entry) -> Result<Entry, ChangeError> {
         let identity = self.quorum.identity();
         let endpoint = identity.endpoint_of(&voter)?;
         let options = ChannelOptions::new(ClientOptions {
@@ -164,6 +179,7 @@ impl Changer {
             ..ClientOptions::new(format!("raft-client-{}", identity.node))
         });
         let channel = Channel::to(Peer::Controller, &self.env, Address::new(&*endpoint.host, endpoint.port), options);
+
         let request = ApiVersionsRequest {
             client_software_name: Str::from_static("wavetank"),
             client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
@@ -171,24 +187,28 @@ impl Changer {
         };
         let response = channel.send(request).await;
         channel.disconnect();
+
         let Some(response) = response.ok().filter(|response| response.error_code == 0) else {
             return Err(ChangeError::new(ErrorCode::RequestTimedOut, "the new voter does not respond at its endpoint"));
         };
         match response.supported_features.iter().find(|feature| *feature.name == *KRAFT_VERSION) {
-            Some(feature) => identity.with_levels(voter, feature.min_version, feature.max_version),
-            None => identity.with_levels(voter, 0, 0),
+            Some(feature) => identity.with_kraft_versions(voter, feature.min_version, feature.max_version),
+            None => identity.with_kraft_versions(voter, 0, 0),
         }
     }
 
-    async fn write(&self, change: Change, awaits_commit: bool) -> Outcome {
+    /// Makes the change. Returns when it is committed if `awaits_commit` is set, and otherwise when it is appended.
+    async fn write_change(&self, change: Change, awaits_commit: bool) -> Outcome {
         self.quorum.check_change(&change).await?;
         let (reply, outcome) = oneshot::channel();
-        self.controller.change_voters(ChangeOrder { change, awaits_commit, reply });
+        self.controller.change_voters(ChangeRequest { change, awaits_commit, reply });
         let outcome = outcome.await.unwrap_or(Err(ChangeRefusal::NotLeader));
-        // Kafka's admin client asks for the next leader only once, so there must be one by then.
+
+        // After NOT_LEADER_OR_FOLLOWER, Kafka's admin client looks for the new leader only once. So the response is
+        // delayed until there is one.
         while outcome == Err(ChangeRefusal::NotLeader) && self.quorum.status().leader.is_none() {
-            self.env.sleep(LEADER_LOOK).await;
-            NEXT_LOOK.ran_out(LEADER_LOOK);
+            self.env.sleep(LEADER_POLL_INTERVAL).await;
+            LEADER_POLL_TIMER.ran_out(LEADER_POLL_INTERVAL);
         }
         Ok(outcome?)
     }

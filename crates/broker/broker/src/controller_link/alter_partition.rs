@@ -1,4 +1,5 @@
-//! AlterPartition: one request carries all waiting changes, and only one request is in flight.
+//! Sends the shards' ISR changes to the controller with AlterPartition. Only one request is in flight, and it carries
+//! all changes that were pending when it was sent.
 
 use collections::SortedMap;
 use metadata::LeaderRecovery;
@@ -9,16 +10,16 @@ use replication::{AlterPartition, AlterResponse};
 use runtime::Inbox;
 
 use super::channel::{Attempt, ControllerChannel};
-use super::status::Shared;
+use super::status::SharedStatus;
 
 /// A change that a shard requests for the ISR of a partition which it leads.
 pub struct IsrChange {
     pub partition: TopicIdPartition,
-    /// The new ISR. An entry for this broker itself needs no epoch.
+    /// The new ISR with its broker epochs. This broker's own epoch is filled in when the request is sent.
     pub change: AlterPartition,
     /// Whether the leader has recovered from an unclean election.
     pub recovery: LeaderRecovery,
-    /// Called exactly once with the outcome, in the task of this file: it must not wait.
+    /// Called exactly once with the outcome. It runs in the `alter-partition` task, so it must not block.
     pub done: Box<dyn FnOnce(AlterResponse) + Send>,
 }
 
@@ -28,33 +29,33 @@ impl std::fmt::Debug for IsrChange {
     }
 }
 
-/// Sends the changes that arrive, until no shard can send any more.
-pub async fn run(node: NodeId, shared: Shared, mut channel: ControllerChannel, mut inbox: Inbox<IsrChange>) {
-    let mut waiting: SortedMap<TopicIdPartition, IsrChange> = SortedMap::new();
+/// Sends the changes that arrive in `inbox`, until all handles have been dropped.
+pub async fn run(node: NodeId, status: SharedStatus, mut channel: ControllerChannel, mut inbox: Inbox<IsrChange>) {
+    let mut pending: SortedMap<TopicIdPartition, IsrChange> = SortedMap::new();
     loop {
-        if waiting.is_empty() {
+        if pending.is_empty() {
             match inbox.recv().await {
-                Some(alter) => add(&mut waiting, alter),
+                Some(alter) => add_change(&mut pending, alter),
                 None => return,
             }
         }
-        // Changes that arrived in the meantime are added, also to a request that is repeated. For each partition the
-        // newest one counts.
+        // Changes that have arrived meanwhile are added, even if this is a retry.
         while let Some(alter) = inbox.try_recv() {
-            add(&mut waiting, alter);
+            add_change(&mut pending, alter);
         }
-        let request = request(node, shared.status().epoch, &waiting);
+
+        let request = build_request(node, status.get().epoch, &pending);
         match channel.attempt(&request, Monotonic::NEVER).await {
             Attempt::Answer(response) if response.error_code == ErrorCode::NotController.code() => {
                 instrument::sometimes!("controller_moved");
             }
             Attempt::Answer(response) => {
-                respond(std::mem::take(&mut waiting), &response);
+                complete_changes(std::mem::take(&mut pending), &response);
                 continue;
             }
             Attempt::Hopeless(error) => {
                 tracing::error!(%error, "the request to alter partitions cannot be sent");
-                for alter in std::mem::take(&mut waiting).into_values() {
+                for alter in std::mem::take(&mut pending).into_values() {
                     (alter.done)(AlterResponse::Unknown);
                 }
                 continue;
@@ -65,22 +66,24 @@ pub async fn run(node: NodeId, shared: Shared, mut channel: ControllerChannel, m
     }
 }
 
-fn add(waiting: &mut SortedMap<TopicIdPartition, IsrChange>, alter: IsrChange) {
-    if let Some(older) = waiting.insert(alter.partition, alter) {
+/// Adds a change. If it replaces an older one for the same partition, the outcome of that one is unknown, because an
+/// earlier attempt may have reached the controller.
+fn add_change(pending: &mut SortedMap<TopicIdPartition, IsrChange>, alter: IsrChange) {
+    if let Some(older) = pending.insert(alter.partition, alter) {
         (older.done)(AlterResponse::Unknown);
     }
 }
 
-fn request(
+fn build_request(
     node: NodeId,
     epoch: BrokerEpoch,
-    waiting: &SortedMap<TopicIdPartition, IsrChange>,
+    pending: &SortedMap<TopicIdPartition, IsrChange>,
 ) -> AlterPartitionRequest {
     let mut topics: SortedMap<Uuid, TopicData> = SortedMap::new();
-    for (id, alter) in waiting {
-        let member = |(member, fetched): &(NodeId, BrokerEpoch)| BrokerState {
+    for (id, alter) in pending {
+        let member = |(member, member_epoch): &(NodeId, BrokerEpoch)| BrokerState {
             broker_id: member.0,
-            broker_epoch: if *member == node { epoch.0 } else { fetched.0 },
+            broker_epoch: if *member == node { epoch.0 } else { member_epoch.0 },
             ..Default::default()
         };
         let topic =
@@ -94,6 +97,7 @@ fn request(
             ..Default::default()
         });
     }
+
     AlterPartitionRequest {
         broker_id: node.0,
         broker_epoch: epoch.0,
@@ -102,23 +106,26 @@ fn request(
     }
 }
 
-fn respond(waiting: SortedMap<TopicIdPartition, IsrChange>, response: &AlterPartitionResponse) {
+/// Reports the outcome of each change to its shard.
+fn complete_changes(pending: SortedMap<TopicIdPartition, IsrChange>, response: &AlterPartitionResponse) {
     let mut responses: SortedMap<TopicIdPartition, AlterResponse> = SortedMap::new();
     if response.error_code == 0 {
         for topic in &response.topics {
             for partition in &topic.partitions {
                 let id = TopicIdPartition { topic_id: topic.topic_id, partition: partition.partition_index };
-                responses.insert(id, outcome(partition));
+                responses.insert(id, partition_outcome(partition));
             }
         }
     }
+
     // If the whole request is refused, or the response omits a partition, the outcome is unknown.
-    for (id, alter) in waiting {
+    for (id, alter) in pending {
         (alter.done)(responses.remove(&id).unwrap_or(AlterResponse::Unknown));
     }
 }
 
-fn outcome(partition: &alter_partition_response::PartitionData) -> AlterResponse {
+/// Classifies the response for one partition.
+fn partition_outcome(partition: &alter_partition_response::PartitionData) -> AlterResponse {
     match ErrorCode::from_code(partition.error_code) {
         ErrorCode::None => AlterResponse::Committed {
             leader: NodeId(partition.leader_id),
@@ -145,7 +152,7 @@ mod tests {
 
     type Outcomes = Arc<Mutex<Vec<(i32, AlterResponse)>>>;
 
-    fn wish(partition: i32, epoch: i32, outcomes: &Outcomes) -> IsrChange {
+    fn isr_change(partition: i32, epoch: i32, outcomes: &Outcomes) -> IsrChange {
         let outcomes = Arc::clone(outcomes);
         IsrChange {
             partition: TopicIdPartition { topic_id: Uuid::from_halves(1, 1), partition },
@@ -160,13 +167,13 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_change_replaces_the_older_one() {
+    fn a_second_change_of_a_partition_replaces_the_first_whose_outcome_is_unknown() {
         let outcomes = Outcomes::default();
-        let mut waiting = SortedMap::new();
-        add(&mut waiting, wish(0, 7, &outcomes));
-        add(&mut waiting, wish(0, 8, &outcomes));
+        let mut pending = SortedMap::new();
+        add_change(&mut pending, isr_change(0, 7, &outcomes));
+        add_change(&mut pending, isr_change(0, 8, &outcomes));
         assert_eq!(*outcomes.lock().expect("one thread"), [(0, AlterResponse::Unknown)]);
-        let request = request(NodeId(1), BrokerEpoch(10), &waiting);
+        let request = build_request(NodeId(1), BrokerEpoch(10), &pending);
         let sent = &request.topics[0].partitions[0];
         assert_eq!((request.broker_epoch, sent.partition_epoch), (10, 8));
         let epochs: Vec<i64> = sent.new_isr_with_epochs.iter().map(|member| member.broker_epoch).collect();
@@ -174,13 +181,14 @@ mod tests {
     }
 
     #[test]
-    fn each_change_gets_exactly_one_outcome() {
+    fn each_change_gets_one_outcome_even_if_the_response_omits_its_partition() {
         let outcomes = Outcomes::default();
-        let mut waiting = SortedMap::new();
+        let mut pending = SortedMap::new();
         for partition in 0..5 {
-            add(&mut waiting, wish(partition, 7, &outcomes));
+            add_change(&mut pending, isr_change(partition, 7, &outcomes));
         }
-        let answered = |partition_index, code: ErrorCode| alter_partition_response::PartitionData {
+
+        let partition_response = |partition_index, code: ErrorCode| alter_partition_response::PartitionData {
             partition_index,
             error_code: code.code(),
             leader_id: 1,
@@ -193,16 +201,17 @@ mod tests {
             topics: vec![alter_partition_response::TopicData {
                 topic_id: Uuid::from_halves(1, 1),
                 partitions: vec![
-                    answered(0, ErrorCode::None),
-                    answered(1, ErrorCode::IneligibleReplica),
-                    answered(2, ErrorCode::FencedLeaderEpoch),
-                    answered(3, ErrorCode::UnknownServerError),
+                    partition_response(0, ErrorCode::None),
+                    partition_response(1, ErrorCode::IneligibleReplica),
+                    partition_response(2, ErrorCode::FencedLeaderEpoch),
+                    partition_response(3, ErrorCode::UnknownServerError),
                 ],
                 ..Default::default()
             }],
             ..Default::default()
         };
-        respond(waiting, &response);
+
+        complete_changes(pending, &response);
         let committed = AlterResponse::Committed {
             leader: NodeId(1),
             leader_epoch: LeaderEpoch(3),

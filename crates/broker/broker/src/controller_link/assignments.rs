@@ -1,6 +1,7 @@
-//! Tells the controller in which log directories this broker has its replicas (KIP-858).
+//! Tells the controller in which log directory each of this broker's replicas is, with AssignReplicasToDirs (KIP-858).
 //!
-//! Nobody waits for a response: a shard sees the outcome in the metadata, and asks again whenever those are wrong.
+//! No caller waits for the response. A shard sees the result in the metadata, and sends an assignment again whenever
+//! the metadata names the wrong directory.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -12,83 +13,88 @@ use protocol::{ErrorCode, Monotonic, NodeId, TopicIdPartition, Uuid};
 use runtime::{Env, Inbox, Post, inbox, lock};
 
 use super::channel::ControllerChannel;
-use super::status::Shared;
+use super::status::SharedStatus;
 use crate::throttle::Throttle;
 
-/// The most replicas in one request. Their records must fit into one batch of Kafka's controller.
-const REPLICAS_MAX: usize = 2_000;
+/// The maximum number of replicas in one request. Their records must fit into one batch of a Kafka controller.
+const REQUEST_REPLICAS_MAX: usize = 2_000;
 
-/// The pause after a refusal.
-const RETRY: Duration = Duration::from_millis(500);
+/// The time to wait after a failed request.
+const RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
-/// The way to the task, which begins with the first assignment.
+/// Queues assignments for a task that sends them. The task is started by the first assignment.
 #[derive(Debug)]
 pub struct Assignments {
     post: Post<(TopicIdPartition, Uuid)>,
-    unstarted: Mutex<Option<Sender>>,
+    unstarted: Mutex<Option<AssignmentTask>>,
 }
 
 #[derive(Debug)]
-struct Sender {
+struct AssignmentTask {
     node: NodeId,
-    shared: Shared,
+    status: SharedStatus,
     channel: ControllerChannel,
     inbox: Inbox<(TopicIdPartition, Uuid)>,
 }
 
 impl Assignments {
-    pub fn new(node: NodeId, shared: Shared, channel: ControllerChannel) -> Self {
+    pub fn new(node: NodeId, status: SharedStatus, channel: ControllerChannel) -> Self {
         let (post, inbox) = inbox(usize::MAX);
-        Self { post, unstarted: Mutex::new(Some(Sender { node, shared, channel, inbox })) }
+        Self { post, unstarted: Mutex::new(Some(AssignmentTask { node, status, channel, inbox })) }
     }
 
     pub fn send(&self, env: &Env, partition: TopicIdPartition, directory: Uuid) {
         self.post.post((partition, directory));
-        if let Some(sender) = lock(&self.unstarted).take() {
-            env.spawn_detached("assign-directories", sender.run(env.clone()));
+        if let Some(task) = lock(&self.unstarted).take() {
+            env.spawn_detached("assign-directories", task.run(env.clone()));
         }
     }
 }
 
-impl Sender {
+impl AssignmentTask {
     async fn run(mut self, env: Env) {
-        let mut waiting = SortedMap::new();
+        let mut pending = SortedMap::new();
         let mut warning = Throttle::default();
         loop {
-            if waiting.is_empty() {
+            // Assignments are batched, and only the latest one for each partition is kept.
+            if pending.is_empty() {
                 let Some((partition, directory)) = self.inbox.recv().await else { return };
-                waiting.insert(partition, directory);
+                pending.insert(partition, directory);
             }
             while let Some((partition, directory)) = self.inbox.try_recv() {
-                waiting.insert(partition, directory);
+                pending.insert(partition, directory);
             }
-            let request = self.request(&waiting);
+
+            let request = self.build_request(&pending);
             let not_controller = ErrorCode::NotController.code();
             let problem = match self.channel.ask(&request, Monotonic::NEVER, |it| it.error_code == not_controller).await
             {
-                // The error of a partition means that this broker no longer has the replica.
+                // Partition errors are ignored: they mean that the replica has been moved off this broker.
                 Ok(response) if response.error_code == 0 => {
-                    for _ in 0..waiting.len().min(REPLICAS_MAX) {
-                        waiting.pop_first();
+                    for _ in 0..pending.len().min(REQUEST_REPLICAS_MAX) {
+                        pending.pop_first();
                     }
                     continue;
                 }
                 Ok(response) => ErrorCode::from_code(response.error_code).name().to_owned(),
                 Err(error) => error.to_string(),
             };
+
             if warning.allows(env.mono()) {
                 tracing::warn!(%problem, "the controller has not yet accepted the assignment of replicas to log directories");
             }
-            env.sleep(RETRY).await;
+            env.sleep(RETRY_BACKOFF).await;
         }
     }
 
-    fn request(&self, waiting: &SortedMap<TopicIdPartition, Uuid>) -> AssignReplicasToDirsRequest {
+    /// Builds a request for the first [`REQUEST_REPLICAS_MAX`] assignments, grouped by directory and topic.
+    fn build_request(&self, pending: &SortedMap<TopicIdPartition, Uuid>) -> AssignReplicasToDirsRequest {
         let mut by_directory: SortedMap<Uuid, SortedMap<Uuid, Vec<PartitionData>>> = SortedMap::new();
-        for (id, directory) in waiting.iter().take(REPLICAS_MAX) {
+        for (id, directory) in pending.iter().take(REQUEST_REPLICAS_MAX) {
             let partitions = by_directory.entry(*directory).or_default().entry(id.topic_id).or_default();
             partitions.push(PartitionData { partition_index: id.partition, ..Default::default() });
         }
+
         let mut directories = Vec::new();
         for (id, by_topic) in by_directory {
             let mut topics = Vec::new();
@@ -97,7 +103,8 @@ impl Sender {
             }
             directories.push(DirectoryData { id, topics, ..Default::default() });
         }
-        let broker_epoch = self.shared.status().epoch.0;
+
+        let broker_epoch = self.status.get().epoch.0;
         AssignReplicasToDirsRequest { broker_id: self.node.0, broker_epoch, directories, ..Default::default() }
     }
 }

@@ -1,7 +1,8 @@
-//! Registers this node's controller in a cluster that has, or has had, controllers of Apache Kafka (KIP-919).
+//! Registers this node's controller in a cluster that has, or once had, Apache Kafka controllers (KIP-919).
 //!
-//! Kafka's active controller changes no feature while a voter is not registered, and lists only registered controllers
-//! to clients. Ours needs no registrations, so a node sends its own once it sees one in the metadata.
+//! An active Kafka controller refuses feature updates while any voter is unregistered, and lists only registered
+//! controllers to clients. This project's controller needs no registrations. So a node registers only after it has seen
+//! another controller's registration in the metadata.
 
 use std::time::Duration;
 
@@ -16,11 +17,12 @@ use runtime::Env;
 use super::channel::{ControllerChannel, ControllerOptions};
 use crate::{image, quorum};
 
-/// The time from one attempt to the next.
-const INTERVAL: Duration = Duration::from_secs(5);
+/// The time from the start of one attempt to the start of the next.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Returns an image subscriber that starts the registration when the metadata first contains a registered controller.
 pub(crate) fn subscriber(env: &Env, config: &Config, release: &Release, quorum: quorum::Handle) -> image::Subscriber {
-    let request = request(config, release, &quorum);
+    let request = build_request(config, release, &quorum);
     let channel = ControllerChannel::new(env, quorum, ControllerOptions::new(config));
     let mut unsent = Some(register(env.clone(), channel, request));
     let env = env.clone();
@@ -33,12 +35,12 @@ pub(crate) fn subscriber(env: &Env, config: &Config, release: &Release, quorum: 
     })
 }
 
-fn request(config: &Config, release: &Release, quorum: &quorum::Handle) -> ControllerRegistrationRequest {
+fn build_request(config: &Config, release: &Release, quorum: &quorum::Handle) -> ControllerRegistrationRequest {
     let mut request = ControllerRegistrationRequest { controller_id: config.node_id.0, ..Default::default() };
     for listener in config.listeners.iter().filter(|it| config.is_for_controllers(&it.name)) {
         let advertised = config.advertised_listeners.iter().find(|it| it.name == listener.name).unwrap_or(listener);
         let mut host = advertised.address.host.clone();
-        // A listener on all interfaces is reached where the other voters reach this node.
+        // A wildcard address cannot be advertised, so use the host from this node's entry in the voter set.
         if ["", "0.0.0.0", "::"].contains(&&*host)
             && let Some(address) = quorum.address(config.node_id)
         {
@@ -52,6 +54,7 @@ fn request(config: &Config, release: &Release, quorum: &quorum::Handle) -> Contr
             ..Default::default()
         });
     }
+
     for feature in &release.features {
         request.features.push(Feature {
             name: Str::from_static(feature.name),
@@ -63,19 +66,21 @@ fn request(config: &Config, release: &Release, quorum: &quorum::Handle) -> Contr
     request
 }
 
+/// Sends the registration until the active controller accepts it.
 async fn register(env: Env, mut channel: ControllerChannel, mut request: ControllerRegistrationRequest) {
     let mut incarnation = [0; 16];
     env.rng("controller-incarnation").fill_bytes(&mut incarnation);
     request.incarnation_id = Uuid(incarnation);
+
     loop {
-        let next = env.mono() + INTERVAL;
-        match channel.ask(&request, next, |it| it.error_code == ErrorCode::NotController.code()).await {
+        let next_attempt_at = env.mono() + RETRY_INTERVAL;
+        match channel.ask(&request, next_attempt_at, |it| it.error_code == ErrorCode::NotController.code()).await {
             Ok(response) if response.error_code == 0 => return,
             Ok(response) => {
                 tracing::warn!(code = %ErrorCode::from_code(response.error_code), "the controller is not registered");
             }
             Err(error) => tracing::info!(%error, "the controller is not registered yet"),
         }
-        env.sleep_until(next).await;
+        env.sleep_until(next_attempt_at).await;
     }
 }

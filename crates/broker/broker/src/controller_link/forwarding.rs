@@ -1,5 +1,5 @@
-//! Forwards requests that only the controller may respond. They travel in an Envelope, one at a time, and so do the
-//! topics that this broker creates because clients asked for them.
+//! Forwards client requests that only the controller can answer, each in an Envelope (KIP-590). The same task sends the
+//! CreateTopics requests for automatically created topics. It has one request in flight at a time.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
@@ -20,18 +20,19 @@ use crate::controller::principal::write_principal;
 use crate::refusal;
 use crate::throttle::Throttle;
 
-/// Kafka stops trying after a minute as well.
-const GIVE_UP: Duration = Duration::from_secs(60);
+/// How long a forwarded request is retried. Kafka also gives up after a minute.
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The most topics that wait to be created because clients asked for them. Clients ask again for the others.
-const CREATING_MAX: usize = 10_000;
+/// The maximum number of topics that wait for automatic creation. Further topics are dropped, and their clients ask
+/// again.
+const PENDING_TOPICS_MAX: usize = 10_000;
 
 /// Why a forwarded request has no response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ForwardError {
-    /// No controller responded in time (REQUEST_TIMED_OUT). It may have carried out the request.
+    /// No controller responded in time (REQUEST_TIMED_OUT). The request may still have been executed.
     TimedOut,
-    /// The controller does not have this version. The client's connection is closed.
+    /// The controller does not support this request version. The client's connection is closed.
     UnsupportedVersion,
     /// Another error (UNKNOWN_SERVER_ERROR).
     Refused,
@@ -53,20 +54,21 @@ pub struct Forward {
     pub api_key: ApiKey,
     pub api_version: i16,
     pub envelope: EnvelopeRequest,
-    pub give_up: Monotonic,
+    pub deadline: Monotonic,
     pub reply: oneshot::Sender<Result<Chunks, ForwardError>>,
 }
 
 impl Forward {
-    /// `data` is a whole frame, with header and body.
+    /// Wraps a client's request in an Envelope. `data` is the whole request, with header and body.
     pub fn new(context: &RequestContext, data: Chunks, reply: oneshot::Sender<Result<Chunks, ForwardError>>) -> Self {
         let host = match context.peer.host.parse::<IpAddr>() {
             Ok(IpAddr::V4(ip)) => ip.octets().to_vec(),
             Ok(IpAddr::V6(ip)) => ip.octets().to_vec(),
-            // In the simulated world the host is a name.
+            // In the simulator, a host is a name instead of an IP address.
             Err(_) => vec![0; 4],
         };
-        let give_up = context.arrival + Scale::ForwardMs.limit_time(GIVE_UP);
+
+        let timeout_at = context.arrival + Scale::ForwardMs.limit_time(FORWARD_TIMEOUT);
         Self {
             api_key: context.api_key,
             api_version: context.api_version,
@@ -76,29 +78,32 @@ impl Forward {
                 client_host_address: host.into(),
                 ..Default::default()
             },
-            give_up: context.deadline.map_or(give_up, |deadline| deadline.min(give_up)),
+            deadline: context.deadline.map_or(timeout_at, |deadline| deadline.min(timeout_at)),
             reply,
         }
     }
 }
 
-/// What the task receives.
+/// A message to the forwarding task.
 pub enum Message {
     /// A request of a client.
     Forward(Box<Forward>),
-    /// Topics that clients of this broker asked for.
+    /// Topics to create automatically, because clients of this broker have asked for them.
     Create(Vec<CreatableTopic>),
 }
 
 /// The names of topics that are being created, so that no second request is sent for them.
 #[derive(Clone, Debug, Default)]
-pub struct Creating(Arc<Mutex<SortedSet<Str>>>);
+pub struct TopicsBeingCreated(Arc<Mutex<SortedSet<Str>>>);
 
-impl Creating {
-    /// Marks `names` as being created, and returns those that were not marked before.
+impl TopicsBeingCreated {
+    /// Marks `names` as being created, up to the limit, and returns those that it has newly marked.
     pub fn begin(&self, names: Vec<Str>) -> Vec<Str> {
         let mut creating = lock(&self.0);
-        names.into_iter().filter(|name| creating.len() < CREATING_MAX && creating.insert(name.detached())).collect()
+        names
+            .into_iter()
+            .filter(|name| creating.len() < PENDING_TOPICS_MAX && creating.insert(name.detached()))
+            .collect()
     }
 
     fn end(&self, names: &[Str]) {
@@ -109,15 +114,15 @@ impl Creating {
     }
 }
 
-/// The settings with which this broker creates topics by itself.
+/// The settings for topics that this broker creates automatically. A value of -1 selects the controller's default.
 #[derive(Clone, Copy, Debug)]
-pub struct AutoTopics {
+pub struct AutoTopicSettings {
     pub num_partitions: i32,
     pub replication_factor: i16,
     pub timeout: Duration,
 }
 
-impl AutoTopics {
+impl AutoTopicSettings {
     /// A topic with these settings.
     pub fn topic(&self, name: Str) -> CreatableTopic {
         let num_partitions = self.num_partitions;
@@ -126,12 +131,12 @@ impl AutoTopics {
     }
 }
 
-/// Forwards the requests that arrive, until none can arrive any more.
+/// Sends the requests that arrive in `inbox`, until all handles have been dropped.
 pub async fn run(
     env: Env,
     mut channel: ControllerChannel,
-    creating: Creating,
-    auto: AutoTopics,
+    creating: TopicsBeingCreated,
+    settings: AutoTopicSettings,
     mut inbox: Inbox<Message>,
 ) {
     let mut warnings = SortedMap::<_, Throttle>::new();
@@ -140,9 +145,9 @@ pub async fn run(
             Message::Forward(forward) => forward,
             Message::Create(topics) => {
                 let names: Vec<Str> = topics.iter().map(|topic| topic.name.clone()).collect();
-                // Clients are only told to try again, so the log must say what is wrong.
-                for (topic, why) in create(&env, &mut channel, auto, topics).await {
-                    let (partitions, replicas) = properties(&topic);
+                // Clients only get a retriable error, so the broker's log has to explain the cause.
+                for (topic, why) in create_topics(&env, &mut channel, settings, topics).await {
+                    let (partitions, replicas) = topic_property_names(&topic);
                     if warnings.entry(replicas).or_default().allows(env.mono()) {
                         tracing::warn!(
                             "clients wait for the topic {topic}, which cannot be created with the present `{replicas}` \
@@ -154,12 +159,14 @@ pub async fn run(
                 continue;
             }
         };
-        let result = if env.mono() >= forward.give_up {
+
+        // A request may have expired while it waited in the inbox.
+        let result = if env.mono() >= forward.deadline {
             Err(ForwardError::TimedOut)
         } else {
             let not_controller = ErrorCode::NotController.code();
             channel
-                .ask(&forward.envelope, forward.give_up, |response| response.error_code == not_controller)
+                .ask(&forward.envelope, forward.deadline, |response| response.error_code == not_controller)
                 .await
                 .map_err(|error| match error {
                     ChannelError::GaveUp => ForwardError::TimedOut,
@@ -168,24 +175,25 @@ pub async fn run(
                 .and_then(|response| match ErrorCode::from_code(response.error_code) {
                     ErrorCode::None => {
                         let data = response.response_data.ok_or(ForwardError::Refused)?;
-                        body(forward.api_key, forward.api_version, data).ok_or(ForwardError::Refused)
+                        strip_response_header(forward.api_key, forward.api_version, data).ok_or(ForwardError::Refused)
                     }
                     ErrorCode::UnsupportedVersion => Err(ForwardError::UnsupportedVersion),
                     _ => Err(ForwardError::Refused),
                 })
         };
+
         // The client may have disconnected.
         drop(forward.reply.send(result));
     }
 }
 
-/// The property that gives a topic which a broker creates by itself its number of replicas.
+/// The name of the property that sets the replication factor of an automatically created topic.
 pub fn replication_property(topic: &str) -> &'static str {
-    properties(topic).1
+    topic_property_names(topic).1
 }
 
-/// The properties for the numbers of partitions and of replicas.
-fn properties(topic: &str) -> (&'static str, &'static str) {
+/// The names of the properties that set a topic's number of partitions and its replication factor.
+fn topic_property_names(topic: &str) -> (&'static str, &'static str) {
     match topic {
         OFFSETS_TOPIC => ("offsets.topic.num.partitions", "offsets.topic.replication.factor"),
         TRANSACTIONS_TOPIC => ("transaction.state.log.num.partitions", "transaction.state.log.replication.factor"),
@@ -196,24 +204,26 @@ fn properties(topic: &str) -> (&'static str, &'static str) {
     }
 }
 
-/// Creates topics. Returns those that do not exist afterwards, each with the reason.
-async fn create(
+/// Sends a CreateTopics request. Returns each topic whose creation has failed, with the reason. A topic that already
+/// exists is not a failure.
+async fn create_topics(
     env: &Env,
     channel: &mut ControllerChannel,
-    auto: AutoTopics,
+    settings: AutoTopicSettings,
     topics: Vec<CreatableTopic>,
 ) -> Vec<(Str, String)> {
     let request = CreateTopicsRequest {
         topics,
-        timeout_ms: i32::try_from(auto.timeout.as_millis()).unwrap_or(i32::MAX),
+        timeout_ms: i32::try_from(settings.timeout.as_millis()).unwrap_or(i32::MAX),
         ..Default::default()
     };
-    let give_up = env.mono() + auto.timeout;
+
+    let deadline = env.mono() + settings.timeout;
     let not_controller = ErrorCode::NotController.code();
-    let refused = |it: &protocol::messages::CreateTopicsResponse| {
+    let is_not_controller = |it: &protocol::messages::CreateTopicsResponse| {
         it.topics.first().is_some_and(|topic| topic.error_code == not_controller)
     };
-    match channel.ask(&request, give_up, refused).await {
+    match channel.ask(&request, deadline, is_not_controller).await {
         Ok(response) => {
             let failed = response.topics.into_iter().filter_map(|topic| {
                 let code = ErrorCode::from_code(topic.error_code);
@@ -226,7 +236,7 @@ async fn create(
     }
 }
 
-/// The response for the client.
+/// Turns the result of forwarding into the reply to the client.
 pub fn reply(context: &RequestContext, frame: &RequestFrame, result: Result<Chunks, ForwardError>) -> Reply {
     match result {
         Ok(body) => Reply::Response(body),
@@ -235,8 +245,8 @@ pub fn reply(context: &RequestContext, frame: &RequestFrame, result: Result<Chun
     }
 }
 
-/// The response without its header, since the client's connection writes its own.
-fn body(api_key: ApiKey, api_version: i16, data: bytes::Bytes) -> Option<Chunks> {
+/// Removes the header from the controller's response, because the client's connection writes its own.
+fn strip_response_header(api_key: ApiKey, api_version: i16, data: bytes::Bytes) -> Option<Chunks> {
     let mut input = Decoder::new(Chunks::from(data));
     ResponseHeader::decode_for(&mut input, api_key, api_version).ok()?;
     Some(input.take_rest())

@@ -1,10 +1,10 @@
-//! The link of a broker to the active controller: registration, heartbeats, fencing, controlled shutdown, and requests
-//! that only the controller can respond.
+//! A broker's communication with the active controller: registration, heartbeats, fencing, controlled shutdown, and the
+//! requests that only the controller can answer.
 //!
-//! The other parts of the broker use a [`Handle`]: shards change ISRs, handlers forward requests, and every part can
-//! read the [`BrokerStatus`]. Five tasks do the work, each with its own connection, so that a slow request of one kind
-//! does not delay the others: `lifecycle` (registration and heartbeats), `alter-partition`, `forwarding`,
-//! `producer-ids` and `assign-directories`.
+//! The rest of the broker uses a [`Handle`]: shards request ISR changes, handlers forward requests, and all of them can
+//! read the [`BrokerStatus`]. Five tasks do the work: `lifecycle` (registration and heartbeats), `alter-partition`,
+//! `forwarding`, `producer-ids` and `assign-directories`. Each has its own connection, so that a slow request of one
+//! kind does not delay the others.
 
 mod alter_partition;
 mod assignments;

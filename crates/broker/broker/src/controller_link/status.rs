@@ -1,11 +1,11 @@
-//! The state of a broker in its cluster, shared by the tasks of the link.
+//! The broker's lifecycle state and epoch, which the tasks of the controller link share.
 
 use std::sync::{Arc, Mutex};
 
 use protocol::BrokerEpoch;
 use runtime::lock;
 
-/// The state of a broker in its cluster.
+/// The lifecycle state of a broker.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum BrokerState {
     /// The broker is not registered yet.
@@ -16,13 +16,13 @@ pub enum BrokerState {
     Running,
     /// The controller has fenced the broker after it was unfenced.
     Fenced,
-    /// The broker has asked the controller to take over its leadership.
+    /// The broker has asked the controller to move the leadership of its partitions to other brokers.
     PendingControlledShutdown,
     /// The broker may stop.
     ShuttingDown,
 }
 
-/// The present state and epoch of the broker.
+/// The current state and epoch of the broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BrokerStatus {
     pub state: BrokerState,
@@ -30,16 +30,16 @@ pub struct BrokerStatus {
     pub epoch: BrokerEpoch,
 }
 
-/// The status that the tasks share.
+/// A [`BrokerStatus`] that all clones share.
 #[derive(Clone, Debug)]
-pub struct Shared(Arc<Mutex<BrokerStatus>>);
+pub struct SharedStatus(Arc<Mutex<BrokerStatus>>);
 
-impl Shared {
+impl SharedStatus {
     pub fn new(status: BrokerStatus) -> Self {
         Self(Arc::new(Mutex::new(status)))
     }
 
-    pub fn status(&self) -> BrokerStatus {
+    pub fn get(&self) -> BrokerStatus {
         *lock(&self.0)
     }
 

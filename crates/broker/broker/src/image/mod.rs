@@ -1,23 +1,23 @@
-//! This node's copy of the metadata.
+//! This node's copy of the cluster metadata.
 //!
-//! One task applies committed batches in order, puts each new [`Image`] into the [`ImageCell`], where handlers read it,
-//! and tells the subscribers (such as the shards) what changed. As in Kafka, the first image is published once the node
-//! has reached the first high watermark that it learned. The image of a broker is also [held
-//! back](ImageCell::held_back) until it contains the broker's own registration. This prevents a loss of records: a
-//! broker that lost its unsynced records in a power failure, and restarted before its session ended, would otherwise
-//! lead in its old epoch with the remaining records, and its followers would truncate their logs:
+//! One task, the publisher, applies committed batches in order. It stores each new [`Image`] in the [`ImageCell`], from
+//! which handlers read it, and tells the subscribers (such as the shards) what has changed. As in Kafka, the first
+//! image is published only when the node has caught up with the high watermark.
 //!
-//! ```text
-//! b3 leads orders/2 in epoch 0, log end 80; power fails; back after 1 s, session 1.5 s, log end 0
-//! the metadata still says: b3 leads epoch 0.  b1, b2 fetch, learn that epoch 0 ends at 0, truncate 80 -> 0
-//! ```
+//! A broker's image is also [held back](ImageCell::held_back) until it contains the broker's own registration. Without
+//! that, records could be lost:
 //!
-//! On the leader of the quorum, the task also reports committed changes of partitions and brokers to observers. A
-//! leader that was restarted reports all changes from the beginning again, because it learns only then that they are
-//! committed. Observers recognize repetitions by their offsets.
+//! 1. Broker 3 leads a partition in epoch 0, and its log ends at offset 80.
+//! 2. It loses power, and with it all unflushed records. It restarts after 1 s with an empty log.
+//! 3. Its session lasts 1.5 s, so the metadata still says that it leads epoch 0, and it resumes leading.
+//! 4. Brokers 1 and 2 fetch from it, learn that epoch 0 ends at offset 0, and truncate their 80 records.
 //!
-//! When a snapshot is due, the task gives the image to a writer. When the quorum receives a snapshot, it replaces the
-//! image, and subscribers learn the differences.
+//! On the quorum leader, the publisher also reports committed changes of partitions and brokers to the simulator's
+//! checks. A restarted leader reports all changes again from the start of the log, because it learns only then that
+//! they are committed. The checks recognize duplicates by their offsets.
+//!
+//! When a snapshot is due, the publisher hands the image to a snapshot writer. When the quorum receives a snapshot, the
+//! publisher replaces the image with it, and tells the subscribers the differences.
 
 use std::sync::{Arc, Mutex};
 
@@ -28,7 +28,7 @@ use runtime::{Env, Fact, Inbox, Observation, Post, inbox, lock};
 
 use crate::quorum::{self, CommittedBatch, ImageCallback, ImageEvent, State, StateWriter, decode_record};
 
-/// Contains the newest image. Clones are cheap and contain the same image.
+/// Holds the latest published image. Clones are cheap, and share that image.
 #[derive(Clone, Default)]
 pub struct ImageCell(Arc<Mutex<Cell>>);
 
@@ -37,8 +37,9 @@ struct Cell {
     image: Arc<Image>,
     /// The offset of the newest image, published or not; `None` before there is one.
     applied: Option<Offset>,
-    /// The newest image, published or not, once the node has reached a high watermark.
+    /// The newest image, published or not. `None` until the node has caught up with a high watermark.
     caught_up: Option<Arc<Image>>,
+    /// Whether publishing waits for [`ImageCell::release`].
     held_back: bool,
     publisher: Option<Post<Message>>,
 }
@@ -54,7 +55,7 @@ impl ImageCell {
         Self::default()
     }
 
-    /// A cell with the empty image, which does not change before [`ImageCell::release`].
+    /// Creates a cell that keeps the empty image until [`ImageCell::release`] is called.
     pub fn held_back() -> Self {
         Self(Arc::new(Mutex::new(Cell { held_back: true, ..Cell::default() })))
     }
@@ -63,11 +64,13 @@ impl ImageCell {
         f(&mut lock(&self.0))
     }
 
+    /// The latest published image.
     pub fn load(&self) -> Arc<Image> {
         self.with(|cell| Arc::clone(&cell.image))
     }
 
-    /// The image that has the ACLs and users. A controller needs them before the broker beside it has registered.
+    /// The image from which to read ACLs and users; `None` until the node has caught up. It is never held back, because
+    /// in a combined node the controller needs it before the broker can register.
     pub(crate) fn caught_up(&self) -> Option<Arc<Image>> {
         self.with(|cell| cell.caught_up.clone())
     }
@@ -77,7 +80,7 @@ impl ImageCell {
         self.with(|cell| cell.applied.unwrap_or(Offset::NONE))
     }
 
-    /// Publishes an image that was held back. The subscribers learn of it soon.
+    /// Lets the publisher publish the image that was held back. The subscribers are notified asynchronously.
     pub fn release(&self) {
         let publisher = self.with(|cell| std::mem::take(&mut cell.held_back).then(|| cell.publisher.clone()).flatten());
         if let Some(publisher) = publisher {
@@ -85,7 +88,7 @@ impl ImageCell {
         }
     }
 
-    /// Puts a newer image in. Only the publisher and tests do this.
+    /// Replaces the published image. Only the publisher and tests call this.
     pub fn store(&self, image: Arc<Image>) {
         self.with(|cell| {
             cell.applied = Some(image.offset());
@@ -94,45 +97,49 @@ impl ImageCell {
     }
 }
 
-/// A new image.
+/// The notification that subscribers get for each published image.
 #[derive(Clone, Debug)]
 pub struct ImageChanged {
     pub image: Arc<Image>,
-    /// The changes since the previous image. The first image has all its content here.
+    /// The changes since the previous published image. For the first image, this is its whole content.
     pub delta: Arc<Delta>,
 }
 
-/// Receives every image in order, in the publisher's task. It must not wait, and usually posts to an inbox.
+/// Receives every published image in order. It runs in the publisher's task, so it must not block, and usually posts to
+/// an inbox.
 pub type Subscriber = Box<dyn FnMut(&ImageChanged) + Send>;
 
-/// Starts the publisher. The callback is for the quorum. [`Leads`] learns later which quorum to ask.
+/// Starts the publisher. Pass the returned callback to the quorum, and then give the quorum's handle to [`Leads::ask`].
 pub fn start(env: &Env, node: NodeId, cell: ImageCell, subscribers: Vec<Subscriber>) -> (ImageCallback, Leads) {
     // The inbox needs no bound: the quorum must not wait, and the sizes of its fetches limit how far it reads ahead.
     let (post, inbox) = inbox(usize::MAX);
     let leads = Leads { node, quorum: Arc::default() };
     cell.with(|cell| cell.publisher = Some(post.clone()));
+
     let publisher = Publisher {
         env: env.clone(),
         cell,
         subscribers,
         image: Arc::default(),
         timestamp: Timestamp::NONE,
-        before: Arc::default(),
+        previous_image: Arc::default(),
         writer: None,
         unpublished: Delta::default(),
         published: None,
         high_watermark: Offset::ZERO,
         sampling: Sampling::default(),
     };
-    publisher.report(&[]);
+    publisher.report_applied(&[]);
     env.spawn_detached("image", publisher.run(inbox));
-    // Whether this node leads is decided when the high watermark advances, since all other nodes learn of that from the
-    // leader.
-    let requested = leads.clone();
-    (Box::new(move |event| post.post(Message::Quorum(event, requested.now()))), leads)
+
+    // Leadership is sampled when the quorum reports the event, not when the publisher gets to it. The node that leads
+    // when the high watermark advances is the first to know, and so the one to report the changes.
+    let leadership = leads.clone();
+    (Box::new(move |event| post.post(Message::Quorum(event, leadership.is_leader()))), leads)
 }
 
-/// Knows whether this node leads the quorum. The quorum starts after the publisher, so its handle arrives later.
+/// Tells the publisher whether this node leads the quorum. The quorum starts after the publisher, so its handle is set
+/// later.
 #[derive(Clone, Debug)]
 pub struct Leads {
     node: NodeId,
@@ -140,12 +147,12 @@ pub struct Leads {
 }
 
 impl Leads {
-    /// Sets the quorum to ask.
+    /// Sets the quorum whose status is consulted.
     pub fn ask(&self, quorum: quorum::Handle) {
         *lock(&self.quorum) = Some(quorum);
     }
 
-    fn now(&self) -> bool {
+    fn is_leader(&self) -> bool {
         let quorum = lock(&self.quorum);
         quorum.as_ref().is_some_and(|quorum| quorum.status().leader == Some(self.node))
     }
@@ -165,9 +172,9 @@ struct Publisher {
     image: Arc<Image>,
     /// The time at which the newest applied record was written.
     timestamp: Timestamp,
-    /// The image before its newest change. Only an injected bug uses it.
-    before: Arc<Image>,
-    /// Set when a snapshot is due, until no metadata transaction is open.
+    /// The image before its latest change. Only an injected bug uses it.
+    previous_image: Arc<Image>,
+    /// The writer of a requested snapshot. It waits here while a metadata transaction is open.
     writer: Option<StateWriter>,
     /// The changes since the published image.
     unpublished: Delta,
@@ -175,16 +182,19 @@ struct Publisher {
     published: Option<Offset>,
     /// The highest high watermark from the quorum.
     high_watermark: Offset,
+    /// Limits how often a digest of the image is computed for the simulator's checks.
     sampling: Sampling,
 }
 
 impl Publisher {
     async fn run(mut self, mut inbox: Inbox<Message>) {
         while let Some(first) = inbox.recv().await {
+            // Everything that is queued is applied first, so that a backlog results in one published image.
             self.on_message(first);
             while let Some(next) = inbox.try_recv() {
                 self.on_message(next);
             }
+
             let offset = self.image.offset();
             self.cell.with(|cell| {
                 cell.applied = Some(offset);
@@ -197,15 +207,17 @@ impl Publisher {
     }
 
     fn on_message(&mut self, message: Message) {
-        let Message::Quorum(event, leads) = message else { return };
+        // `Released` only wakes the task, which then publishes.
+        let Message::Quorum(event, is_leader) = message else { return };
+
         let high_watermark = match event {
             ImageEvent::Load { state, high_watermark } => {
-                self.load(&state, leads);
+                self.load_snapshot(&state, is_leader);
                 high_watermark
             }
             ImageEvent::Replay { batches, high_watermark } => {
                 for batch in batches.iter() {
-                    self.take(batch, leads);
+                    self.apply_batch(batch, is_leader);
                 }
                 high_watermark
             }
@@ -214,15 +226,18 @@ impl Publisher {
                 self.high_watermark
             }
         };
+
         self.high_watermark = self.high_watermark.max(high_watermark);
         self.write();
     }
 
-    fn load(&mut self, state: &State, leads: bool) {
+    /// Replaces the image with the content of a snapshot.
+    fn load_snapshot(&mut self, state: &State, is_leader: bool) {
         let id = state.snapshot.id;
         let last = id.end.plus(-1);
         let records = || state.records.iter().map(|value| decode_record(last, value));
         let mut image = Image::load(last, id.epoch, records());
+
         inject!(snapshot_keeps_acls, {
             let former_acls = self.image.records().filter(|it| matches!(it, Record::AccessControlEntry(_)));
             image = Image::load(last, id.epoch, records().chain(former_acls));
@@ -238,7 +253,7 @@ impl Publisher {
             image = Image::load(last, id.epoch, records().filter(|it| !matches!(it, Record::UserScramCredential(_))));
         });
         inject!(snapshot_removes_nothing, {
-            // The image of the snapshot is laid over the former one.
+            // The bug merges the snapshot into the previous image instead of replacing it.
             let is_gone = |id| self.image.topic(id).is_some_and(|topic| image.topic_named(&topic.name).is_none());
             let leftovers = self.image.records().filter(|record| match record {
                 Record::Topic(topic) => is_gone(topic.topic_id),
@@ -250,37 +265,40 @@ impl Publisher {
         });
 
         let delta = image.since(&self.image);
-        self.changed(image, delta, leads);
+        self.set_image(image, delta, is_leader);
         self.timestamp = state.snapshot.timestamp;
-        self.report(&[]);
+        self.report_applied(&[]);
     }
 
-    fn take(&mut self, batch: &CommittedBatch, leads: bool) {
+    fn apply_batch(&mut self, batch: &CommittedBatch, is_leader: bool) {
         let (image, delta) = apply(&self.image, batch);
-        self.changed(image, delta, leads);
+        self.set_image(image, delta, is_leader);
         self.timestamp = batch.timestamp;
-        self.report(&batch.records);
+        self.report_applied(&batch.records);
     }
 
-    fn report(&self, records: &[(Offset, bytes::Bytes)]) {
+    /// Reports the applied records to the simulator's checks.
+    fn report_applied(&self, records: &[(Offset, bytes::Bytes)]) {
         if self.env.observed() {
             let records = records.iter().map(|(_, value)| value.clone()).collect();
             self.env.report(Fact::MetadataApplied { last: self.image.offset(), records });
         }
     }
 
-    fn changed(&mut self, image: Image, delta: Delta, leads: bool) {
-        inject!(snapshot_lacks_last_change if !delta.is_empty(), self.before = Arc::clone(&self.image));
+    /// Makes `image` the newest image, and keeps its changes until it is published.
+    fn set_image(&mut self, image: Image, delta: Delta, is_leader: bool) {
+        inject!(snapshot_lacks_last_change if !delta.is_empty(), self.previous_image = Arc::clone(&self.image));
         self.image = Arc::new(image);
-        if leads && self.env.observed() {
-            for what in delta.changes.iter().filter_map(observation) {
-                self.env.observe(what);
+        if is_leader && self.env.observed() {
+            for observed in delta.changes.iter().filter_map(observation) {
+                self.env.observe(observed);
             }
         }
         self.unpublished.changes.extend(delta.changes);
     }
 
-    /// Gives the image to the writer of a snapshot. A snapshot never contains half a metadata transaction.
+    /// If a snapshot was requested, hands the image to its writer. A snapshot must not contain part of a metadata
+    /// transaction, so the writer waits while one is open.
     fn write(&mut self) {
         let last = self.image.offset();
         let epoch = self.image.epoch();
@@ -288,12 +306,14 @@ impl Publisher {
             return;
         }
         let Some(writer) = self.writer.take() else { return };
+
         // A snapshot contains everything below the offset in its name (KIP-630).
         let mut image = &self.image;
-        inject!(snapshot_lacks_last_change, image = &self.before);
+        inject!(snapshot_lacks_last_change, image = &self.previous_image);
         writer.write(last, epoch, self.timestamp, image.framed());
     }
 
+    /// Publishes the newest image, unless it is unchanged or held back, or the node has never caught up.
     fn publish(&mut self) {
         let offset = self.image.offset();
         if offset.is_none() || self.published == Some(offset) || self.cell.with(|cell| cell.held_back) {
@@ -302,6 +322,7 @@ impl Publisher {
         if self.published.is_none() && offset < self.high_watermark.plus(-1) {
             return;
         }
+
         self.published = Some(offset);
         self.cell.store(Arc::clone(&self.image));
         if self.env.observed() && !self.unpublished.is_empty() && self.sampling.due() {
@@ -309,6 +330,7 @@ impl Publisher {
             self.sampling.paid(digest.things);
             self.env.observe(Observation::ImageApplied { offset, digest: digest.sum });
         }
+
         let changed =
             ImageChanged { image: Arc::clone(&self.image), delta: Arc::new(std::mem::take(&mut self.unpublished)) };
         for subscriber in &mut self.subscribers {
@@ -317,11 +339,11 @@ impl Publisher {
     }
 }
 
-/// The image after a committed batch.
+/// Applies a committed batch, and returns the new image with its changes.
 ///
 /// # Panics
-/// If a record cannot be read or contradicts an earlier one: a node that continued would act on another state than the
-/// rest of the cluster.
+/// If a record cannot be decoded or contradicts an earlier one. A node that continued would act on different metadata
+/// than the rest of the cluster.
 pub fn apply(image: &Image, batch: &CommittedBatch) -> (Image, Delta) {
     if batch.records.is_empty() {
         return (image.advance(batch.last, batch.epoch), Delta::default());
@@ -330,7 +352,7 @@ pub fn apply(image: &Image, batch: &CommittedBatch) -> (Image, Delta) {
     image.apply(batch.base, batch.epoch, &records)
 }
 
-/// The event that reports a committed change, if there is one.
+/// The observation that reports a committed change to the simulator's checks, if they need one.
 #[doc(hidden)]
 pub fn observation(changed: &Changed) -> Option<Observation> {
     match &changed.change {

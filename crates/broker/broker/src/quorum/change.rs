@@ -1,4 +1,4 @@
-//! A change of the voters with their endpoints, and why one fails.
+//! A change to the voter set (KIP-853), and the errors with which it can fail.
 
 use collections::StableSort;
 use protocol::ErrorCode;
@@ -8,6 +8,7 @@ use tokio::sync::oneshot;
 
 use super::voters::{Entry, key_of};
 
+/// Adds a voter, removes one, or updates the endpoints and supported versions of one.
 #[derive(Clone, Debug)]
 pub enum Change {
     Add(Entry),
@@ -16,7 +17,8 @@ pub enum Change {
 }
 
 impl Change {
-    pub const fn for_machine(&self) -> VoterChange {
+    /// The change without endpoints, which the state machine does not need.
+    pub const fn to_raft_change(&self) -> VoterChange {
         match self {
             Self::Add(entry) => VoterChange::Add(key_of(entry)),
             Self::Remove(key) => VoterChange::Remove(*key),
@@ -24,6 +26,7 @@ impl Change {
         }
     }
 
+    /// Applies the change to a voter set. After an addition or an update, the set is sorted by node id.
     pub fn apply(self, record: &mut VotersRecord) {
         match self {
             Self::Remove(key) => record.voters.retain(|voter| key_of(voter) != key),
@@ -36,18 +39,18 @@ impl Change {
     }
 }
 
-/// Gets the outcome of a change. It is dropped if this node does not lead until then.
+/// Receives the outcome of a voter change. It is dropped if this node is not the leader, or loses leadership first.
 pub type ChangeReply = oneshot::Sender<Result<(), ChangeRefusal>>;
 
-/// A change on its way to the log.
-pub struct ChangeOrder {
+/// A requested voter change, and where to report its outcome.
+pub struct ChangeRequest {
     pub change: Change,
     /// Whether the reply waits for the commit, or only for the append.
     pub awaits_commit: bool,
     pub reply: ChangeReply,
 }
 
-/// The error of a response.
+/// The error code and message for an AddRaftVoter, RemoveRaftVoter or UpdateRaftVoter response.
 #[derive(Clone, Copy, Debug)]
 pub struct ChangeError {
     pub code: ErrorCode,

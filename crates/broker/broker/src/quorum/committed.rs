@@ -1,10 +1,10 @@
-//! Committed batches and snapshots, as the quorum passes them on.
+//! Committed batches and snapshots, in the form in which the controller and the metadata image receive them.
 
 use bytes::Bytes;
 use protocol::{LeaderEpoch, Offset, Timestamp};
 use raft::Snapshot;
 
-/// The number that a writer gives to a proposal. The response repeats it.
+/// The id that the controller gives to a proposed batch. The quorum repeats it when it reports the outcome.
 pub type ProposalId = u64;
 
 /// A committed batch of the metadata log. A controller appends each batch atomically.
@@ -23,10 +23,10 @@ pub struct CommittedBatch {
     pub records: Vec<(Offset, Bytes)>,
 }
 
-/// The state that the records below an offset describe, in as few records as possible: the content of a snapshot.
+/// The content of a snapshot: the fewest records that rebuild the metadata as of the snapshot's end offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct State {
-    /// The snapshot that contained the state.
+    /// The id, size and timestamp of the snapshot.
     pub snapshot: Snapshot,
     /// The values of the records, in the same form as in [`CommittedBatch::records`].
     pub records: Vec<Bytes>,

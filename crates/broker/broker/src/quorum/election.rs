@@ -6,6 +6,7 @@ use storage::QuorumState;
 
 use super::voters::Voters;
 
+/// The election state that the file's content describes.
 pub fn election_of(state: &QuorumState) -> Election {
     let known = |node: NodeId| (!node.is_none()).then_some(node);
     Election {
@@ -15,9 +16,10 @@ pub fn election_of(state: &QuorumState) -> Election {
     }
 }
 
-/// Version 0 of the file contains the voters but not the directory of a vote. The next version, for a log that names
-/// the voters, is the other way round.
-pub fn state_of(election: &Election, voters: &Voters) -> QuorumState {
+/// The file's content for an election state. With static voters, the file has version 0, which lists the voters but
+/// lacks the directory id of the candidate that got the vote. With dynamic voters it has version 1, which has that
+/// directory id and no voters.
+pub fn to_quorum_state(election: &Election, voters: &Voters) -> QuorumState {
     let in_log = voters.kraft_version() > 0;
     QuorumState {
         leader: election.leader.unwrap_or(NodeId::NONE),

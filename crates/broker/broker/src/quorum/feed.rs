@@ -1,14 +1,14 @@
-//! Passes committed batches on to the hosted machine and to the image, each batch once and in order.
+//! Delivers committed batches to this node's controller and to its metadata image, each batch once and in order.
 //!
 //! ```text
-//! 0              next            told                high watermark
-//! |─ image has it ─|              |                        |
-//! |─────── the host has applied it ─|                      |
+//! 0                   image_end      controller_end      high_watermark
+//! |─ the image has these ─|                 |                   |
+//! |─────── the controller has these ────────|                   |
 //! ```
 //!
-//! While the host leads, it has already applied its own records when it proposed them, and receives only `Committed`.
-//! Therefore `reported` may be ahead of `next`, but never behind it. The content of a snapshot is passed on as soon as
-//! it is known to be committed.
+//! The active controller applies its own records when it proposes them, so it is told only that they are committed. The
+//! image gets them after they have been read back from the log. So `controller_end` may be ahead of `image_end`, but
+//! never behind it. A snapshot is delivered as soon as all of it is known to be committed.
 
 use std::sync::Arc;
 
@@ -20,113 +20,123 @@ use super::host::{HostCallback, HostEvent, ImageCallback, ImageEvent};
 use super::writer::StateWriter;
 
 pub struct Feed {
-    host: Option<HostCallback>,
+    /// `None` if this node is not a controller.
+    controller: Option<HostCallback>,
     image: ImageCallback,
-    /// The content of a snapshot that has to be passed on first.
-    state: Option<State>,
+    /// A snapshot that has to be delivered before any further batch.
+    snapshot: Option<State>,
     /// The image has received everything below this offset.
-    next: Offset,
-    /// The host has received everything below this offset. Invariant: >= `next`.
-    reported: Offset,
+    image_end: Offset,
+    /// The controller has received everything below this offset. It is never less than `image_end`.
+    controller_end: Offset,
     high_watermark: Offset,
-    /// The epoch in which the host leads.
-    leads: Option<LeaderEpoch>,
+    /// The epoch in which this node's controller is active, if it is.
+    active_epoch: Option<LeaderEpoch>,
 }
 
 impl Feed {
-    /// `state` is the content of the newest snapshot.
-    pub fn new(host: Option<HostCallback>, image: ImageCallback, state: Option<State>) -> Self {
-        let next = Offset::ZERO;
-        let reported = Offset::ZERO;
-        let high_watermark = Offset::ZERO;
-        Self { host, image, state, next, reported, high_watermark, leads: None }
+    /// `snapshot` is the content of the newest snapshot on the disk.
+    pub fn new(controller: Option<HostCallback>, image: ImageCallback, snapshot: Option<State>) -> Self {
+        Self {
+            controller,
+            image,
+            snapshot,
+            image_end: Offset::ZERO,
+            controller_end: Offset::ZERO,
+            high_watermark: Offset::ZERO,
+            active_epoch: None,
+        }
     }
 
-    /// Replaces the log by a snapshot from the leader.
-    pub fn replace(&mut self, state: State) {
-        self.state = Some(state);
+    /// Queues a snapshot from the leader, which replaces the log up to its end offset.
+    pub fn set_snapshot(&mut self, state: State) {
+        self.snapshot = Some(state);
     }
 
     /// Asks the image to write a snapshot.
-    pub fn write(&mut self, writer: StateWriter) {
+    pub fn request_snapshot(&mut self, writer: StateWriter) {
         (self.image)(ImageEvent::Write(writer));
     }
 
-    /// Passes on the content of a snapshot if all of it is known to be committed. Returns whether it did.
-    pub fn load(&mut self) -> bool {
+    /// Delivers the queued snapshot if all of it is known to be committed. Returns whether it did.
+    pub fn deliver_snapshot(&mut self) -> bool {
         let high_watermark = self.high_watermark;
-        let Some(state) = self.state.take_if(|state| state.snapshot.id.end <= high_watermark) else { return false };
+        let Some(state) = self.snapshot.take_if(|state| state.snapshot.id.end <= high_watermark) else { return false };
         let end = state.snapshot.id.end;
-        assert!(end >= self.next, "a snapshot of offset {end} for an image that is at {}", self.next);
+        assert!(end >= self.image_end, "a snapshot of offset {end} for an image that is at {}", self.image_end);
+
         let state = Arc::new(state);
-        self.next = end;
-        if self.reported < end {
-            self.reported = end;
-            self.notify(HostEvent::Load(Arc::clone(&state)));
+        self.image_end = end;
+        if self.controller_end < end {
+            self.controller_end = end;
+            self.notify_controller(HostEvent::Load(Arc::clone(&state)));
         }
         (self.image)(ImageEvent::Load { state, high_watermark });
         true
     }
 
-    /// Sends an event to the host.
-    pub fn notify(&mut self, event: HostEvent) {
-        if let Some(host) = &mut self.host {
-            host(event);
+    /// Sends an event to the controller, if this node has one.
+    pub fn notify_controller(&mut self, event: HostEvent) {
+        if let Some(controller) = &mut self.controller {
+            controller(event);
         }
     }
 
-    /// Raises the high watermark: everything below `offset` is committed.
-    pub fn raise(&mut self, offset: Offset) {
+    /// Records that everything below `offset` is committed, and tells the controller if it is active.
+    pub fn advance_high_watermark(&mut self, offset: Offset) {
         self.high_watermark = offset;
-        if self.leads.is_some() {
-            self.reported = offset;
-            self.notify(HostEvent::Committed { offset });
+        if self.active_epoch.is_some() {
+            self.controller_end = offset;
+            self.notify_controller(HostEvent::Committed { offset });
         }
     }
 
-    pub fn elected(&mut self, epoch: LeaderEpoch, start: Offset) {
-        assert_eq!(start, self.reported, "the host has not replayed everything below its first record");
-        self.leads = Some(epoch);
-        self.notify(HostEvent::Elected { epoch, start });
+    pub fn on_elected(&mut self, epoch: LeaderEpoch, start: Offset) {
+        assert_eq!(start, self.controller_end, "the host has not replayed everything below its first record");
+        self.active_epoch = Some(epoch);
+        self.notify_controller(HostEvent::Elected { epoch, start });
     }
 
-    pub fn lost(&mut self, epoch: LeaderEpoch) {
-        assert_eq!(self.leads.take(), Some(epoch), "the host lost an epoch that it did not lead");
-        self.notify(HostEvent::Lost { epoch });
+    pub fn on_leadership_lost(&mut self, epoch: LeaderEpoch) {
+        assert_eq!(self.active_epoch.take(), Some(epoch), "the host lost an epoch that it did not lead");
+        self.notify_controller(HostEvent::Lost { epoch });
     }
 
     /// The range that has to be read from the log next, if there is one. The end is exclusive.
-    pub fn wants(&self) -> Option<(Offset, Offset)> {
-        inject!(metadata_applied_in_bulk if self.host.is_none() && self.reported == self.next, {
-            if self.high_watermark < self.next.plus(4) {
+    pub fn range_to_read(&self) -> Option<(Offset, Offset)> {
+        inject!(metadata_applied_in_bulk if self.controller.is_none() && self.controller_end == self.image_end, {
+            if self.high_watermark < self.image_end.plus(4) {
                 return None;
             }
         });
-        (self.state.is_none() && self.next < self.high_watermark).then_some((self.next, self.high_watermark))
+        (self.snapshot.is_none() && self.image_end < self.high_watermark)
+            .then_some((self.image_end, self.high_watermark))
     }
 
-    /// The first offset of the next batch to pass on.
-    pub fn next(&self) -> Offset {
-        self.next
+    /// The base offset of the next batch to deliver.
+    pub fn next_offset(&self) -> Offset {
+        self.image_end
     }
 
-    /// The host has replayed everything below this offset. Without a host, and while it leads, the image has.
-    pub fn replayed(&self) -> Offset {
-        if self.leads.is_some() { self.next } else { self.reported }
+    /// The offset below which the controller has replayed the log. While the controller is active, or if there is none,
+    /// this is the progress of the image.
+    pub fn replayed_offset(&self) -> Offset {
+        if self.active_epoch.is_some() { self.image_end } else { self.controller_end }
     }
 
-    /// Passes batches on.
-    pub fn hand_on(&mut self, batches: Vec<CommittedBatch>) {
+    /// Delivers committed batches to the image, and to a standby controller those that it does not have yet.
+    pub fn deliver_batches(&mut self, batches: Vec<CommittedBatch>) {
         let Some(last) = batches.last() else { return };
-        assert_eq!(batches[0].base, self.next, "a gap in what is committed");
-        self.next = last.last.plus(1);
+        assert_eq!(batches[0].base, self.image_end, "a gap in what is committed");
+        self.image_end = last.last.plus(1);
         let batches: Arc<[CommittedBatch]> = batches.into();
-        if self.leads.is_none() && self.reported < self.next {
-            // After the end of an epoch the host may already know the first of these batches.
-            let heard = batches.partition_point(|batch| batch.base < self.reported);
-            let news = if heard == 0 { Arc::clone(&batches) } else { batches[heard..].into() };
-            self.reported = self.next;
-            self.notify(HostEvent::Replay(news));
+
+        if self.active_epoch.is_none() && self.controller_end < self.image_end {
+            // A controller that was active until recently already has the batches that were committed in its epoch.
+            let known_count = batches.partition_point(|batch| batch.base < self.controller_end);
+            let new_batches = if known_count == 0 { Arc::clone(&batches) } else { batches[known_count..].into() };
+            self.controller_end = self.image_end;
+            self.notify_controller(HostEvent::Replay(new_batches));
         }
         (self.image)(ImageEvent::Replay { batches, high_watermark: self.high_watermark });
     }
@@ -150,11 +160,12 @@ mod tests {
         }
     }
 
+    /// A feed, and a list of the events that it has delivered to the controller and to the image.
     fn feed() -> (Feed, Arc<Mutex<Vec<String>>>) {
-        let reported = Arc::new(Mutex::new(Vec::new()));
-        let host = Arc::clone(&reported);
-        let image = Arc::clone(&reported);
-        let host: HostCallback = Box::new(move |event| {
+        let delivered = Arc::new(Mutex::new(Vec::new()));
+        let controller = Arc::clone(&delivered);
+        let image = Arc::clone(&delivered);
+        let controller: HostCallback = Box::new(move |event| {
             let line = match event {
                 HostEvent::Load(state) => format!("load {}", state.snapshot.id.end),
                 HostEvent::Replay(batches) => format!("replay {}..{}", batches[0].base, batches.last().unwrap().last),
@@ -163,7 +174,7 @@ mod tests {
                 HostEvent::Lost { .. } => "lost".to_owned(),
                 other => format!("{other:?}"),
             };
-            host.lock().unwrap().push(line);
+            controller.lock().unwrap().push(line);
         });
         let image: ImageCallback = Box::new(move |event| {
             let line = match event {
@@ -175,35 +186,35 @@ mod tests {
             };
             image.lock().unwrap().push(line);
         });
-        (Feed::new(Some(host), image, None), reported)
+        (Feed::new(Some(controller), image, None), delivered)
     }
 
     #[test]
-    fn a_host_receives_its_own_records_once() {
-        let (mut feed, reported) = feed();
-        feed.raise(Offset(3));
-        feed.hand_on(vec![batch(0, 0), batch(1, 2)]);
-        feed.elected(LeaderEpoch(1), Offset(3));
-        feed.raise(Offset(5));
-        feed.lost(LeaderEpoch(1));
-        feed.raise(Offset(8));
-        feed.hand_on(vec![batch(3, 4), batch(5, 7)]);
-        let reported = reported.lock().unwrap();
+    fn batches_committed_while_the_controller_was_active_are_not_replayed_to_it() {
+        let (mut feed, delivered) = feed();
+        feed.advance_high_watermark(Offset(3));
+        feed.deliver_batches(vec![batch(0, 0), batch(1, 2)]);
+        feed.on_elected(LeaderEpoch(1), Offset(3));
+        feed.advance_high_watermark(Offset(5));
+        feed.on_leadership_lost(LeaderEpoch(1));
+        feed.advance_high_watermark(Offset(8));
+        feed.deliver_batches(vec![batch(3, 4), batch(5, 7)]);
+        let delivered = delivered.lock().unwrap();
         let expected = ["replay 0..2", "image 0..2", "elected 3", "committed 5", "lost", "replay 5..7", "image 3..7"];
-        assert_eq!(*reported, expected);
+        assert_eq!(*delivered, expected);
     }
 
     #[test]
-    fn a_snapshot_is_passed_on_once_it_is_committed() {
-        let (mut feed, reported) = feed();
+    fn a_snapshot_is_delivered_only_after_the_high_watermark_reaches_its_end() {
+        let (mut feed, delivered) = feed();
         let id = SnapshotId { end: Offset(5), epoch: LeaderEpoch(1) };
-        feed.replace(State { snapshot: Snapshot { id, size: 1, timestamp: Timestamp(0) }, records: Vec::new() });
-        feed.raise(Offset(4));
-        assert!(!feed.load() && feed.wants().is_none(), "nothing below it is in the log");
-        feed.raise(Offset(8));
-        assert!(feed.load());
-        assert_eq!(feed.wants(), Some((Offset(5), Offset(8))));
-        feed.hand_on(vec![batch(5, 7)]);
-        assert_eq!(*reported.lock().unwrap(), ["load 5", "image 5", "replay 5..7", "image 5..7"]);
+        feed.set_snapshot(State { snapshot: Snapshot { id, size: 1, timestamp: Timestamp(0) }, records: Vec::new() });
+        feed.advance_high_watermark(Offset(4));
+        assert!(!feed.deliver_snapshot() && feed.range_to_read().is_none(), "nothing below it is in the log");
+        feed.advance_high_watermark(Offset(8));
+        assert!(feed.deliver_snapshot());
+        assert_eq!(feed.range_to_read(), Some((Offset(5), Offset(8))));
+        feed.deliver_batches(vec![batch(5, 7)]);
+        assert_eq!(*delivered.lock().unwrap(), ["load 5", "image 5", "replay 5..7", "image 5..7"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The interface to a node's quorum, for the rest of the process and for other nodes.
+//! The interface to the quorum task, for the rest of the process and for requests from other nodes.
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -16,15 +16,15 @@ use runtime::{Address, Post, lock};
 use tokio::sync::oneshot;
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
-use super::change::{Change, ChangeOrder};
+use super::change::{Change, ChangeRequest};
 use super::committed::ProposalId;
-use super::message::{ChangeProposal, Message, NameVotersError, Replied};
+use super::message::{ChangeProposal, KraftUpgradeError, Message, Replied};
 use super::origin::Origin;
 use super::voters::{Entry, Voters};
 use super::wire::Identity;
-use super::wire::describe::describe_refused;
+use super::wire::describe::refuse_other_partitions;
 
-/// The present state of the quorum, as this node knows it.
+/// The current state of the quorum, as this node knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Status {
     pub epoch: LeaderEpoch,
@@ -32,16 +32,16 @@ pub struct Status {
     pub leader: Option<NodeId>,
     /// The high watermark; `None` if it is not known yet.
     pub high_watermark: Option<Offset>,
-    /// The end of this node's copy of the log.
+    /// The log end offset of this node's metadata log.
     pub log_end: Offset,
 }
 
-/// How the task of a quorum ended.
+/// How the quorum task ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Ended {
     /// The process asked it to stop.
     Stopped,
-    /// It found a contradiction, or its disk failed: the process must end.
+    /// A Raft invariant was violated, or the disk failed. The process must exit.
     Failed { why: String },
 }
 
@@ -61,19 +61,19 @@ impl fmt::Debug for Handle {
 }
 
 impl Handle {
-    /// The present epoch, leader and offsets.
+    /// The current epoch, leader and offsets.
     pub fn status(&self) -> Status {
         *lock(&self.status)
     }
 
-    /// The level of the feature `kraft.version`. From 1 on, the metadata log names the voters.
+    /// The level of the feature `kraft.version`: 0 for static voters, 1 if the metadata log contains the voter set.
     pub fn kraft_version(&self) -> i16 {
         self.identity.voters.kraft_version()
     }
 
     /// The voters and their addresses.
     pub fn voters(&self) -> Vec<Voter> {
-        self.identity.voters.places()
+        self.identity.voters.with_addresses()
     }
 
     /// The address of a controller, if this node knows it.
@@ -81,39 +81,41 @@ impl Handle {
         self.identity.voters.address(node)
     }
 
-    /// Raises `kraft.version` to 1, so that the metadata log names the voters from now on. This node, which must be the
-    /// leader, begins a new epoch with their names.
-    pub(crate) async fn raise_kraft_version(&self) -> Result<(), NameVotersError> {
+    /// Raises `kraft.version` to 1. This node must be the leader. It starts a new epoch, whose first batch contains the
+    /// voter set.
+    pub(crate) async fn raise_kraft_version(&self) -> Result<(), KraftUpgradeError> {
         let (reply, response) = oneshot::channel();
-        self.post.post(Message::NameVoters { reply });
-        response.await.unwrap_or(Err(NameVotersError::Ended))
+        self.post.post(Message::RaiseKraftVersion { reply });
+        response.await.unwrap_or(Err(KraftUpgradeError::Ended))
     }
 
-    /// Asks the quorum to append `records` (framed values) as one atomic batch in `epoch`. [`HostEvent::Appended`] or
-    /// [`HostEvent::Refused`] follows with the same `ticket`, in the order of the proposals.
+    /// Asks the quorum to append `records` (serialized metadata records) as one atomic batch in `epoch`. The controller
+    /// then gets [`HostEvent::Appended`] or [`HostEvent::Refused`] with the same `ticket`, in the order of its
+    /// proposals.
     pub fn propose(&self, epoch: LeaderEpoch, ticket: ProposalId, records: Vec<Bytes>) {
         self.post.post(Message::Propose { epoch, ticket, records });
     }
 
-    /// Like [`Self::propose`], for one record that changes nothing. A change of the voters may take its place.
+    /// Like [`Self::propose`], for a single no-op record. If the voter change is accepted, the new voter set is written
+    /// in place of that record.
     pub(crate) fn propose_change(
         &self,
         epoch: LeaderEpoch,
         ticket: ProposalId,
         records: Vec<Bytes>,
-        order: ChangeOrder,
+        request: ChangeRequest,
     ) {
-        self.post.post(Message::ChangeVoters(Box::new(ChangeProposal { epoch, ticket, records, order })));
+        self.post.post(Message::ChangeVoters(Box::new(ChangeProposal { epoch, ticket, records, request })));
     }
 
-    /// Whether the voters could change now.
+    /// Checks whether a voter change would be accepted now, without making it.
     pub(crate) async fn check_change(&self, change: &Change) -> Result<(), ChangeRefusal> {
         let (reply, response) = oneshot::channel();
-        self.post.post(Message::CheckChange { change: change.for_machine(), reply });
+        self.post.post(Message::CheckChange { change: change.to_raft_change(), reply });
         response.await.unwrap_or(Err(ChangeRefusal::NotLeader))
     }
 
-    /// Whether the log has exactly this entry of a voter.
+    /// Whether the voter set in the log already has this voter, with the same endpoints and supported versions.
     pub(crate) fn has_entry(&self, voter: &Entry) -> bool {
         matches!(self.identity.voters.voters(), Voters::InLog(record) if record.voters.contains(voter))
     }
@@ -127,11 +129,12 @@ impl Handle {
         self.post.post(Message::Resign { epoch });
     }
 
-    /// Stops in good order. A leader first looks for a successor; then the log is flushed and closed.
+    /// Shuts the quorum task down gracefully. A leader first resigns and waits for a successor. Then the log is flushed
+    /// and closed.
     pub async fn shutdown(&self) {
         let (done, stopped) = oneshot::channel();
         self.post.post(Message::Shutdown { done });
-        let _ = stopped.await; // an error means that it had already ended
+        let _ = stopped.await; // an error means that the task had already ended
     }
 
     /// Responds to Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch (of the metadata topic), FetchSnapshot, DescribeQuorum
@@ -141,7 +144,7 @@ impl Handle {
         match context.api_key {
             ApiKey::Vote => {
                 let Ok(request) = frame.decode::<VoteRequest>(version) else { return ServiceResponse::CLOSE };
-                let checked = lock(&self.origin).check(&request.unknown_tagged_fields, false);
+                let checked = lock(&self.origin).check_same_log(&request.unknown_tagged_fields, false);
                 match checked.and_then(|()| self.identity.read_vote_request(&request)) {
                     Ok(request) => self.submit(context, Request::Vote(request)),
                     Err(error) => context.respond(&VoteResponse { error_code: error.code(), ..Default::default() }),
@@ -151,7 +154,7 @@ impl Handle {
                 let Ok(request) = frame.decode::<BeginQuorumEpochRequest>(version) else {
                     return ServiceResponse::CLOSE;
                 };
-                let checked = lock(&self.origin).check(&request.unknown_tagged_fields, false);
+                let checked = lock(&self.origin).check_same_log(&request.unknown_tagged_fields, false);
                 match checked.and_then(|()| self.identity.read_begin_request(&request)) {
                     Ok(request) => self.submit(context, Request::Begin(request)),
                     Err(error) => {
@@ -161,7 +164,7 @@ impl Handle {
             }
             ApiKey::EndQuorumEpoch => {
                 let Ok(request) = frame.decode::<EndQuorumEpochRequest>(version) else { return ServiceResponse::CLOSE };
-                let checked = lock(&self.origin).check(&request.unknown_tagged_fields, false);
+                let checked = lock(&self.origin).check_same_log(&request.unknown_tagged_fields, false);
                 match checked.and_then(|()| self.identity.read_end_request(&request)) {
                     Ok(request) => self.submit(context, Request::End(request)),
                     Err(error) => {
@@ -171,7 +174,7 @@ impl Handle {
             }
             ApiKey::Fetch => {
                 let Ok(request) = frame.decode::<FetchRequest>(version) else { return ServiceResponse::CLOSE };
-                let checked = lock(&self.origin).check(&request.unknown_tagged_fields, true);
+                let checked = lock(&self.origin).check_same_log(&request.unknown_tagged_fields, true);
                 match checked.and_then(|()| self.identity.read_fetch_request(&request)) {
                     Ok(request) => self.submit(context, Request::Fetch(request)),
                     Err(error) => context.respond(&Identity::fetch_error(error)),
@@ -201,9 +204,11 @@ impl Handle {
         }
     }
 
+    /// Passes a request to the quorum task, and encodes its response in the version of the request.
     fn submit(&self, context: RequestContext, request: Request) -> ServiceResponse {
         let (reply, result) = oneshot::channel();
         self.post.post(Message::Request { request, reply });
+
         let identity = Arc::clone(&self.identity);
         ServiceResponse::later(async move {
             let Ok(Replied { response, records }) = result.await else { return Reply::Close };
@@ -220,8 +225,8 @@ impl Handle {
         })
     }
 
-    /// The response to a DescribeQuorum of `version`; NOT_LEADER_OR_FOLLOWER unless this node leads. `None` if the
-    /// quorum has ended.
+    /// Responds to a DescribeQuorum request, with NOT_LEADER_OR_FOLLOWER unless this node leads. The future returns
+    /// `None` if the quorum task has ended.
     pub fn describe(
         &self,
         request: &DescribeQuorumRequest,
@@ -229,7 +234,7 @@ impl Handle {
     ) -> impl Future<Output = Option<DescribeQuorumResponse>> + Send + 'static {
         let (reply, response) = oneshot::channel();
         self.post.post(Message::Describe { reply });
-        let refused = describe_refused(request);
+        let refused = refuse_other_partitions(request);
         let identity = Arc::clone(&self.identity);
         async move {
             let description = response.await.ok()?;
@@ -237,16 +242,18 @@ impl Handle {
         }
     }
 
-    /// A quorum without a controller cannot write, so it only says who leads.
+    /// Responds to UpdateRaftVoter on a node that runs the quorum without a controller. A voter change needs an offset
+    /// from the controller, so this response only names the leader.
     fn update_voter(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
         if frame.decode::<UpdateRaftVoterRequest>(context.api_version).is_err() {
             return ServiceResponse::CLOSE;
         }
-        let leads = self.status().leader == Some(self.identity.node);
-        let error = if leads { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower };
+        let is_leader = self.status().leader == Some(self.identity.node);
+        let error = if is_leader { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower };
         context.respond(&self.update_voter_response(error))
     }
 
+    /// An UpdateRaftVoter response with the current leader and its address.
     pub(crate) fn update_voter_response(&self, error: ErrorCode) -> UpdateRaftVoterResponse {
         let status = self.status();
         let mut response = UpdateRaftVoterResponse { error_code: error.code(), ..Default::default() };

@@ -1,11 +1,15 @@
-//! The contract between the metadata log and its users.
+//! The events that the quorum task sends to the two users of the metadata log.
 //!
-//! The *hosted machine* ([`HostEvent`]; the controller of a voter) writes the log while it leads. The *image*
-//! ([`ImageEvent`]; on every node) reads committed batches and writes snapshots. Both are callbacks that run in the
-//! quorum's task. They must not wait, and usually post to an inbox of their own, so they process events in the order of
-//! the log.
+//! - The controller, which is called the *host* in the names here, receives [`HostEvent`]s. It writes to the log while
+//!   this node leads the quorum.
+//! - The metadata image, which every node has, receives [`ImageEvent`]s. It reads committed batches and writes
+//!   snapshots.
 //!
-//! Deliberately absent: any way to write records without naming the epoch in which the writer believes to lead.
+//! Both are callbacks that run in the quorum task, so they must not block. They usually post the event to their own
+//! inbox, which keeps the events in log order.
+//!
+//! Every proposal must name the epoch in which the controller believes that it leads. There is deliberately no way to
+//! write records without one.
 
 use std::sync::Arc;
 
@@ -18,41 +22,44 @@ use super::writer::StateWriter;
 #[doc(hidden)]
 pub use super::committed::{CommittedBatch, ProposalId as Ticket, State};
 
-/// An event for the hosted machine, in the order of the log.
+/// An event for the controller. Events arrive in log order.
 ///
-/// `Replay` and `Committed` never overlap. Records that the machine wrote as leader of an epoch come back only as
-/// `Committed`, because the machine applied them when it proposed them. All other records come as `Replay`. After
-/// `Lost` the machine returns to the last offset that it received by either event; later records of its own that were
-/// committed come as `Replay`.
+/// `Replay` and `Committed` never cover the same record. The active controller applies its records when it proposes
+/// them, so it gets only `Committed` for those. All other records arrive as `Replay`. For example:
+///
+/// 1. The controller proposes the offsets 10 to 14, and gets `Committed { offset: 12 }`.
+/// 2. It gets `Lost`, and rolls its state back to before offset 12.
+/// 3. The next leader commits the offsets 12 to 14 after all, and the controller gets them as `Replay`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum HostEvent {
-    /// The content of a snapshot, which replaces everything before. It comes at the start and after a long absence.
+    /// A snapshot that replaces the controller's state. It arrives at startup, or after this node has fallen behind the
+    /// leader's log start offset.
     Load(Arc<State>),
     /// Committed batches to apply, in order and without gaps.
     Replay(Arc<[CommittedBatch]>),
-    /// This node leads `epoch`, and everything below `start` was replayed (KAFKA-15345). The first record that the
-    /// machine proposes gets the offset `start`. The machine is the only writer until `Lost`.
+    /// This node leads `epoch`, and the controller has replayed everything below `start` (KAFKA-15345). The controller
+    /// is the only writer until `Lost`.
     Elected {
         /// The epoch to name in proposals.
         epoch: LeaderEpoch,
         /// The offset of the first record of the first proposal.
         start: Offset,
     },
-    /// A proposal has its offsets. It will be appended at once or after the linger time, and is not on a disk yet.
+    /// A proposal has been given its offsets. It is not durable yet, and is appended at once or after the linger time.
     Appended {
-        /// The number of the proposal.
+        /// The id of the proposal.
         ticket: ProposalId,
         /// The offset of its last record.
         last: Offset,
     },
     /// A proposal was not appended, because this node does not lead that epoch. `Lost` has come or will come.
     Refused {
-        /// The number of the proposal.
+        /// The id of the proposal.
         ticket: ProposalId,
     },
     /// Everything below `offset` is committed. Comes only between `Elected` and `Lost`.
     Committed { offset: Offset },
-    /// This node no longer leads `epoch`. The machine must return to the last committed offset.
+    /// This node has stopped leading `epoch`. The controller must roll its state back to the last committed offset.
     Lost {
         /// The epoch of the matching `Elected`.
         epoch: LeaderEpoch,
@@ -61,19 +68,20 @@ pub enum HostEvent {
     Leader { epoch: LeaderEpoch, leader: Option<NodeId> },
 }
 
-/// An event for the image, in order and without gaps. At every start of the process the events begin at offset 0 or
-/// with a snapshot. `high_watermark` is the present one: an image that has reached it has caught up.
+/// An event for the metadata image. Events arrive in log order and without gaps. After every restart they begin at
+/// offset 0 or with a snapshot. `high_watermark` is the current high watermark: an image that has reached it has caught
+/// up.
 #[derive(Debug)]
 pub enum ImageEvent {
-    /// The content of a snapshot, which replaces everything before.
+    /// A snapshot that replaces the image.
     Load { state: Arc<State>, high_watermark: Offset },
     /// Committed batches.
     Replay { batches: Arc<[CommittedBatch]>, high_watermark: Offset },
-    /// Asks for a snapshot of the present image, or of the next possible one.
+    /// Asks for a snapshot of the current image, or of the next image that is not inside a metadata transaction.
     Write(StateWriter),
 }
 
-/// Receives the events for the hosted machine.
+/// Receives the events for the controller.
 pub type HostCallback = Box<dyn FnMut(HostEvent) + Send>;
 
 /// Receives the events for the image.

@@ -1,4 +1,4 @@
-//! The messages of the quorum's task.
+//! The messages that the quorum task receives.
 
 use bytes::Bytes;
 use protocol::{Chunks, LeaderEpoch, NodeId};
@@ -7,11 +7,11 @@ use runtime::DiskResult;
 use storage::DiskError;
 use tokio::sync::oneshot;
 
-use super::change::{ChangeOrder, ChangeReply};
+use super::change::{ChangeReply, ChangeRequest};
 use super::committed::ProposalId;
-use super::snapshots::Stored;
+use super::snapshots::ChunkOutcome;
 
-/// A response with its records, or with its piece of a snapshot.
+/// A response, with the records of a Fetch or the snapshot chunk of a FetchSnapshot.
 pub struct Replied {
     pub response: Response,
     pub records: Chunks,
@@ -21,45 +21,46 @@ pub fn respond(reply: oneshot::Sender<Replied>, response: Response, records: Chu
     let _ = reply.send(Replied { response, records }); // the client may have disconnected
 }
 
-/// A proposal of one record that changes nothing. The voters take its place, unless their change is refused.
+/// A voter change together with a no-op record from the controller, which reserves an offset for it. The new voter set
+/// is written at that offset. If the change is refused, the no-op record is written there instead.
 pub struct ChangeProposal {
     pub epoch: LeaderEpoch,
     pub ticket: ProposalId,
     pub records: Vec<Bytes>,
-    pub order: ChangeOrder,
+    pub request: ChangeRequest,
 }
 
-/// What the quorum's task receives.
+/// A message to the quorum task.
 pub enum Message {
-    /// The hosted machine proposes records.
+    /// The controller proposes a batch of records.
     Propose { epoch: LeaderEpoch, ticket: ProposalId, records: Vec<Bytes> },
-    /// Asks whether the voters could change now.
+    /// Asks whether this voter change would be accepted now, without making it.
     CheckChange { change: VoterChange, reply: ChangeReply },
-    /// The hosted machine gives an offset to a change of the voters.
+    /// The controller has reserved an offset for a voter change.
     ChangeVoters(Box<ChangeProposal>),
-    /// The hosted machine resigns.
+    /// The controller gives up the leadership of `epoch`.
     Resign { epoch: LeaderEpoch },
-    /// The process wants to stop.
+    /// The node is shutting down.
     Shutdown { done: oneshot::Sender<()> },
     /// A request from another node.
     Request { request: Request, reply: oneshot::Sender<Replied> },
-    /// Asks for a description of the quorum.
+    /// Asks for the content of a DescribeQuorum response. The reply is `None` if this node does not lead.
     Describe { reply: oneshot::Sender<Option<raft::Description>> },
-    /// Asks for `kraft.version` 1, at which the log names the voters.
-    NameVoters { reply: oneshot::Sender<Result<(), NameVotersError>> },
-    /// The outcome of a request to another node.
-    Outcome { correlation: Correlation, result: Result<Response, Failure> },
-    /// The image has written a snapshot. `None` if it had nothing to write, or if the disk was full.
+    /// Asks for an upgrade to `kraft.version` 1, at which the log contains the voter set.
+    RaiseKraftVersion { reply: oneshot::Sender<Result<(), KraftUpgradeError>> },
+    /// The response to a request that this node has sent, or why there is none.
+    PeerResponse { correlation: Correlation, result: Result<Response, Failure> },
+    /// The metadata image has written a snapshot. `None` if it had nothing to write, or if the disk was full.
     SnapshotWritten(Result<Option<Snapshot>, DiskError>),
-    /// The outcome of storing a piece of the leader's snapshot.
-    PieceStored(Result<Stored, DiskError>),
-    /// An operation of the log has completed.
+    /// The outcome of storing a chunk of the leader's snapshot.
+    SnapshotChunkStored(Result<ChunkOutcome, DiskError>),
+    /// A disk operation of the log has completed.
     Disk(storage::Token, DiskResult),
 }
 
-/// Why the metadata log cannot begin to name the voters.
+/// Why `kraft.version` cannot be raised to 1.
 #[derive(Debug, thiserror::Error)]
-pub enum NameVotersError {
+pub enum KraftUpgradeError {
     #[error("this node does not lead the quorum")]
     NotLeader,
     #[error("controller {node} has not reported its directory yet")]

@@ -1,22 +1,22 @@
-//! The metadata quorum of one node: drives `raft::Quorum` on the log `__cluster_metadata-0`.
+//! A node's part in the KRaft quorum: drives the state machine `raft::Quorum` on the log `__cluster_metadata-0`.
 //!
-//! Every node runs one. Voters elect a leader and replicate the log; other nodes (brokers) follow as observers.
-//! [`open`] reads the disk, and [`Opened::run`] starts the task. The rest of the process uses a [`Handle`]. The
-//! controller and the image receive events through the callbacks of [`host`].
+//! Every node runs this. The voters elect a leader and replicate the log, and the other nodes (brokers) follow as
+//! observers. [`open`] reads the disk, and [`Opened::run`] starts the quorum task. The rest of the process calls the
+//! task through a [`Handle`]. The controller and the metadata image receive events through the callbacks in [`host`].
 //!
-//! | file | has |
+//! | file | contents |
 //! |---|---|
-//! | [`host`] | the contract with the controller and the image |
-//! | `handle`, `message` | the interface to the task, and its messages |
-//! | `open`, `survey`, `election` | what the disk contains at the start |
-//! | `driver/` | the task: events into the machine, effects out, in order |
-//! | `feed` | passes committed batches on |
-//! | `origin` | guards against controllers with empty disks |
+//! | [`host`] | the events that the controller and the metadata image receive |
+//! | `handle`, `message` | the interface to the quorum task, and its messages |
+//! | `open`, `survey`, `election` | reading and validating the log and `quorum-state` at startup |
+//! | `driver/` | the quorum task, which feeds events to the state machine and executes its effects in order |
+//! | `feed` | delivery of committed batches to the controller and the metadata image |
+//! | `origin` | protection against controllers that start with an empty disk |
 //! | `peers` | connections to the voters |
-//! | `records`, `committed` | batches of the metadata log |
+//! | `records`, `committed` | encoding and decoding the batches of the metadata log |
 //! | `snapshots`, `writer` | snapshots in Kafka's format |
-//! | `voters`, `change` | the voters and their addresses; a change of them |
-//! | `wire/` | the quorum's messages in Kafka's format |
+//! | `voters`, `change` | the voter set with its addresses, and changes to it |
+//! | `wire/` | conversion between the state machine's messages and Kafka's requests and responses |
 
 mod change;
 mod committed;
@@ -38,7 +38,7 @@ mod voters;
 mod wire;
 mod writer;
 
-pub(crate) use change::{Change, ChangeError, ChangeOrder};
+pub(crate) use change::{Change, ChangeError, ChangeRequest};
 pub use committed::{CommittedBatch, ProposalId, State};
 pub(crate) use driver::RoomIsComing;
 pub use handle::{Ended, Handle, Status};

@@ -1,5 +1,5 @@
-//! The connections to other controllers: one for each, made with the first request. Responses go to the inbox of the
-//! quorum.
+//! The connections to the other controllers. Each is opened by the first request to that node. Responses go to the
+//! inbox of the quorum task.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,12 +16,16 @@ use super::message::Message;
 use super::origin::Origin;
 use super::wire::{Identity, learn_endpoints};
 
-const REQUEST: Timer =
+const REQUEST_TIMER: Timer =
     Timer::of(TimerKind::Timeout, "controller.quorum.request.timeout.ms", "a voter that does not respond");
-const RECONNECT: Timer =
+const RECONNECT_TIMER: Timer =
     Timer::of(TimerKind::Repeat, "controller.quorum.retry.backoff.ms", "the next attempt to connect to a voter");
-const TIMERS: ChannelTimers =
-    ChannelTimers { connect: REQUEST, request: REQUEST, backoff: RECONNECT, backoff_max: RECONNECT };
+const TIMERS: ChannelTimers = ChannelTimers {
+    connect: REQUEST_TIMER,
+    request: REQUEST_TIMER,
+    backoff: RECONNECT_TIMER,
+    backoff_max: RECONNECT_TIMER,
+};
 
 pub struct Peers {
     env: Env,
@@ -29,7 +33,7 @@ pub struct Peers {
     origin: Arc<Mutex<Origin>>,
     post: Post<Message>,
     options: ChannelOptions,
-    /// The connections, each with its address.
+    /// The connection to each node, with the address for which it was opened.
     channels: SortedMap<NodeId, (Address, Channel)>,
 }
 
@@ -52,14 +56,16 @@ impl Peers {
         Self { env: env.clone(), identity, origin, post, options, channels: SortedMap::new() }
     }
 
-    /// The connection to a node, if its address is known.
+    /// The connection to a node, or `None` if its address is unknown. If the address has changed, a new connection
+    /// replaces the old one.
     fn channel(&mut self, node: NodeId) -> Option<Channel> {
         let address = self.identity.voters.address(node)?;
-        if let Some((known, channel)) = self.channels.get(&node)
-            && *known == address
+        if let Some((known_address, channel)) = self.channels.get(&node)
+            && *known_address == address
         {
             return Some(channel.clone());
         }
+
         let channel = Channel::timed(Peer::Controller, &self.env, address.clone(), self.options.clone(), &TIMERS);
         if let Some((_, former)) = self.channels.insert(node, (address, channel.clone())) {
             former.disconnect();
@@ -67,16 +73,17 @@ impl Peers {
         Some(channel)
     }
 
-    /// Sends a request. Exactly one [`Message::Outcome`] follows.
+    /// Sends a request. Exactly one [`Message::PeerResponse`] follows.
     pub fn send(&mut self, node: NodeId, correlation: Correlation, request: Request) {
         let post = self.post.clone();
         let Some(channel) = self.channel(node) else {
-            return post.post(Message::Outcome { correlation, result: Err(Failure::Disconnected) });
+            return post.post(Message::PeerResponse { correlation, result: Err(Failure::Disconnected) });
         };
+
         match request {
             Request::Vote(request) => {
                 let mut request = self.identity.vote_request(&request);
-                request.unknown_tagged_fields = lock(&self.origin).fields();
+                request.unknown_tagged_fields = lock(&self.origin).tagged_fields();
                 channel.submit(request, move |outcome| {
                     on_response(&post, correlation, outcome, |response| Identity::read_vote_response(&response));
                 });
@@ -84,24 +91,25 @@ impl Peers {
             Request::Begin(request) => {
                 let plain = self.identity.begin_request(&request);
                 let mut tagged = plain.clone();
-                tagged.unknown_tagged_fields = lock(&self.origin).fields();
-                submit_either(&channel, tagged, plain, move |outcome| {
+                tagged.unknown_tagged_fields = lock(&self.origin).tagged_fields();
+                submit_with_fallback(&channel, tagged, plain, move |outcome| {
                     on_response(&post, correlation, outcome, |response| Identity::read_begin_response(&response));
                 });
             }
             Request::End(request) => {
                 let plain = self.identity.end_request(&request);
                 let mut tagged = plain.clone();
-                tagged.unknown_tagged_fields = lock(&self.origin).fields();
-                submit_either(&channel, tagged, plain, move |outcome| {
+                tagged.unknown_tagged_fields = lock(&self.origin).tagged_fields();
+                submit_with_fallback(&channel, tagged, plain, move |outcome| {
                     on_response(&post, correlation, outcome, |response| Identity::read_end_response(&response));
                 });
             }
             Request::Fetch(fetch) => {
                 let mut request = self.identity.fetch_request(&fetch);
-                // A node never truncates below a high watermark that it knows.
+                // The CRC of the first batch keeps a leader with a different log from truncating this node's log. A
+                // node that knows a high watermark does not need that, because it never truncates below it.
                 if fetch.high_watermark.is_none() {
-                    request.unknown_tagged_fields = lock(&self.origin).fields();
+                    request.unknown_tagged_fields = lock(&self.origin).tagged_fields();
                 }
                 let voters = self.identity.voters.clone();
                 channel.submit(request, move |outcome| {
@@ -121,8 +129,8 @@ impl Peers {
     }
 }
 
-/// Sends `tagged`, or `plain` to a node whose version of the request has no tagged fields.
-fn submit_either<R: protocol::Request>(
+/// Sends `tagged`, and falls back to `plain` if the other node's version of the request has no tagged fields.
+fn submit_with_fallback<R: protocol::Request>(
     channel: &Channel,
     tagged: R,
     plain: R,
@@ -135,6 +143,7 @@ fn submit_either<R: protocol::Request>(
     });
 }
 
+/// Converts the outcome of a request for the state machine, and posts it to the quorum task.
 fn on_response<R>(
     post: &Post<Message>,
     correlation: Correlation,
@@ -147,5 +156,5 @@ fn on_response<R>(
         Err(error) if error.is_timeout() => Err(Failure::TimedOut),
         Err(_) => Err(Failure::Disconnected),
     };
-    post.post(Message::Outcome { correlation, result });
+    post.post(Message::PeerResponse { correlation, result });
 }

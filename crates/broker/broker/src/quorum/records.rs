@@ -1,4 +1,4 @@
-//! Batches of the metadata log: encodes those of a leader, checks those that arrive, and decodes committed ones.
+//! Encodes the batches that this node writes as leader, validates fetched batches, and decodes committed ones.
 
 use bytes::Bytes;
 use protocol::batch::{Batch, BatchBuilder, BatchError, Batches, Codec, ControlRecord};
@@ -10,8 +10,9 @@ use raft::{BatchHeader, Content, Records};
 use super::committed::CommittedBatch;
 use super::voters::Voters;
 
-/// A leader's batch in Kafka's format. If the log names the voters, `named` are written after the LeaderChange record.
-pub fn encode(batch: &raft::Batch, named: &Voters) -> Batch {
+/// Encodes a leader's batch in Kafka's format. If the voters are dynamic, `voter_set` is written after a LeaderChange
+/// record.
+pub fn encode(batch: &raft::Batch, voter_set: &Voters) -> Batch {
     let at = batch.base;
     let epoch = batch.epoch;
     let timestamp = batch.timestamp;
@@ -29,8 +30,9 @@ pub fn encode(batch: &raft::Batch, named: &Voters) -> Batch {
                 granting_voters: voters_of(granting),
                 ..Default::default()
             };
+
             let mut records = vec![ControlRecord::LeaderChange(message)];
-            records.extend(named.records());
+            records.extend(voter_set.control_records());
             assert_eq!(at.plus(records.len() as i64 - 1), batch.last, "the quorum counts its control records");
             ControlRecord::batch(at, epoch, timestamp, &records).expect("version 0 says all of it")
         }
@@ -44,11 +46,11 @@ pub fn encode(batch: &raft::Batch, named: &Voters) -> Batch {
     }
 }
 
-/// The batches that a leader sent, up to the first one that is incomplete or has a wrong checksum. That one is fetched
-/// again.
-pub fn arrived(bytes: Chunks) -> Records {
+/// Validates the batches of a Fetch response. Returns those before the first one that is incomplete or has a wrong CRC.
+/// That batch is fetched again.
+pub fn validate_fetched(bytes: Chunks) -> Records {
     let mut batches = Vec::new();
-    let mut whole = 0;
+    let mut valid_bytes = 0;
     for batch in Batches::new(bytes.clone()) {
         let batch = match batch.and_then(|batch| batch.verify_crc().map(|()| batch)) {
             Ok(batch) => batch,
@@ -57,9 +59,10 @@ pub fn arrived(bytes: Chunks) -> Records {
                 break;
             }
         };
+
         let header = &batch.header;
         let size = header.total_size();
-        whole += size;
+        valid_bytes += size;
         batches.push(BatchHeader {
             base: header.base_offset,
             last: header.last_offset(),
@@ -67,11 +70,12 @@ pub fn arrived(bytes: Chunks) -> Records {
             bytes: u32::try_from(size).expect("a batch's length is an i32"),
         });
     }
-    if batches.is_empty() { Records::None } else { Records::Batches { batches, bytes: bytes.slice(0, whole) } }
+
+    if batches.is_empty() { Records::None } else { Records::Batches { batches, bytes: bytes.slice(0, valid_bytes) } }
 }
 
-/// The batches in `bytes` that begin at or after `from`. Each is checked against its CRC, because the disk may have
-/// damaged it after the log was opened.
+/// Decodes the batches in `bytes` that start at or after the offset `from`. Their CRCs are verified, because the disk
+/// may have corrupted them since the log was opened.
 pub fn decode(bytes: Chunks, from: Offset) -> Result<Vec<CommittedBatch>, BatchError> {
     let mut out = Vec::new();
     for batch in Batches::new(bytes) {
@@ -81,6 +85,7 @@ pub fn decode(bytes: Chunks, from: Offset) -> Result<Vec<CommittedBatch>, BatchE
         if header.base_offset < from {
             continue;
         }
+
         let mut records: Vec<(Offset, Bytes)> = Vec::new();
         if !header.is_control() {
             for record in batch.records()? {
@@ -99,7 +104,10 @@ pub fn decode(bytes: Chunks, from: Offset) -> Result<Vec<CommittedBatch>, BatchE
     Ok(out)
 }
 
-/// Decodes a record of the metadata log.
+/// Decodes the value of a record in the metadata log.
+///
+/// # Panics
+/// If the value is not a metadata record that this version knows.
 pub fn decode_record(offset: Offset, value: &bytes::Bytes) -> MetadataRecord {
     match MetadataRecord::decode_framed(value.clone()) {
         Ok((record, _)) => record,
@@ -126,19 +134,20 @@ mod tests {
         }
     }
 
+    /// A LeaderChange batch at offset 10, and a batch with two records at offset 11.
     fn log() -> Chunks {
         let change =
             Content::LeaderChange { leader: NodeId(1), voters: vec![NodeId(1), NodeId(2)], granting: vec![NodeId(1)] };
         let values = Content::Records(vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")]);
-        let files = Voters::InFiles(Vec::new());
-        let mut bytes = encode(&batch(10, change), &files).bytes;
-        bytes.append(encode(&batch(11, values), &files).bytes);
+        let static_voters = Voters::InFiles(Vec::new());
+        let mut bytes = encode(&batch(10, change), &static_voters).bytes;
+        bytes.append(encode(&batch(11, values), &static_voters).bytes);
         bytes
     }
 
     #[test]
-    fn a_leaders_batches_arrive_and_can_be_decoded() {
-        let Records::Batches { batches, bytes } = arrived(log()) else { panic!("batches arrive") };
+    fn encoded_batches_pass_validation_and_decode_to_the_same_records() {
+        let Records::Batches { batches, bytes } = validate_fetched(log()) else { panic!("batches arrive") };
         let offsets: Vec<_> = batches.iter().map(|batch| (batch.base.0, batch.last.0, batch.epoch.0)).collect();
         assert_eq!(offsets, [(10, 10, 3), (11, 12, 3)]);
         let read = decode(bytes, Offset(11)).expect("whole batches");
@@ -150,10 +159,10 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_batch_is_never_passed_on() {
+    fn decoding_fails_if_any_bit_under_the_crc_is_flipped() {
         let whole = log().to_vec();
         // The CRC of the second batch covers everything from its attributes on.
-        let second = whole.len() - decode_size(&whole);
+        let second = whole.len() - last_batch_size(&whole);
         for index in second + 21..whole.len() {
             for bit in 0..8 {
                 let mut bytes = whole.clone();
@@ -164,17 +173,19 @@ mod tests {
     }
 
     /// The size of the last batch.
-    fn decode_size(bytes: &[u8]) -> usize {
+    fn last_batch_size(bytes: &[u8]) -> usize {
         let last = Batches::new(Chunks::from(bytes.to_vec())).last().expect("two batches").expect("whole ones");
         last.header.total_size()
     }
 
     #[test]
-    fn only_batches_before_a_corrupt_one_are_accepted() {
+    fn only_the_fetched_batches_before_a_corrupt_one_are_accepted() {
         let mut bytes = log().to_vec();
         let end = bytes.len() - 2;
         bytes[end] ^= 1;
-        let Records::Batches { batches, bytes } = arrived(bytes.into()) else { panic!("the first batch is whole") };
+        let Records::Batches { batches, bytes } = validate_fetched(bytes.into()) else {
+            panic!("the first batch is whole")
+        };
         assert_eq!(batches.len(), 1);
         assert_eq!(bytes.len(), batches[0].bytes as usize);
     }

@@ -1,6 +1,6 @@
-//! Checks the metadata log before a node takes part in the quorum: who the voters are, and whether this version can
-//! read all records. A feature level or a record of another release is thus reported at the start, with its offset, and
-//! not by a broker that fails to register.
+//! Scans the metadata log at startup, before the node joins the quorum. The scan finds the voter sets, and checks that
+//! this version can read every record. So a feature level or a record from another release is reported at startup with
+//! its offset, instead of showing later as a broker that fails to register.
 
 use metadata::MetadataVersion;
 use metadata::controller::bootstrap::level_in;
@@ -12,10 +12,10 @@ use storage::{DiskError, Log, LogError, LogEvent, ReadData, Reading};
 
 use super::message::Message;
 use super::origin::Origin;
-use super::voters::{History, in_batch};
+use super::voters::{History, voters_in_batch};
 
 /// How many bytes of the log are read at once.
-const BYTES: u64 = 1 << 20;
+const READ_BYTES_MAX: u64 = 1 << 20;
 
 /// Something in the metadata log that this version does not support.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -34,6 +34,7 @@ pub enum Unknown {
     },
 }
 
+/// The supported levels of `metadata.version`, for an error message.
 fn range() -> String {
     let oldest = MetadataVersion::OLDEST;
     let newest = MetadataVersion::NEWEST;
@@ -55,7 +56,7 @@ impl Unknown {
     }
 }
 
-/// Checks a record at `offset` in the log or in a snapshot.
+/// Decodes a record of the log or of a snapshot, and rejects an unsupported level of `metadata.version`.
 fn check_record(offset: Offset, value: bytes::Bytes) -> Result<MetadataRecord, Unknown> {
     let (record, _) =
         MetadataRecord::decode_framed(value).map_err(|error| Unknown::Record { offset, why: error.to_string() })?;
@@ -65,18 +66,18 @@ fn check_record(offset: Offset, value: bytes::Bytes) -> Result<MetadataRecord, U
     }
 }
 
-/// Checks the records of a snapshot. Returns whether they contain the level of the cluster.
+/// Checks the records of a snapshot whose last offset is `last`. Returns whether one of them sets `metadata.version`.
 pub fn check_snapshot(last: Offset, records: &[bytes::Bytes]) -> Result<bool, Unknown> {
-    let mut has_level = false;
+    let mut has_metadata_version = false;
     for value in records {
         let record = check_record(last, value.clone())?;
-        has_level |= level_in(&[record], METADATA_VERSION).is_some();
+        has_metadata_version |= level_in(&[record], METADATA_VERSION).is_some();
     }
-    Ok(has_level)
+    Ok(has_metadata_version)
 }
 
-/// Reads the log from `from` on: notes the voters that it names, and checks its records. Returns whether they contain
-/// the level of the cluster.
+/// Reads the log from the offset `from` to its end, and checks every record. Adds the voter sets to `history`, and what
+/// the log shows about its first batch to `origin`. Returns whether a record sets `metadata.version`.
 pub async fn survey(
     log: &mut Log,
     inbox: &mut Inbox<Message>,
@@ -85,16 +86,17 @@ pub async fn survey(
     origin: &mut Origin,
 ) -> Result<bool, Unknown> {
     let end = log.log_end_offset();
-    let mut has_level = false;
+    let mut has_metadata_version = false;
     while from < end {
         let unreadable = |why: String| Unknown::Record { offset: from, why };
-        let data = match log.read(from, end, BYTES, true).map_err(|error| unreadable(error.to_string()))? {
+        let data = match log.read(from, end, READ_BYTES_MAX, true).map_err(|error| unreadable(error.to_string()))? {
             Reading::Ready(data) => data,
             Reading::Pending(_) => pending(log, inbox).await.map_err(|error| unreadable(error.to_string()))?,
         };
         if data.end <= from {
             return Err(unreadable("it is missing".to_owned()));
         }
+
         for batch in Batches::new(data.records) {
             let batch = batch.map_err(|error| unreadable(error.to_string()))?;
             let base = batch.header.base_offset;
@@ -104,28 +106,32 @@ pub async fn survey(
             if base == Offset::ZERO {
                 origin.first_batch = Some(batch.header.crc);
             }
+
             if batch.header.is_control() {
                 check_kraft_version(&batch)?;
-                let named = in_batch(&batch).map_err(|error| unreadable(error.to_string()))?;
-                if let Some(voters) = named {
+                let voter_set = voters_in_batch(&batch).map_err(|error| unreadable(error.to_string()))?;
+                if let Some(voters) = voter_set {
                     history.note(base, voters);
                 }
                 continue;
             }
-            // A controller writes records only after the first batch of its epoch is committed.
+
+            // A controller writes metadata records only after the first batch of its epoch is committed, so the batch
+            // at offset 0 is committed too.
             origin.is_committed = true;
             for record in batch.records().map_err(|error| unreadable(error.to_string()))? {
                 let record = record.map_err(|error| unreadable(error.to_string()))?;
                 let record = check_record(record.offset, record.value.unwrap_or_default())?;
-                has_level |= level_in(&[record], METADATA_VERSION).is_some();
+                has_metadata_version |= level_in(&[record], METADATA_VERSION).is_some();
             }
         }
         from = data.end;
     }
-    Ok(has_level)
+    Ok(has_metadata_version)
 }
 
-/// The checksum of the batch at offset 0, which a snapshot covers; `None` if the batch cannot be read.
+/// Reads the CRC of the batch at offset 0, which [`survey`] skips if a snapshot covers it. `None` if the batch cannot
+/// be read.
 pub async fn read_first_crc(log: &mut Log, inbox: &mut Inbox<Message>) -> Option<u32> {
     let data = match log.read(Offset::ZERO, log.log_end_offset(), 0, true).ok()? {
         Reading::Ready(data) => data,
@@ -134,6 +140,7 @@ pub async fn read_first_crc(log: &mut Log, inbox: &mut Inbox<Message>) -> Option
     Some(Batches::new(data.records).next()?.ok()?.header.crc)
 }
 
+/// Rejects a control batch that sets an unsupported level of `kraft.version`.
 fn check_kraft_version(batch: &Batch) -> Result<(), Unknown> {
     for record in batch.records().into_iter().flatten().map_while(Result::ok) {
         if let Ok(Some(ControlRecord::KraftVersion(it))) = ControlRecord::decode(&record)
@@ -145,7 +152,7 @@ fn check_kraft_version(batch: &Batch) -> Result<(), Unknown> {
     Ok(())
 }
 
-/// Why a read that had to wait has no data.
+/// Why a pending read has failed.
 #[derive(Debug, thiserror::Error)]
 enum ReadError {
     #[error(transparent)]
@@ -156,7 +163,7 @@ enum ReadError {
     DiskGone,
 }
 
-/// Waits for the only pending read.
+/// Waits for the result of a read. The quorum task has not started, so no other operation is pending.
 async fn pending(log: &mut Log, inbox: &mut Inbox<Message>) -> Result<ReadData, ReadError> {
     loop {
         while let Some(event) = log.next_event() {

@@ -1,9 +1,9 @@
-//! The voters of the metadata quorum and their addresses.
+//! The voter set of the metadata quorum, and the addresses of the voters.
 //!
-//! At `kraft.version` 0 the configuration file of every node names them (`controller.quorum.voters`). At 1 the metadata
-//! log names them (KIP-853): the last record with voters counts as soon as it is in the log, and every snapshot begins
-//! with it. `kafka-storage format` writes the first voters into an otherwise empty snapshot,
-//! `00000000000000000000-0000000000.checkpoint`.
+//! At `kraft.version` 0 the voters are static: every node has them in `controller.quorum.voters`. At `kraft.version` 1
+//! they are dynamic (KIP-853). The latest VotersRecord takes effect as soon as it is in the log, committed or not, and
+//! every snapshot starts with the voter set. `kafka-storage format` writes the initial voter set into an otherwise
+//! empty snapshot, `00000000000000000000-0000000000.checkpoint`.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -18,12 +18,12 @@ use protocol::{Chunks, NodeId, Offset, Str, Uuid};
 use raft::VoterKey;
 use runtime::{Address, lock};
 
-/// The voters, and where they are named.
+/// A voter set, and where it comes from.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Voters {
-    /// The configuration file of every node names them.
+    /// Static voters, from `controller.quorum.voters`.
     InFiles(Vec<Voter>),
-    /// The metadata log names them.
+    /// Dynamic voters, from the metadata log.
     InLog(VotersRecord),
 }
 
@@ -36,7 +36,7 @@ impl Voters {
         }
     }
 
-    /// The keys under which the machine knows the voters, in the order of their ids.
+    /// The node id and directory id of each voter, sorted by node id. The state machine identifies voters by these.
     pub fn keys(&self) -> Vec<VoterKey> {
         let mut keys: Vec<_> = match self {
             Self::InFiles(voters) => voters.iter().map(|voter| VoterKey::of(voter.id)).collect(),
@@ -47,25 +47,25 @@ impl Voters {
         keys
     }
 
-    /// The directory of each voter.
+    /// The directory id of each voter.
     pub fn directories(&self) -> BTreeMap<NodeId, Uuid> {
         self.keys().iter().map(|key| (key.id, key.directory)).collect()
     }
 
-    /// The address of a voter's controller listener.
+    /// The address of a voter's endpoint with the name `listener`, or else of its first endpoint.
     fn address(&self, node: NodeId, listener: &str) -> Option<Address> {
         match self {
             Self::InFiles(voters) => voters.iter().find(|it| it.id == node).map(|it| it.address.clone()),
             Self::InLog(record) => {
-                let ends = &record.voters.iter().find(|it| it.voter_id == node.0)?.endpoints;
-                let end = ends.iter().find(|end| *end.name == *listener).or(ends.first())?;
-                Some(Address::new(&*end.host, end.port))
+                let endpoints = &record.voters.iter().find(|it| it.voter_id == node.0)?.endpoints;
+                let endpoint = endpoints.iter().find(|it| *it.name == *listener).or(endpoints.first())?;
+                Some(Address::new(&*endpoint.host, endpoint.port))
             }
         }
     }
 
-    /// The control records that name the voters; empty if the configuration files do.
-    pub fn records(&self) -> Vec<ControlRecord> {
+    /// The control records that store this voter set in the log or in a snapshot. Static voters have none.
+    pub fn control_records(&self) -> Vec<ControlRecord> {
         match self {
             Self::InFiles(_) => Vec::new(),
             Self::InLog(record) => {
@@ -75,25 +75,29 @@ impl Voters {
         }
     }
 
-    /// The same voters as a record of the log. The directory of each voter must be known.
-    pub fn named(&self, directories: &BTreeMap<NodeId, Uuid>, listener: &str) -> Result<VotersRecord, NodeId> {
+    /// Converts static voters to a VotersRecord. Fails with the id of a voter whose directory id is not in
+    /// `directories`.
+    ///
+    /// # Panics
+    /// If the voters are already dynamic.
+    pub fn to_record(&self, directories: &BTreeMap<NodeId, Uuid>, listener: &str) -> Result<VotersRecord, NodeId> {
         let Self::InFiles(voters) = self else { panic!("the log names them already") };
-        let named = |voter: &Voter| {
+        let to_entry = |voter: &Voter| {
             let directory = directories.get(&voter.id).copied().filter(|directory| !directory.is_zero());
             Ok(entry(
                 VoterKey { id: voter.id, directory: directory.ok_or(voter.id)? },
                 vec![endpoint(listener, &voter.address)],
             ))
         };
-        let voters = voters.iter().map(named).collect::<Result<_, NodeId>>()?;
+        let voters = voters.iter().map(to_entry).collect::<Result<_, NodeId>>()?;
         Ok(VotersRecord { version: 0, voters, ..Default::default() })
     }
 }
 
-/// A voter as the log names it.
+/// One voter in a VotersRecord: its node id, directory id, endpoints and supported `kraft.version` range.
 pub type Entry = voters_record::Voter;
 
-/// The entry of a voter that has the same levels of `kraft.version` as this node.
+/// Creates the entry of a voter that supports the same `kraft.version` range as this node.
 pub fn entry(key: VoterKey, endpoints: Vec<Endpoint>) -> Entry {
     Entry {
         voter_id: key.id.0,
@@ -108,13 +112,14 @@ pub const fn key_of(entry: &Entry) -> VoterKey {
     VoterKey { id: NodeId(entry.voter_id), directory: entry.voter_directory_id }
 }
 
-/// The entry that the configuration of a node implies.
+/// This node's entry according to its configuration.
 fn configured_entry(config: &Config, directory: Uuid) -> Entry {
     let endpoints = config.controller_endpoints().iter().map(|it| endpoint(&it.name, &it.address)).collect();
     entry(VoterKey { id: config.node_id, directory }, endpoints)
 }
 
-/// The voters with which `wavetank.initial.controllers` lets this directory begin.
+/// The initial voter set from `wavetank.initial.controllers`, if that property gives one. `directory` is the id of this
+/// node's metadata directory.
 pub fn initial(config: &Config, directory: Uuid) -> Option<VotersRecord> {
     let mut voters = Vec::new();
     match config.initial_controllers()? {
@@ -130,18 +135,20 @@ pub fn initial(config: &Config, directory: Uuid) -> Option<VotersRecord> {
     Some(VotersRecord { version: 0, voters, ..Default::default() })
 }
 
-/// What the voters say of this node.
+/// How this node's entry in the voter set compares with its configuration.
 pub enum OwnEntry {
+    /// This node is a voter, and its entry needs no update.
     Current,
-    /// It is a voter, and the leader should get this entry.
+    /// This node is a voter, and should send this entry to the leader in UpdateRaftVoter.
     Outdated(Entry),
-    /// This voter has its id.
-    OfOtherDirectory(VoterKey),
-    /// It is no voter, and would have this entry.
+    /// The voter with this node's id has another directory id, for example because the disk was replaced.
+    OtherDirectoryId(VoterKey),
+    /// This node is not a voter. It would join with this entry.
     Missing(Entry),
-    /// It is no voter and must not ask to be one: the voters are static, or this process was removed (KAFKA-19850).
+    /// This node is not a voter and must not ask to join: the voters are static, or it was removed while this process
+    /// was running (KAFKA-19850).
     Excluded,
-    /// It does not know where others reach it.
+    /// This node is not a voter, and has no advertised controller endpoint with which it could join.
     NoAddress,
 }
 
@@ -149,8 +156,8 @@ fn endpoint(listener: &str, address: &Address) -> Endpoint {
     Endpoint { name: Str::from(listener), host: Str::from(&*address.host), port: address.port, ..Default::default() }
 }
 
-/// The voters that a batch names, if it is a control batch with such a record.
-pub fn in_batch(batch: &Batch) -> Result<Option<VotersRecord>, BatchError> {
+/// The voter set in a batch, if it is a control batch with a VotersRecord.
+pub fn voters_in_batch(batch: &Batch) -> Result<Option<VotersRecord>, BatchError> {
     let mut found = None;
     if batch.header.is_control() {
         for record in batch.records()? {
@@ -162,124 +169,126 @@ pub fn in_batch(batch: &Batch) -> Result<Option<VotersRecord>, BatchError> {
     Ok(found)
 }
 
-/// The voters that this node's copy of the log has named, and since which offset. Truncating the log removes the later
-/// entries.
+/// The voter sets in this node's log, by offset. Earlier sets are kept because a truncation can bring one back into
+/// effect, and because a snapshot needs the set as of its last offset.
 #[derive(Clone, Debug)]
 pub struct History {
-    /// The voters before the log names any.
+    /// The voters that apply until the log contains a voter set.
     first: Voters,
-    /// The voters by the offset of their batch. Invariant: offsets increase, and no entry equals the previous one.
-    named: Vec<(Offset, VotersRecord)>,
+    /// Each voter set with the base offset of its batch. The offsets increase, and no set equals the one before it.
+    voter_sets: Vec<(Offset, VotersRecord)>,
 }
 
 impl History {
     pub const fn new(first: Voters) -> Self {
-        Self { first, named: Vec::new() }
+        Self { first, voter_sets: Vec::new() }
     }
 
-    /// The present voters.
+    /// The voter set that is in effect.
     pub fn latest(&self) -> Voters {
-        self.named.last().map_or_else(|| self.first.clone(), |(_, voters)| Voters::InLog(voters.clone()))
+        self.voter_sets.last().map_or_else(|| self.first.clone(), |(_, voters)| Voters::InLog(voters.clone()))
     }
 
     /// The level of the feature `kraft.version`.
     pub const fn kraft_version(&self) -> i16 {
-        if self.named.is_empty() { self.first.kraft_version() } else { 1 }
+        if self.voter_sets.is_empty() { self.first.kraft_version() } else { 1 }
     }
 
-    /// The voters at the time when the log ended after the record at `last`.
+    /// The voter set that was in effect when `last` was the last offset of the log.
     pub fn as_of(&self, last: Offset) -> Voters {
-        let named = self.named.iter().rev().find(|(since, _)| *since <= last);
-        named.map_or_else(|| self.first.clone(), |(_, voters)| Voters::InLog(voters.clone()))
+        let recorded = self.voter_sets.iter().rev().find(|(since, _)| *since <= last);
+        recorded.map_or_else(|| self.first.clone(), |(_, voters)| Voters::InLog(voters.clone()))
     }
 
-    /// Notes the voters that the batch at `base` names.
+    /// Adds the voter set of the batch at offset `base`, unless it equals the latest one.
     pub fn note(&mut self, base: Offset, voters: VotersRecord) {
         let voters = Voters::InLog(voters);
         if voters != self.latest()
             && let Voters::InLog(voters) = voters
         {
-            self.named.push((base, voters));
+            self.voter_sets.push((base, voters));
         }
     }
 
-    /// Replaces everything up to the record at `last` by a snapshot. Returns whether the voters have changed.
-    pub fn replace(&mut self, last: Offset, voters: Option<VotersRecord>) -> bool {
+    /// Replaces the history with the voter set of a snapshot whose last offset is `last`. Returns whether the voters
+    /// have changed.
+    pub fn reset_to_snapshot(&mut self, last: Offset, voters: Option<VotersRecord>) -> bool {
         let before = self.latest();
-        self.named.clear();
-        self.named.extend(voters.map(|voters| (last, voters)));
+        self.voter_sets.clear();
+        self.voter_sets.extend(voters.map(|voters| (last, voters)));
         before != self.latest()
     }
 
-    /// Notes the voters in batches that are appended. Returns whether the voters have changed.
-    pub fn take(&mut self, bytes: Chunks) -> bool {
-        let before = self.named.len();
+    /// Adds the voter sets in fetched batches that are being appended. Returns whether the voters have changed.
+    pub fn scan_batches(&mut self, bytes: Chunks) -> bool {
+        let before = self.voter_sets.len();
         for batch in Batches::new(bytes).map_while(Result::ok) {
-            // The batch was checked when it arrived.
-            if let Ok(Some(voters)) = in_batch(&batch) {
+            // The batch was validated when it was fetched.
+            if let Ok(Some(voters)) = voters_in_batch(&batch) {
                 self.note(batch.header.base_offset, voters);
             }
         }
-        self.named.len() != before
+        self.voter_sets.len() != before
     }
 
-    /// Removes the entries from `end` on, where the log ends now. Returns whether there were any.
-    pub fn cut(&mut self, end: Offset) -> bool {
-        let before = self.named.len();
-        self.named.retain(|(since, _)| *since < end);
-        self.named.len() != before
+    /// Removes the voter sets at or after `end`, the log end offset after a truncation. Returns whether there were any.
+    pub fn truncate_to(&mut self, end: Offset) -> bool {
+        let before = self.voter_sets.len();
+        self.voter_sets.retain(|(since, _)| *since < end);
+        self.voter_sets.len() != before
     }
 }
 
-/// The addresses of the quorum's nodes, as far as this node knows them. All parts that send requests to controllers
-/// share them.
+/// The current voter set and the controllers' addresses, as far as this node knows them. Clones share the state, so
+/// every task that sends requests to controllers sees the same addresses.
 #[derive(Clone, Debug)]
-pub struct Electorate(Arc<Mutex<Known>>);
+pub struct Electorate(Arc<Mutex<ElectorateState>>);
 
 #[derive(Debug)]
-struct Known {
+struct ElectorateState {
     voters: Voters,
     /// The name of the controller listener.
     listener: String,
     /// `controller.quorum.bootstrap.servers`.
     bootstrap: Vec<Address>,
-    /// The addresses of leaders that other nodes have reported. Such a leader may be no voter yet, or may have moved.
-    heard: SortedMap<NodeId, Address>,
-    /// This node by its configuration.
+    /// The leader addresses that other nodes have reported. They take precedence over `voters`, which may not have that
+    /// leader yet, or may have an old address for it.
+    reported_addresses: SortedMap<NodeId, Address>,
+    /// This node's entry according to its configuration.
     own: Entry,
-    /// Whether this process was among earlier voters.
+    /// Whether an earlier voter set contained this node while this process was running.
     was_voter: bool,
 }
 
 impl Electorate {
-    /// The state at the start of the process.
+    /// Creates the state at startup. This node's own address is left out of the bootstrap servers.
     pub fn new(voters: Voters, config: &Config, directory: Uuid) -> Self {
         let own = config.controller_listener().map(|listener| &listener.address);
         let bootstrap = config.bootstrap_servers.iter().filter(|server| Some(*server) != own).cloned().collect();
         let listener = config.controller_listener_name.clone();
         let own = configured_entry(config, directory);
-        Self(Arc::new(Mutex::new(Known {
+        Self(Arc::new(Mutex::new(ElectorateState {
             voters,
             listener,
             bootstrap,
-            heard: SortedMap::new(),
+            reported_addresses: SortedMap::new(),
             own,
             was_voter: false,
         })))
     }
 
-    fn with<R>(&self, f: impl FnOnce(&mut Known) -> R) -> R {
+    fn with<R>(&self, f: impl FnOnce(&mut ElectorateState) -> R) -> R {
         f(&mut lock(&self.0))
     }
 
-    /// Replaces the voters. The address of `leader` is kept, because these voters may be from before its time, or it
-    /// may have removed itself.
+    /// Replaces the voter set, and forgets the reported addresses except that of `leader`. The new set may lack the
+    /// leader, because the set is older than the leader's membership or because the leader has removed itself.
     pub fn set(&self, voters: Voters, leader: Option<NodeId>) {
         let kept = leader.and_then(|leader| Some((leader, self.address(leader)?)));
         self.with(|known| {
             known.was_voter |= known.voters.keys().contains(&key_of(&known.own));
             known.voters = voters;
-            known.heard = kept.into_iter().collect();
+            known.reported_addresses = kept.into_iter().collect();
         });
     }
 
@@ -287,6 +296,7 @@ impl Electorate {
         self.with(|known| key_of(&known.own))
     }
 
+    /// Compares this node's entry in the voter set with its configuration.
     pub fn own_entry(&self) -> OwnEntry {
         self.with(|known| {
             let mut own = known.own.clone();
@@ -304,8 +314,8 @@ impl Electorate {
             let mut was_voter = known.was_voter;
             inject!(removed_voter_rejoins, was_voter = false);
             match record.voters.iter().find(|voter| voter.voter_id == own.voter_id) {
-                Some(named) if key_of(named) == key_of(&own) => {
-                    if own.endpoints.is_empty() || *named == own {
+                Some(recorded) if key_of(recorded) == key_of(&own) => {
+                    if own.endpoints.is_empty() || *recorded == own {
                         OwnEntry::Current
                     } else {
                         OwnEntry::Outdated(own)
@@ -313,7 +323,7 @@ impl Electorate {
                 }
                 _ if was_voter => OwnEntry::Excluded,
                 _ if own.endpoints.is_empty() => OwnEntry::NoAddress,
-                Some(named) => OwnEntry::OfOtherDirectory(key_of(named)),
+                Some(recorded) => OwnEntry::OtherDirectoryId(key_of(recorded)),
                 None => OwnEntry::Missing(own),
             }
         })
@@ -323,8 +333,8 @@ impl Electorate {
         self.with(|known| known.voters.clone())
     }
 
-    /// The voters as this node names them when it begins to lead. Its own address may have changed since the log last
-    /// named it.
+    /// The voter set that this node writes when it becomes leader. Its own endpoints are first updated from its
+    /// configuration, because they may have changed since the log recorded them.
     pub fn restated(&self) -> Voters {
         self.with(|known| {
             if let Voters::InLog(record) = &mut known.voters
@@ -348,31 +358,38 @@ impl Electorate {
     }
 
     /// The voters and their addresses.
-    pub fn places(&self) -> Vec<Voter> {
+    pub fn with_addresses(&self) -> Vec<Voter> {
         self.with(|known| {
-            let place = |key: VoterKey| Some((key.id, known.voters.address(key.id, &known.listener)?));
-            known.voters.keys().into_iter().filter_map(place).map(|(id, address)| Voter { id, address }).collect()
+            let id_and_address = |key: VoterKey| Some((key.id, known.voters.address(key.id, &known.listener)?));
+            known
+                .voters
+                .keys()
+                .into_iter()
+                .filter_map(id_and_address)
+                .map(|(id, address)| Voter { id, address })
+                .collect()
         })
     }
 
-    /// The ids under which the machine knows the bootstrap servers. No node has these ids.
+    /// The placeholder ids -2, -3 and so on, under which the state machine addresses the bootstrap servers. No real
+    /// node has such an id.
     pub fn bootstrap(&self) -> Vec<NodeId> {
         self.with(|known| (0..known.bootstrap.len()).map(|index| NodeId(-2 - index as i32)).collect())
     }
 
-    /// Notes the address of a node that leads, or that asks for requests.
+    /// Records the address of a leader, from a Fetch response or a BeginQuorumEpoch request.
     pub fn learn(&self, node: NodeId, address: Address) {
-        self.with(|known| known.heard.insert(node, address));
+        self.with(|known| known.reported_addresses.insert(node, address));
     }
 
-    /// The address of a node.
+    /// The address of a node, or of a bootstrap server by its placeholder id.
     pub fn address(&self, node: NodeId) -> Option<Address> {
         self.with(|known| {
             if node.0 < -1 {
                 return known.bootstrap.get(usize::try_from(-2 - node.0).ok()?).cloned();
             }
-            let heard = known.heard.get(&node).cloned();
-            heard.or_else(|| known.voters.address(node, &known.listener))
+            let reported_addresses = known.reported_addresses.get(&node).cloned();
+            reported_addresses.or_else(|| known.voters.address(node, &known.listener))
         })
     }
 }
@@ -385,7 +402,7 @@ mod tests {
         let voters: Vec<_> =
             ids.iter().map(|id| Voter { id: NodeId(*id), address: Address::new(format!("c{id}"), 9093) }).collect();
         let directories = ids.iter().map(|id| (NodeId(*id), Uuid::from_halves(7, *id as u64))).collect();
-        Voters::InFiles(voters).named(&directories, "CONTROLLER").expect("all directories are known")
+        Voters::InFiles(voters).to_record(&directories, "CONTROLLER").expect("all directories are known")
     }
 
     #[test]
@@ -396,17 +413,17 @@ mod tests {
         history.note(Offset(20), record(&[1, 2]));
         let ids = |voters: Voters| voters.keys().iter().map(|key| key.id.0).collect::<Vec<_>>();
         assert_eq!((ids(history.latest()), ids(history.as_of(Offset(19)))), (vec![1, 2], vec![1, 2, 3]));
-        assert!(!history.cut(Offset(21)) && history.cut(Offset(20)));
+        assert!(!history.truncate_to(Offset(21)) && history.truncate_to(Offset(20)));
         assert_eq!(history.latest(), Voters::InLog(record(&[1, 2, 3])));
-        assert!(!history.cut(Offset(9)), "said again it was no news");
-        assert!(history.cut(Offset(3)));
+        assert!(!history.truncate_to(Offset(9)), "the unchanged voter set at offset 9 was not recorded");
+        assert!(history.truncate_to(Offset(3)));
         assert_eq!(history.latest().kraft_version(), 0);
     }
 
     #[test]
-    fn the_log_cannot_name_a_voter_without_directory() {
+    fn static_voters_cannot_become_dynamic_while_a_directory_id_is_unknown() {
         let voters = [1, 2].map(|id| Voter { id: NodeId(id), address: Address::new("c", 9093) }).to_vec();
         let directories = BTreeMap::from([(NodeId(1), Uuid::from_halves(7, 1)), (NodeId(2), Uuid::ZERO)]);
-        assert_eq!(Voters::InFiles(voters).named(&directories, "CONTROLLER"), Err(NodeId(2)));
+        assert_eq!(Voters::InFiles(voters).to_record(&directories, "CONTROLLER"), Err(NodeId(2)));
     }
 }

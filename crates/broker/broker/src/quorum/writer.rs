@@ -1,4 +1,4 @@
-//! Lets the image write a snapshot of its content.
+//! Lets the metadata image write a snapshot of itself.
 
 use bytes::Bytes;
 use instrument::inject;
@@ -11,13 +11,13 @@ use super::message::Message;
 use super::snapshots::write;
 use super::voters::History;
 
-/// Writes the content of the image as a snapshot, once.
+/// Writes one snapshot of the metadata image, and reports the outcome to the quorum task.
 #[derive(Debug)]
 pub struct StateWriter {
     env: Env,
     files: SnapshotFiles,
     pub(super) post: Post<Message>,
-    /// The voters, and since which offset they count.
+    /// The voter sets in the log. The snapshot gets the one that was in effect at its last offset.
     voters: History,
 }
 
@@ -26,8 +26,8 @@ impl StateWriter {
         Self { env, files, post, voters }
     }
 
-    /// Writes the state after the record at `last`, which was written in `epoch` at the time `timestamp`. `records` are
-    /// framed values; a task of its own takes them one by one as it writes.
+    /// Writes the metadata as of the record at offset `last`, which was appended in `epoch` at `timestamp`. `records`
+    /// are the serialized metadata records. A separate task consumes them one by one as it writes the file.
     pub fn write(
         self,
         last: Offset,
@@ -38,7 +38,8 @@ impl StateWriter {
         let Self { env, files, post, voters } = self;
         let mut id = SnapshotId { end: last.plus(1), epoch };
         inject!(snapshot_named_one_short if last > Offset::ZERO, id.end = last);
-        let voters = voters.as_of(last).records();
+
+        let voters = voters.as_of(last).control_records();
         env.clone().spawn_detached("snapshot", async move {
             let written = write(&files, id, (timestamp, voters), env.now().wall, records).await;
             post.post(Message::SnapshotWritten(written));

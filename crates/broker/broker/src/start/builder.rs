@@ -1,4 +1,4 @@
-//! Creates the parts of a node and connects them.
+//! Creates the broker, the controller and the listeners of a node, and connects them.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use transport::server::Service;
 use super::directories::previous_epoch;
 use super::error::StartError;
 use super::identity::Identity;
-use super::listeners::{Quotas, Unopened};
+use super::listeners::{ConnectionQuotas, PendingListener};
 use super::reserve::Reserves;
 use crate::door::Door;
 use crate::guard::Role;
@@ -23,20 +23,21 @@ use crate::shard::{Directory, Settings, Shards};
 use crate::share_leader::ShareLeader;
 use crate::{controller, controller_link, quorum};
 
-/// What all parts need.
+/// The dependencies that all components of a node share.
 pub struct Builder<'a> {
     pub env: &'a Env,
     pub config: &'a Arc<Config>,
-    /// Receives the reasons for which the node cannot continue.
+    /// Receives the errors that end the node.
     pub fatal: Post<String>,
-    /// The descriptors that replicas and connections share.
-    pub room: Arc<Semaphore>,
+    /// The pool of file descriptors that replicas and connections share.
+    pub descriptor_pool: Arc<Semaphore>,
     pub reserves: &'a Reserves,
-    pub quotas: Quotas,
+    pub quotas: ConnectionQuotas,
 }
 
 impl Builder<'_> {
-    pub fn broker(
+    /// Starts the controller link and the shards.
+    pub fn start_broker(
         &self,
         release: &Release,
         identity: Identity,
@@ -58,6 +59,7 @@ impl Builder<'_> {
             },
             Box::new(move |why| fatal.post(why)),
         );
+
         let fatal = self.fatal.clone();
         let settings = Settings {
             env: self.env.clone(),
@@ -69,19 +71,21 @@ impl Builder<'_> {
             transactions: release.has_transactions(),
         };
         let link = Some(lifecycle.clone());
-        let is_full = directories.iter().map(|directory| self.reserves.shortage(&directory.name)).collect();
-        (lifecycle, Shards::start_within(settings, directories, link, &self.room, is_full))
+        let is_full = directories.iter().map(|directory| self.reserves.disk_full_flag(&directory.name)).collect();
+        (lifecycle, Shards::start_within(settings, directories, link, &self.descriptor_pool, is_full))
     }
 
-    pub fn controller(
+    /// Starts the controller. Returns its callback for the quorum, and its listeners, which are not open yet.
+    pub fn start_controller(
         &self,
         common: &Common,
         quorum: quorum::Handle,
         found: controller::Found,
-    ) -> Result<(quorum::HostCallback, Vec<Unopened>), StartError> {
+    ) -> Result<(quorum::HostCallback, Vec<PendingListener>), StartError> {
         let (controller, host) = controller::start_with(self.env, self.config, common.cluster_id.clone(), found);
         controller.attach(quorum.clone());
-        controller.stay_idle_while(self.reserves.shortage(&self.config.layout().for_metadata));
+        controller.skip_no_op_records_while(self.reserves.disk_full_flag(&self.config.layout().for_metadata));
+
         self.config.controller_listener().ok_or(StartError::NoListener { role: "controller" })?;
         let rpc = controller::rpc::Rpc {
             env: self.env.clone(),
@@ -93,19 +97,22 @@ impl Builder<'_> {
         let handlers = Box::new(ControllerService { common: common.clone(), controller: rpc, quorum });
         let service: Arc<dyn Service> =
             Arc::new(Door { checks: common.checks.clone(), role: Role::Controller, handlers });
+
         let apis = &common.release.controller_apis;
         let listeners = self.config.listeners.iter().filter(|it| self.config.is_for_controllers(&it.name));
-        let unopened = |it| Unopened::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));
-        Ok((host, listeners.map(unopened).collect()))
+        let pending_listener =
+            |it| PendingListener::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));
+        Ok((host, listeners.map(pending_listener).collect()))
     }
 
-    pub fn clients(
+    /// Creates the broker's request handlers. Returns its listeners, which are not open yet.
+    pub fn create_broker_listeners(
         &self,
         common: &Common,
         image: ImageCell,
         lifecycle: controller_link::Handle,
         shards: Shards,
-    ) -> Result<Vec<Unopened>, StartError> {
+    ) -> Result<Vec<PendingListener>, StartError> {
         let transactions = common.release.has_transactions();
         let env = self.env.clone();
         let config = Arc::clone(self.config);
@@ -115,14 +122,16 @@ impl Builder<'_> {
         let handlers =
             Box::new(BrokerService { common: common.clone(), share_leader, broker, share_groups, link: lifecycle });
         let service: Arc<dyn Service> = Arc::new(Door { checks: common.checks.clone(), role: Role::Broker, handlers });
+
         let apis = &common.release.broker_apis;
-        let unopened = |it| Unopened::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));
-        let listeners: Vec<_> = self.config.client_listeners().map(unopened).collect();
+        let pending_listener =
+            |it| PendingListener::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));
+        let listeners: Vec<_> = self.config.client_listeners().map(pending_listener).collect();
         if listeners.is_empty() { Err(StartError::NoListener { role: "broker" }) } else { Ok(listeners) }
     }
 
     /// Ends the node if its quorum fails.
-    pub fn watch(&self, quorum: runtime::Task<quorum::Ended>) {
+    pub fn exit_on_quorum_failure(&self, quorum: runtime::Task<quorum::Ended>) {
         let fatal = self.fatal.clone();
         self.env.spawn_detached("quorum-end", async move {
             if let Some(quorum::Ended::Failed { why }) = quorum.join().await {

@@ -1,4 +1,4 @@
-//! Why a node does not start, or has not stopped cleanly.
+//! The errors of a node's startup and shutdown.
 
 use runtime::Address;
 
@@ -21,19 +21,19 @@ pub enum StartError {
     /// A listener cannot be opened.
     #[error("cannot listen at {address}: {error}")]
     Listen { address: Address, error: std::io::Error },
-    /// The node has a role without a listener.
+    /// One of the node's roles has no listener.
     #[error("`process.roles` has `{role}`, but no listener of `listeners` serves it")]
     NoListener { role: &'static str },
 }
 
-/// Why a node has not stopped cleanly. Its next start recovers the logs.
+/// Why a shutdown was not clean. The next startup recovers the logs.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StopError {
     /// A log could not be closed, a checkpoint could not be written, or another part of the node has failed.
     #[error("{0}")]
     Failed(String),
-    /// The mark of the clean shutdown could not be written.
+    /// The clean shutdown file could not be written.
     #[error(transparent)]
     Unmarked(#[from] storage::DiskError),
 }

@@ -1,4 +1,5 @@
-//! The identity of a node. The log directory contains it; a new directory is formatted.
+//! The identity of a node, which is stored in the `meta.properties` of each log directory. A directory without that
+//! file is formatted at startup.
 
 use config::Config;
 use protocol::{NodeId, Str, Uuid};
@@ -33,7 +34,7 @@ pub enum IdentityError {
 }
 
 impl IdentityError {
-    /// Why a directory with these properties is not one of the node `own` of this cluster.
+    /// Returns an error if a directory's properties belong to a node other than `own`, or to another cluster.
     pub(super) fn of(found: &MetaProperties, own: NodeId, cluster_id: Option<&Str>) -> Option<Self> {
         if found.node_id != own {
             return Some(Self::OtherNode { found: found.node_id, own });
@@ -59,31 +60,45 @@ impl Identity {
     /// comes from the configuration, or is generated.
     pub async fn of(env: &Env, config: &Config, dir: &LogDir, startup: &Startup) -> Result<Self, IdentityError> {
         let mut rng = env.rng("identity");
-        let fresh = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
-        Self::settle(config.node_id, config.cluster_id.as_ref(), listed_directory(config), dir, startup, fresh).await
+        let random_uuid = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
+        Self::read_or_format(
+            config.node_id,
+            config.cluster_id.as_ref(),
+            initial_controller_directory_id(config),
+            dir,
+            startup,
+            random_uuid,
+        )
+        .await
     }
 
-    /// Like [`Self::of`], for the node `own` of this cluster. A new directory gets the id `listed`, if there is one.
-    pub(super) async fn settle(
+    /// Like [`Self::of`], with an explicit node id and cluster id. A new directory gets the id
+    /// `configured_directory_id` if there is one, and otherwise a random one.
+    pub(super) async fn read_or_format(
         own: NodeId,
         cluster_id: Option<&Str>,
-        listed: Option<Uuid>,
+        configured_directory_id: Option<Uuid>,
         dir: &LogDir,
         startup: &Startup,
-        mut fresh: impl FnMut() -> Uuid,
+        mut random_uuid: impl FnMut() -> Uuid,
     ) -> Result<Self, IdentityError> {
         let found = startup.properties.as_ref();
         if let Some(error) = found.and_then(|found| IdentityError::of(found, own, cluster_id)) {
             return Err(error);
         }
-        let formatted = found.map(|found| Str::from(found.cluster_id.as_str()));
-        let cluster_id = formatted.or_else(|| cluster_id.cloned());
-        let cluster_id = cluster_id.unwrap_or_else(|| Str::from(fresh().to_string()));
-        // Directories that Kafka formatted before 3.7 have no id.
+
+        let stored_cluster_id = found.map(|found| Str::from(found.cluster_id.as_str()));
+        let cluster_id = stored_cluster_id.or_else(|| cluster_id.cloned());
+        let cluster_id = cluster_id.unwrap_or_else(|| Str::from(random_uuid().to_string()));
+
+        // Nothing is written if the directory has an id. One that Kafka formatted before 3.7 has none, and gets it
+        // here.
         if let Some(directory_id) = found.and_then(|found| found.directory_id) {
             return Ok(Self { node_id: own, cluster_id, directory_id });
         }
-        let identity = Self { node_id: own, cluster_id, directory_id: listed.unwrap_or_else(fresh) };
+
+        let identity =
+            Self { node_id: own, cluster_id, directory_id: configured_directory_id.unwrap_or_else(random_uuid) };
         dir.write_properties(&identity.properties()).await?;
         Ok(identity)
     }
@@ -98,6 +113,6 @@ impl Identity {
 }
 
 /// The directory id that `wavetank.initial.controllers` lists for this node.
-pub(super) fn listed_directory(config: &Config) -> Option<Uuid> {
+pub(super) fn initial_controller_directory_id(config: &Config) -> Option<Uuid> {
     config.initial_controllers()?.directory_of(config.node_id)
 }

@@ -1,6 +1,8 @@
-//! The listeners of a node. Those for controllers open at the start, those for clients once the broker is unfenced, as
-//! in Kafka. If clients could connect earlier, the metadata of a cluster with one node would contain no brokers, and
-//! librdkafka would not ask again for half a minute.
+//! The listeners of a node, and their connection limits.
+//!
+//! As in Kafka, the controller listeners open at startup, and the broker listeners once the broker is unfenced. A
+//! client that connected earlier to a single-node cluster would get metadata without any broker, and librdkafka would
+//! not ask again for half a minute.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -21,18 +23,18 @@ use crate::file_budget::FileBudget;
 use crate::image::{ImageChanged, Subscriber};
 use crate::service::ranges;
 
-/// Resolves for every waiting task when something has happened. Fails if it can no longer happen.
+/// A one-time event for which several tasks can wait. It resolves with an error if the event can never happen.
 pub type Signal = Shared<oneshot::Receiver<()>>;
 
-/// A listener that is not open yet, and the service that will respond there.
-pub struct Unopened {
+/// A listener that is not open yet, with the service that will handle its requests.
+pub struct PendingListener {
     address: Address,
     config: ServerConfig,
     service: Arc<dyn Service>,
 }
 
-impl Unopened {
-    /// Makes a listener with the limits from the configuration.
+impl PendingListener {
+    /// Prepares a listener with the limits from the configuration.
     pub fn new(
         config: &Config,
         listener: &ListenerConfig,
@@ -41,7 +43,7 @@ impl Unopened {
         service: Arc<dyn Service>,
     ) -> Self {
         let numbers = &config.numbers;
-        let size = |number: i64, least: usize| count(number).max(least);
+        let size = |number: i64, min: usize| to_limit(number).max(min);
         let server = ServerConfig {
             frame_bytes_max: size(numbers.socket_request_max_bytes, 1),
             requests_in_flight_max: size(numbers.connection_requests_max, 1),
@@ -69,6 +71,7 @@ impl Unopened {
     }
 }
 
+/// Waits until the broker is unfenced, then binds the listener and signals `open`.
 async fn opening(
     env: Env,
     address: Address,
@@ -80,7 +83,7 @@ async fn opening(
     unfenced.await.ok()?;
     match listen(&env, address).await {
         Ok(listener) => {
-            // Possibly no task waits for the signal.
+            // It is fine if no task waits for the signal.
             open.send(()).unwrap_or_default();
             Some(listener)
         }
@@ -101,35 +104,39 @@ async fn listen(env: &Env, address: Address) -> Result<Listener, StartError> {
     }
 }
 
-/// The limits for the connections of a node. Clones share them.
+/// The connection limits and memory budgets of a node's listeners. Clones share them.
 #[derive(Clone)]
-pub struct Quotas {
+pub struct ConnectionQuotas {
     config: Arc<Config>,
     clients: Arc<Quota>,
-    /// Of a listener that only brokers use. `max.connections` does not apply to it, as in Kafka: clients must not be
-    /// able to lock brokers out.
+    /// The quota of a separate inter-broker listener. As in Kafka, `max.connections` does not apply to it, so that
+    /// clients cannot lock other brokers out.
     brokers: Option<Arc<Quota>>,
     controllers: Arc<Quota>,
 }
 
-impl Quotas {
-    /// Beyond a few of their own, the connections take the descriptors that replicas leave of `room`.
-    pub fn new(config: &Arc<Config>, room: &Arc<Semaphore>) -> Self {
-        let own = FileBudget::of(config).connections;
+impl ConnectionQuotas {
+    /// Each quota has some guaranteed connections. Every further connection takes a descriptor from `descriptor_pool`,
+    /// which it shares with the replicas.
+    pub fn new(config: &Arc<Config>, descriptor_pool: &Arc<Semaphore>) -> Self {
+        let guaranteed = FileBudget::of(config).connections;
         let MemoryLimits { requests, responses, .. } = MemoryLimits::of(&config.given);
         let quota = |budget: &Arc<Budget>| {
-            Arc::new(Quota::new(0, 0).with_budget(Arc::clone(budget)).sharing(own, Arc::clone(room)))
+            Arc::new(Quota::new(0, 0).with_budget(Arc::clone(budget)).sharing(guaranteed, Arc::clone(descriptor_pool)))
         };
+
         let budget = Arc::new(Budget::new(requests, responses));
         let brokers = (config.client_listeners().count() > 1).then(|| quota(&budget));
-        // A forwarded request holds memory of its broker while it waits for the controller, which therefore has its
-        // own.
+        // The controller has its own memory budget. A forwarded request holds memory of the broker's budget while it
+        // waits for the controller, so a shared budget could deadlock.
         let controllers = quota(&Arc::new(Budget::new(requests / 8, responses / 8)));
+
         let quotas = Self { config: Arc::clone(config), clients: quota(&budget), brokers, controllers };
         quotas.limit(config.numbers.max_connections, config.numbers.max_connections_per_ip);
         quotas
     }
 
+    /// The quota that applies to a listener.
     pub fn of(&self, listener: &ListenerConfig) -> Arc<Quota> {
         Arc::clone(match &self.brokers {
             _ if self.config.is_for_controllers(&listener.name) => &self.controllers,
@@ -138,12 +145,13 @@ impl Quotas {
         })
     }
 
-    /// Follows changes of `max.connections` and `max.connections.per.ip` while the node runs.
+    /// Returns an image subscriber that applies dynamic changes of `max.connections`, `max.connections.per.ip` and its
+    /// overrides.
     pub fn subscriber(&self) -> Subscriber {
         let quotas = self.clone();
         Box::new(move |changed| {
             let values = BrokerValues::new(&changed.image, &quotas.config);
-            let overrides = overrides(values.value("max.connections.per.ip.overrides").unwrap_or_default());
+            let overrides = parse_overrides(values.value("max.connections.per.ip.overrides").unwrap_or_default());
             for quota in [&quotas.clients, &quotas.controllers].into_iter().chain(&quotas.brokers) {
                 quota.set_overrides(overrides.clone());
             }
@@ -151,10 +159,10 @@ impl Quotas {
         })
     }
 
-    /// Each quota also has at most some eighths of the process's file descriptors.
+    /// Sets the connection limits. Each quota is also capped at a number of eighths of the process's file descriptors.
     fn limit(&self, max: i64, max_per_ip: i64) {
         let set = |quota: &Quota, max: i64, eighths: usize| {
-            quota.set_limits(count(max).min(self.config.descriptors_max / 8 * eighths), count(max_per_ip));
+            quota.set_limits(to_limit(max).min(self.config.descriptors_max / 8 * eighths), to_limit(max_per_ip));
         };
         set(&self.clients, max, if self.brokers.is_some() { 4 } else { 5 });
         set(&self.controllers, max, if self.config.client_listeners().next().is_some() { 1 } else { 5 });
@@ -164,27 +172,30 @@ impl Quotas {
     }
 }
 
-/// Reads `address:number,…`. Of names only `localhost` is known.
-fn overrides(text: &str) -> SortedMap<String, usize> {
+/// Parses `max.connections.per.ip.overrides`, a list of `address:limit`. The only host name that is resolved is
+/// `localhost`.
+fn parse_overrides(text: &str) -> SortedMap<String, usize> {
     let read = |entry: &str| {
-        let (host, most) = entry.rsplit_once(':')?;
+        let (host, limit) = entry.rsplit_once(':')?;
         let host = host.trim_matches([' ', '[', ']']).replace("localhost", "127.0.0.1");
-        Some((host.parse().map_or(host, |address: IpAddr| address.to_string()), most.trim().parse().ok()?))
+        Some((host.parse().map_or(host, |address: IpAddr| address.to_string()), limit.trim().parse().ok()?))
     };
     text.split(',').filter_map(read).collect()
 }
 
-fn count(number: i64) -> usize {
+/// Converts a configured limit. A negative one means no limit.
+fn to_limit(number: i64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-/// Gives a signal when an image says that this process, with the incarnation `own`, is registered and unfenced.
-pub fn signal_when_unfenced(node: NodeId, own: Uuid) -> (Subscriber, Signal) {
+/// Returns an image subscriber, and a signal that it triggers once the metadata shows this broker as unfenced with the
+/// given incarnation id.
+pub fn signal_when_unfenced(node: NodeId, incarnation: Uuid) -> (Subscriber, Signal) {
     let (unfenced, is_unfenced) = oneshot::channel();
     let mut unfenced = Some(unfenced);
     let subscriber = Box::new(move |changed: &ImageChanged| {
         let registered = changed.image.broker(node);
-        if registered.is_some_and(|it| it.incarnation == own && !it.fenced)
+        if registered.is_some_and(|it| it.incarnation == incarnation && !it.fenced)
             && let Some(unfenced) = unfenced.take()
         {
             unfenced.send(()).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The start of a node: what it opens and in which order, its listeners, and its end.
+//! Startup and shutdown of a node: opening its directories, starting its tasks in order, and opening its listeners.
 
 mod broker;
 mod builder;

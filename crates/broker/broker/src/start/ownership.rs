@@ -1,4 +1,4 @@
-//! Checks that the directories of a node belong together, before any of them is changed.
+//! Checks that all directories of a node belong to that node and to one cluster, before any of them is modified.
 
 use config::{Config, InitialControllers};
 use protocol::Str;
@@ -9,7 +9,8 @@ use super::identity::IdentityError;
 use crate::exit_cause::ExitCause::Metadata;
 use crate::quorum::METADATA_TOPIC;
 
-/// Returns the cluster id that the configuration or one of several directories has.
+/// Checks the directories, and returns the cluster id from the configuration or from a formatted directory. A node with
+/// a single directory needs no cross-check, and gets only the configured id.
 pub async fn check(env: &Env, config: &Config) -> Result<Option<Str>, OpenError> {
     let layout = config.layout();
     let mut cluster_id = config.cluster_id.clone();
@@ -18,34 +19,37 @@ pub async fn check(env: &Env, config: &Config) -> Result<Option<Str>, OpenError>
     }
 
     let metadata_log = format!("{METADATA_TOPIC}-0");
-    let mut is_home_blank = false;
+    let mut is_metadata_dir_blank = false;
     for name in layout.all() {
         let disk = env.disk(name);
-        let is_home = *name == layout.for_metadata;
+        let is_metadata_dir = *name == layout.for_metadata;
         let has_metadata_log = disk.list(&metadata_log).await.is_ok();
-        if has_metadata_log && !is_home {
-            // A second metadata log would begin empty, and its node would forget its votes.
+        if has_metadata_log && !is_metadata_dir {
+            // The node would create a second, empty metadata log in the configured directory, and so forget its votes.
             let why = format!(
                 "{Metadata} log is expected in {}\n  set `metadata.log.dir={name}`, or move the log there",
                 layout.for_metadata
             );
             return Err(OpenError::Malformed { path: format!("{name}/{metadata_log}"), why });
         }
-        if !is_home && !config.is_broker {
+        if !is_metadata_dir && !config.is_broker {
             continue;
         }
 
-        // An error comes up again when the directory is opened.
+        // A read error is skipped here, because it is reported when the directory is opened.
         let Ok(properties) = LogDir::read_properties(&disk).await else { continue };
         let Some(properties) = properties else {
-            is_home_blank |= is_home && !has_metadata_log;
+            is_metadata_dir_blank |= is_metadata_dir && !has_metadata_log;
             continue;
         };
+
         if let Some(error) = IdentityError::of(&properties, config.node_id, cluster_id.as_ref()) {
             let why = format!("{error}\n  mount this node's disk there, or correct the configuration");
             return Err(OpenError::Malformed { path: name.clone(), why });
         }
-        if is_home_blank && is_only_voter(config) {
+
+        // A blank metadata directory next to a formatted log directory is probably a disk that is not mounted.
+        if is_metadata_dir_blank && is_only_voter(config) {
             let why = format!(
                 "it has no metadata log although {name} is formatted, and no other controller has a copy\n  mount its \
                  disk; to start a new cluster without the old topics, empty all log directories"

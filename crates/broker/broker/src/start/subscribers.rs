@@ -1,4 +1,4 @@
-//! What a node does with each new image, apart from its shards.
+//! Image subscribers: what a node does with each new metadata image, apart from updating its shards.
 
 use std::sync::Arc;
 
@@ -11,21 +11,21 @@ use crate::exit_cause::ExitCause::Superseded;
 use crate::shard::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::{controller_link, image};
 
-/// Passes images on until one says that another process has this node's id, and then ends the node. Otherwise this
-/// process would lead the partitions of the other one in the same epoch but with its own log, and two logs that differ
-/// within one epoch are never reconciled.
+/// Passes images to `inner` until one shows that another process has registered with this node's id, and then ends the
+/// node. Otherwise both processes would lead the same partitions in the same leader epoch, each with its own log, and
+/// replication never reconciles logs that diverge within one epoch.
 pub fn unless_superseded(
     node: NodeId,
-    lifecycle: &controller_link::Handle,
+    link: &controller_link::Handle,
     fatal: Post<String>,
-    mut hand_on: image::Subscriber,
+    mut inner: image::Subscriber,
 ) -> image::Subscriber {
-    let own = lifecycle.incarnation();
+    let own_incarnation = link.incarnation();
     let mut superseded = false;
     Box::new(move |changed| {
-        let registered = changed.image.broker(node).map_or(own, |broker| broker.incarnation);
-        if registered == own && !superseded {
-            hand_on(changed);
+        let registered = changed.image.broker(node).map_or(own_incarnation, |broker| broker.incarnation);
+        if registered == own_incarnation && !superseded {
+            inner(changed);
         } else if !std::mem::replace(&mut superseded, true) {
             instrument::sometimes!("broker_superseded");
             instrument::guards::acted("duplicate-broker", &format_args!("node {}", node.0));
@@ -34,44 +34,44 @@ pub fn unless_superseded(
     })
 }
 
-/// Repeats the broker's registration when the level of the cluster allows it to name its log directories, which it
-/// could not do before.
-pub fn names_directories(node: NodeId, lifecycle: controller_link::Handle) -> image::Subscriber {
+/// Registers the broker again once `metadata.version` supports log directories (KIP-858), if its registration was
+/// stored without them.
+pub fn register_again_with_directories(node: NodeId, link: controller_link::Handle) -> image::Subscriber {
     Box::new(move |changed| {
-        let is_silent = changed.image.broker(node).is_some_and(|broker| broker.log_dirs.is_empty());
-        if is_silent && changed.image.version().has_directories() {
-            lifecycle.register_again();
+        let lacks_directories = changed.image.broker(node).is_some_and(|broker| broker.log_dirs.is_empty());
+        if lacks_directories && changed.image.version().has_directories() {
+            link.register_again();
         }
     })
 }
 
-/// Logs once which finalized features this build does not act on. A directory that Kafka wrote may have some. Their
-/// levels and their records stay in the metadata log.
-pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscriber {
+/// Warns once about finalized features that this build does not implement. A directory that Kafka wrote may have some.
+/// Their levels and their records stay in the metadata log.
+pub fn warn_of_unimplemented_features(node: NodeId, release: Arc<Release>) -> image::Subscriber {
     let mut reported = false;
     Box::new(move |changed| {
         let features = changed.image.features().iter().filter(|(name, _)| !release.knows(name));
-        let idle: Vec<_> = features
+        let unimplemented: Vec<_> = features
             .map(|(name, level)| format!("{name}={level} (`{}` lowers it)", downgrade_command(name, 0)))
             .collect();
-        if !idle.is_empty() && !std::mem::replace(&mut reported, true) {
-            tracing::warn!(%node, features = idle.join(" "), "the cluster has enabled features that this version does not implement");
+        if !unimplemented.is_empty() && !std::mem::replace(&mut reported, true) {
+            tracing::warn!(%node, features = unimplemented.join(" "), "the cluster has enabled features that this version does not implement");
         }
     })
 }
 
-/// For the only voter, which creates the internal topics with one replica while it is alone: warns once of each such
-/// topic when there are further brokers.
-pub fn names_single_replicas() -> image::Subscriber {
-    let mut untold = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
+/// Warns once about each internal topic that has a single replica although the cluster has several brokers. A node that
+/// is the only voter creates such topics while it is the only broker.
+pub fn warn_of_unreplicated_internal_topics() -> image::Subscriber {
+    let mut not_yet_reported = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
     Box::new(move |changed| {
         let image = &changed.image;
         let brokers = changed.image.brokers().len();
-        let is_single = |name: &mut &str| {
+        let has_single_replica = |name: &mut &str| {
             let first = image.topic_named(name).and_then(|topic| topic.partitions.get(&0));
             brokers > 1 && first.is_some_and(|partition| partition.replicas.len() == 1)
         };
-        for topic in untold.extract_if(.., is_single) {
+        for topic in not_yet_reported.extract_if(.., has_single_replica) {
             let property = controller_link::replication_property(topic);
             tracing::warn!(
                 "{topic} has one replica although there are {brokers} brokers, so the loss of one broker loses its \

@@ -1,4 +1,5 @@
-//! Keeps a voter that has lost its log out of elections: see [`Origin`](crate::quorum::origin::Origin).
+//! Keeps a voter that has lost its log out of elections. [`Origin`](crate::quorum::origin::Origin) describes how a node
+//! tells a lost log from a new cluster.
 
 use protocol::Offset;
 use raft::{ErrorCode, Event, Failure, Header, Request, Response, VoteResponse};
@@ -7,20 +8,25 @@ use runtime::lock;
 use super::state::Driver;
 
 impl Driver {
-    /// Refuses a request for this node's vote, or discards a vote for it. Returns what the machine is to get.
-    pub fn abstain_until_copied(&mut self, mut event: Event) -> Option<Event> {
-        if !self.is_copying_log(&event) {
+    /// Filters an event while this node is catching up with an existing cluster from an empty log. It rejects Vote
+    /// requests, and turns votes for this node into rejections. Returns the event for the state machine, or `None` if
+    /// the request has been answered here.
+    pub fn abstain_until_caught_up(&mut self, mut event: Event) -> Option<Event> {
+        if !self.is_catching_up(&event) {
             return Some(event);
         }
+
+        // In a new cluster all logs are empty, so a node votes as long as it has no evidence of an older cluster.
         let epoch = self.machine.view().epoch;
-        let own = self.voters.own_key().id;
-        if !lock(&self.origin).observe(&event, epoch) {
+        let own_id = self.voters.own_key().id;
+        if !lock(&self.origin).look_for_existing_cluster(&event, epoch) {
             return Some(event);
         }
 
         match &mut event {
-            // This node led before it lost its log. The others will elect a successor.
-            Event::Response { result, .. } if result.as_ref().is_ok_and(|it| it.header().leader == Some(own)) => {
+            // The response names this node as the leader, which it was before it lost its log. Treat the request as
+            // failed until the other voters have elected a successor.
+            Event::Response { result, .. } if result.as_ref().is_ok_and(|it| it.header().leader == Some(own_id)) => {
                 *result = Err(Failure::Disconnected);
             }
             Event::Request { from, request: Request::Vote(_) } => {
@@ -38,10 +44,10 @@ impl Driver {
         Some(event)
     }
 
-    /// Whether this node began with an empty log, and lacks records that a leader has reported as committed. It may
-    /// have acknowledged them before it lost its log.
-    fn is_copying_log(&mut self, event: &Event) -> bool {
-        let Some(needed_end) = &mut self.end_to_copy else { return false };
+    /// Whether this node started with an empty log, and still lacks records that a leader has reported as committed. It
+    /// may have acknowledged those records before it lost its log.
+    fn is_catching_up(&mut self, event: &Event) -> bool {
+        let Some(needed_end) = &mut self.catch_up_offset else { return false };
         if let Event::Response { result: Ok(Response::Fetch(fetch)), .. } = event
             && *needed_end == Offset::ZERO
         {
@@ -49,7 +55,7 @@ impl Driver {
         }
 
         let end = self.log.log_end_offset();
-        self.end_to_copy.take_if(|needed_end| end > Offset::ZERO && end >= *needed_end).is_none()
+        self.catch_up_offset.take_if(|needed_end| end > Offset::ZERO && end >= *needed_end).is_none()
     }
 
     fn report_abstention(&mut self) {

@@ -1,4 +1,4 @@
-//! Reports what a step changed to observers, to the host and to the holders of handles.
+//! Reports changes of the quorum's state to the rest of the node.
 
 use protocol::NodeId;
 use raft::{RoleName, View};
@@ -10,31 +10,39 @@ use crate::quorum::handle::Status;
 use crate::quorum::host::HostEvent;
 
 impl Driver {
-    /// Compares the state of the machine with the last one that was reported.
-    pub fn notice_changes(&mut self) {
+    /// Reports whatever has changed in the state machine since the last call: in the shared [`Status`], as an
+    /// observation, and to the controller.
+    pub fn report_state_changes(&mut self) {
         let view = self.machine.view();
-        let former = self.seen.replace(view);
-        if former == Some(view) {
+        let previous = self.reported_view.replace(view);
+        if previous == Some(view) {
             return;
         }
+
         let leader = acting_leader(&view);
         *lock(&self.status) =
             Status { epoch: view.epoch, leader, high_watermark: view.high_watermark, log_end: view.log_end };
-        let state = |view: &View| (view.role, view.epoch, view.leader, view.voted);
+
+        // This node began an upgrade to `kraft.version` 1, but another node won the election. Return to the voter set
+        // that the log implies.
         if view.role == RoleName::Follower && self.voters.kraft_version() != self.history.kraft_version() {
-            self.voters_changed();
+            self.on_voters_changed();
         }
-        if former.as_ref().map(state) == Some(state(&view)) {
+
+        let election_state = |view: &View| (view.role, view.epoch, view.leader, view.voted);
+        if previous.as_ref().map(election_state) == Some(election_state(&view)) {
             return;
         }
         self.env.observe(Observation::QuorumState {
-            role: role_of(view.role),
+            role: observed_role(view.role),
             epoch: view.epoch,
             leader: view.leader.unwrap_or(NodeId::NONE),
             voted: view.voted.unwrap_or(NodeId::NONE),
         });
-        let led = former.map(|view| (view.epoch, acting_leader(&view)));
-        if led != Some((view.epoch, leader)) {
+
+        // The controller is told only when the epoch or the leader changes.
+        let previous_leadership = previous.map(|view| (view.epoch, acting_leader(&view)));
+        if previous_leadership != Some((view.epoch, leader)) {
             match leader {
                 Some(leader) => {
                     let here = view.role == RoleName::Leader;
@@ -42,12 +50,12 @@ impl Driver {
                 }
                 None => tracing::info!(epoch = view.epoch.0, "no active controller is known"),
             }
-            self.feed.notify(HostEvent::Leader { epoch: view.epoch, leader });
+            self.feed.notify_controller(HostEvent::Leader { epoch: view.epoch, leader });
         }
     }
 }
 
-const fn role_of(role: RoleName) -> QuorumRole {
+const fn observed_role(role: RoleName) -> QuorumRole {
     match role {
         RoleName::Unattached => QuorumRole::Unattached,
         RoleName::Prospective => QuorumRole::Prospective,

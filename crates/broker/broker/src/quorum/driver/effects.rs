@@ -1,40 +1,43 @@
-//! Carries out the effects of the machine, in order.
+//! Executes the effects of the Raft state machine, in order.
 
 use protocol::{Chunks, Offset};
 use raft::{Effect, Event, Records, RequestId, Response};
 use runtime::{EffectPoint, Observation, effect, lock};
 use storage::{LogEvent, Reading};
 
-use super::state::{Appending, Driver};
+use super::state::{AppendContent, Driver};
 use crate::exit_cause::ExitCause::Metadata;
-use crate::quorum::election::state_of;
+use crate::quorum::election::to_quorum_state;
 use crate::quorum::handle::Ended;
 use crate::quorum::host::HostEvent;
 use crate::quorum::message::respond;
 use crate::quorum::records;
 
 impl Driver {
-    pub async fn carry_out(&mut self, effects: Vec<Effect>) {
+    pub async fn execute_effects(&mut self, effects: Vec<Effect>) {
         for effect in effects {
-            let point = point(&effect);
+            // A scenario can crash the node immediately before or after an effect.
+            let point = crash_point(&effect);
             point.inspect(|point| self.env.before(*point));
-            self.carry_out_one(effect).await;
+            self.execute_effect(effect).await;
             point.inspect(|point| self.env.after(*point));
             if self.ended.is_some() {
                 return;
             }
         }
-        self.notice_changes();
+
+        self.report_state_changes();
     }
 
-    async fn carry_out_one(&mut self, effect: Effect) {
+    async fn execute_effect(&mut self, effect: Effect) {
         match effect {
             Effect::Persist(election) => {
-                let state = state_of(&election, &self.history.latest());
-                self.persist(&state).await;
+                let state = to_quorum_state(&election, &self.history.latest());
+                self.persist_election(&state).await;
                 if self.ended.is_some() {
                     return;
                 }
+
                 let epoch = state.epoch;
                 let leader = state.leader;
                 let voted = state.voted;
@@ -42,67 +45,73 @@ impl Driver {
             }
             Effect::Truncate { to } => {
                 let ticket = self.log.truncate(to);
-                self.wait_for(|event| match event {
+                self.wait_for_log_event(|event| match event {
                     LogEvent::Truncated { ticket: Some(done), end, .. } if *done == ticket => {
                         Some(Event::Truncated { end: *end })
                     }
                     _ => None,
                 })
                 .await;
-                // Failed appends were truncated too, and the machine knows the new end of the log.
-                self.unwritten.clear();
-                self.unflushed = None;
-                if self.history.cut(self.log.log_end_offset()) {
-                    self.voters_changed();
+
+                // The truncation has also discarded the failed appends, and the state machine learns the new log end
+                // offset from its event, so nothing is retried.
+                self.pending_appends.clear();
+                self.failed_flush = None;
+                if self.history.truncate_to(self.log.log_end_offset()) {
+                    self.on_voters_changed();
                 }
             }
-            Effect::Reset { start } => self.begin_at(start).await,
-            Effect::Trim { start } => self.trim(start),
+            Effect::Reset { start } => self.reset_log_to_snapshot(start).await,
+            Effect::Trim { start } => self.advance_log_start(start),
             Effect::WriteSnapshot => self.write_snapshot(),
             Effect::StorePiece { snapshot, position, bytes, last } => {
-                self.store_piece(snapshot, position, bytes, last);
+                self.store_snapshot_chunk(snapshot, position, bytes, last);
             }
             Effect::AssignEpoch { epoch, .. } => {
-                // Every batch contains its epoch, so there is no need to wait for the epoch's file.
+                // Every batch contains its epoch, so there is no need to wait for the leader epoch checkpoint.
                 let _ = self.log.assign_epoch(epoch);
             }
             Effect::Append { generation, batches } => {
                 let base = batches[0].base;
                 let epoch = batches[0].epoch;
-                let voters = self.name_again(&batches[0]);
+                let voters = self.voters_for_new_epoch(&batches[0]);
                 let batches = batches.iter().map(|batch| records::encode(batch, &voters)).collect();
-                self.append(generation, base, Appending::Led(epoch, batches));
+                self.append(generation, base, AppendContent::AsLeader(epoch, batches));
             }
             Effect::AppendFetched { generation, batches, bytes } => {
                 let epoch = self.machine.view().epoch;
-                if self.history.take(bytes.clone()) {
-                    self.voters_changed();
+                if self.history.scan_batches(bytes.clone()) {
+                    self.on_voters_changed();
                 }
-                self.append(generation, batches[0].base, Appending::Copied(epoch, bytes));
+                self.append(generation, batches[0].base, AppendContent::AsFollower(epoch, bytes));
             }
             Effect::Flush { generation } => {
                 let ticket = self.log.flush();
-                self.writing.insert(ticket, generation);
+                self.write_generations.insert(ticket, generation);
             }
             Effect::Send { node, correlation, request } => self.peers.send(node, correlation, request),
             Effect::Reply { to, response } => self.reply(to, response),
-            Effect::Elected { epoch, start } => self.feed.elected(epoch, start),
+            Effect::Elected { epoch, start } => self.feed.on_elected(epoch, start),
             Effect::Lost { epoch } => {
-                self.awaited_change = None;
-                self.feed.lost(epoch);
+                self.uncommitted_change = None;
+                self.feed.on_leadership_lost(epoch);
             }
-            Effect::Proposed { ticket, last } => self.feed.notify(HostEvent::Appended { ticket, last }),
-            Effect::Refused { ticket } => self.feed.notify(HostEvent::Refused { ticket }),
+            Effect::Proposed { ticket, last } => self.feed.notify_controller(HostEvent::Appended { ticket, last }),
+            Effect::Refused { ticket } => self.feed.notify_controller(HostEvent::Refused { ticket }),
             Effect::Committed { offset } => {
                 self.env.observe(Observation::QuorumHighWatermark { offset });
-                self.feed.raise(offset);
+                self.feed.advance_high_watermark(offset);
+
+                // Store the offset below which the log is both committed and durable. The next startup uses it to tell
+                // lost records from an incomplete last write.
                 if let Some(reach) = &mut self.reach
                     && reach.advance(offset.min(self.log.recovery_point()), self.env.mono())
                 {
                     self.env.spawn_detached("store-reach", reach.clone().write());
                 }
+
                 lock(&self.origin).is_committed |= offset > Offset::ZERO;
-                if let Some((_, reply)) = self.awaited_change.take_if(|(change, _)| *change < offset) {
+                if let Some((_, reply)) = self.uncommitted_change.take_if(|(change, _)| *change < offset) {
                     let _ = reply.send(Ok(())); // the receiver may have stopped waiting
                 }
             }
@@ -111,26 +120,27 @@ impl Driver {
         }
     }
 
+    /// Sends the response to a request. For Fetch and FetchSnapshot, it first reads the data from the disk.
     pub fn reply(&mut self, to: RequestId, response: Response) {
-        let reply = self.requested.remove(&to).expect("every request is answered once");
+        let reply = self.unanswered_requests.remove(&to).expect("every request is answered once");
         if let Response::Fetch(fetch) = &response
             && let Records::From { offset, end, max_bytes } = fetch.records
         {
             match self.log.read(offset, end, max_bytes.into(), true) {
                 Ok(Reading::Ready(data)) => respond(reply, response, data.records),
-                Ok(Reading::Pending(ticket)) => drop(self.reading.insert(ticket, (reply, response))),
+                Ok(Reading::Pending(ticket)) => drop(self.fetch_reads.insert(ticket, (reply, response))),
                 Err(error) => self.fail(format!("{Metadata} log cannot be read: {error}")),
             }
         } else if matches!(response, Response::FetchSnapshot(_)) {
-            self.reply_piece(reply, response);
+            self.reply_with_snapshot_chunk(reply, response);
         } else {
             respond(reply, response, Chunks::new());
         }
     }
 }
 
-/// The name that `crash_at` uses for an effect. The end of the process has no name.
-fn point(effect: &Effect) -> Option<EffectPoint> {
+/// The name under which a scenario's `crash_at` refers to an effect. Effects that end the task have none.
+fn crash_point(effect: &Effect) -> Option<EffectPoint> {
     Some(match effect {
         Effect::Persist(_) => effect!("quorum.persist"),
         Effect::Truncate { .. } => effect!("quorum.truncate"),

@@ -1,26 +1,26 @@
-//! The task of a node's quorum.
+//! The quorum task, which performs the IO of the Raft state machine `raft::Quorum`.
 //!
-//! | file | has |
+//! | file | contents |
 //! |---|---|
-//! | `task` | the loop: one message at a time into the machine |
-//! | `effects` | what the machine orders |
-//! | `log_events` | what the metadata log reports |
-//! | `changes` | what observers, the host and the holders of handles hear |
-//! | `voters` | changes of the voters |
-//! | `abstention` | a voter with an empty log stays out of elections |
-//! | `room` | what happens while the disk is full or does not respond |
-//! | `snapshots` | snapshots as files, and the start of the log |
-//! | `state` | the fields that all of them work with |
+//! | `task` | the main loop, which turns messages into events for the state machine |
+//! | `effects` | execution of the effects that the state machine returns |
+//! | `log_events` | completed appends, flushes and reads of the metadata log |
+//! | `changes` | reporting a new role, epoch or leader to the rest of the node |
+//! | `voters` | changes to the voter set |
+//! | `abstention` | keeping a voter that has lost its log out of elections |
+//! | `disk_trouble` | retries and resignation while the disk is full or stalled |
+//! | `snapshots` | snapshot files, and advancing the log start offset |
+//! | `state` | the fields of the driver, which all of these files use |
 
 mod abstention;
 mod changes;
+mod disk_trouble;
 mod effects;
 mod log_events;
-mod room;
 mod snapshots;
 mod state;
 mod task;
 mod voters;
 
-pub use room::RoomIsComing;
+pub use disk_trouble::RoomIsComing;
 pub use state::{Driver, SnapshotStore, Start};

@@ -1,6 +1,6 @@
-//! Writes, reads and removes snapshot files, and moves the start of the log to the end of a snapshot.
+//! Writes, reads and deletes snapshot files, and advances the log start offset to the end of a snapshot.
 //!
-//! Tasks of their own write and read the files. The driver waits only for the new start of the log.
+//! The file IO runs in separate tasks. The driver itself waits only while the log is reset.
 
 use std::io;
 use std::time::Duration;
@@ -15,52 +15,52 @@ use tokio::sync::oneshot;
 use super::state::Driver;
 use crate::exit_cause::ExitCause::Metadata;
 use crate::quorum::message::{Message, Replied, respond};
-use crate::quorum::snapshots::{Stored, store};
+use crate::quorum::snapshots::{ChunkOutcome, store_chunk};
 use crate::quorum::writer::StateWriter;
 
-/// The time between two checks of the log start if no snapshot is written.
-const POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// The time between two retention checks. A check also follows every attempt to write a snapshot.
+const RETENTION_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Driver {
-    /// Asks the image to write a snapshot.
+    /// Asks the metadata image to write a snapshot of itself.
     pub fn write_snapshot(&mut self) {
         let files = self.snapshots.files.clone();
         let post = self.post.clone();
         let writer = StateWriter::new(self.env.clone(), files, post, self.history.clone());
-        self.feed.write(writer);
+        self.feed.request_snapshot(writer);
     }
 
-    pub fn snapshot_written(&mut self, written: Result<Option<Snapshot>, DiskError>) {
+    pub fn on_snapshot_written(&mut self, written: Result<Option<Snapshot>, DiskError>) {
         match written {
             Ok(snapshot) => {
                 snapshot.inspect(|snapshot| self.report_snapshot(snapshot.id));
                 self.events.push_back(Event::SnapshotWritten { snapshot });
-                self.look();
+                self.request_retention_check();
             }
             Err(error) => self.fail(format!("a snapshot of {Metadata} cannot be written: {error}")),
         }
     }
 
-    /// Stores a piece of the leader's snapshot.
-    pub fn store_piece(&self, id: SnapshotId, position: u64, bytes: Chunks, last: bool) {
+    /// Starts a task that stores a chunk of the leader's snapshot.
+    pub fn store_snapshot_chunk(&self, id: SnapshotId, position: u64, bytes: Chunks, last: bool) {
         let files = self.snapshots.files.clone();
         let post = self.post.clone();
         self.env.spawn_detached("snapshot-piece", async move {
-            post.post(Message::PieceStored(store(&files, id, position, bytes, last).await));
+            post.post(Message::SnapshotChunkStored(store_chunk(&files, id, position, bytes, last).await));
         });
     }
 
-    pub fn piece_stored(&mut self, stored: Result<Stored, DiskError>) {
+    pub fn on_snapshot_chunk_stored(&mut self, stored: Result<ChunkOutcome, DiskError>) {
         let event = match stored {
-            Ok(Stored::Piece) => Event::PieceStored { whole: None },
-            Ok(Stored::Nothing) => Event::PieceRefused,
-            Ok(Stored::All(whole)) => {
+            Ok(ChunkOutcome::Partial) => Event::PieceStored { whole: None },
+            Ok(ChunkOutcome::Abandoned) => Event::PieceRefused,
+            Ok(ChunkOutcome::Complete(whole)) => {
                 let snapshot = whole.state.snapshot;
                 self.report_snapshot(snapshot.id);
-                if self.history.replace(snapshot.id.end.plus(-1), whole.voters) {
-                    self.voters_changed();
+                if self.history.reset_to_snapshot(snapshot.id.end.plus(-1), whole.voters) {
+                    self.on_voters_changed();
                 }
-                self.feed.replace(whole.state);
+                self.feed.set_snapshot(whole.state);
                 Event::PieceStored { whole: Some(snapshot) }
             }
             Err(error) => return self.fail(format!("the leader's snapshot cannot be stored: {error}")),
@@ -72,28 +72,32 @@ impl Driver {
         self.env.observe(Observation::QuorumSnapshot { end: id.end, epoch: id.epoch });
     }
 
-    /// Empties the log, which then begins at the end of a snapshot.
-    pub async fn begin_at(&mut self, start: SnapshotId) {
+    /// Empties the log, so that it starts at the end offset of a snapshot from the leader.
+    pub async fn reset_log_to_snapshot(&mut self, start: SnapshotId) {
         tracing::info!(%start, "a snapshot replaces the metadata log");
-        self.feeding = None; // the records that it reads are removed
+
+        self.committed_read = None; // the reset removes the records that this read would return
         let ticket = self.log.reset(start.end);
-        self.resetting = Some(ticket);
-        self.wait_for(|event| match event {
+        self.pending_reset = Some(ticket);
+        self.wait_for_log_event(|event| match event {
             LogEvent::Truncated { ticket: Some(done), .. } if *done == ticket => Some(Event::Tick),
             _ => None,
         })
         .await;
-        self.unwritten.clear();
-        self.unflushed = None;
-        if self.history.cut(start.end) {
-            self.voters_changed();
+
+        // The failed writes and the voter sets after the snapshot are gone with the old log.
+        self.pending_appends.clear();
+        self.failed_flush = None;
+        if self.history.truncate_to(start.end) {
+            self.on_voters_changed();
         }
         self.remove_snapshots_below(start);
     }
 
-    /// Removes everything below a snapshot: older snapshots and whole segments.
-    pub fn trim(&mut self, start: SnapshotId) {
-        // Observers examine the disk before files are removed.
+    /// Advances the log start offset to the end of a snapshot, and deletes the older snapshots and the segments that
+    /// lie entirely below it.
+    pub fn advance_log_start(&mut self, start: SnapshotId) {
+        // This comes first, so that the simulator's checks can examine the disk before any file is deleted.
         self.env.observe(Observation::QuorumTrimmed { start: start.end });
         self.log.raise_log_start(start.end);
         inject!(metadata_expires_past_snapshot, {
@@ -117,23 +121,24 @@ impl Driver {
     }
 
     pub fn remove_segments(&self, files: Vec<String>) {
-        remove_files(&self.env, self.file.disk(), files, self.snapshots.delete_delay);
+        remove_files(&self.env, self.quorum_state_file.disk(), files, self.snapshots.delete_delay);
     }
 
-    /// Reports the sizes of the segments to the machine, which may decide to remove some.
-    pub fn look(&mut self) {
-        self.snapshots.look_at = self.env.mono() + Scale::UpkeepMs.limit_time(POLL_INTERVAL);
+    /// Gives the segment sizes to the state machine, which decides whether retention removes any segments.
+    pub fn request_retention_check(&mut self) {
+        self.snapshots.look_at = self.env.mono() + Scale::UpkeepMs.limit_time(RETENTION_CHECK_INTERVAL);
         self.events.push_back(Event::Clean { segments: self.log.segment_sizes().collect() });
     }
 
-    /// Sends a piece of a snapshot, which a task of its own reads. If the snapshot has been removed, there is no
-    /// response: the connection of the other node is closed, and it repeats its request.
-    pub fn reply_piece(&self, reply: oneshot::Sender<Replied>, response: Response) {
+    /// Responds to FetchSnapshot with a chunk that a separate task reads. If the snapshot has been deleted meanwhile,
+    /// the reply is dropped. That closes the other node's connection, and it retries its request.
+    pub fn reply_with_snapshot_chunk(&self, reply: oneshot::Sender<Replied>, response: Response) {
         let Response::FetchSnapshot(fetch) = &response else { unreachable!("a piece of a snapshot") };
         let Piece::Read(len) = fetch.piece else { return respond(reply, response, Chunks::new()) };
         let id = fetch.snapshot;
         let position = fetch.position;
         let files = self.snapshots.files.clone();
+
         self.env.spawn_detached("snapshot-read", async move {
             match files.read(id, position, len).await {
                 Ok(bytes) => respond(reply, response, bytes),

@@ -1,4 +1,4 @@
-//! The state of the quorum's driver.
+//! The state of the quorum task.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -30,84 +30,89 @@ pub struct Start {
     pub file: QuorumStateFile,
     /// `None` unless the node is a controller.
     pub reach: Option<Reach>,
-    /// The voters that the log has named.
+    /// The voter sets in the log, by offset.
     pub history: History,
-    /// The voters and their addresses, as the rest of the node sees them.
+    /// The current voter set and its addresses, shared with the rest of the node.
     pub voters: Electorate,
     pub peers: Peers,
     pub inbox: Inbox<Message>,
-    /// Posts to that inbox.
+    /// Sends to `inbox`.
     pub post: Post<Message>,
     pub status: Arc<Mutex<Status>>,
     pub origin: Arc<Mutex<Origin>>,
     pub feed: Feed,
     pub snapshots: SnapshotStore,
-    /// The longest time that a leader waits for its disk.
+    /// How long an append may be pending before a leader resigns.
     pub patience: Duration,
 }
 
+/// The quorum task: the Raft state machine, the metadata log, and the operations that are in progress.
 pub struct Driver {
     pub env: Env,
     pub machine: Quorum,
     pub log: Log,
-    pub file: QuorumStateFile,
-    /// `None` unless the node is a controller.
+    pub quorum_state_file: QuorumStateFile,
+    /// Stores how far the log is committed and durable. `None` unless the node is a controller.
     pub reach: Option<Reach>,
-    /// The voters that the log has named.
+    /// The voter sets in the log, by offset.
     pub history: History,
-    /// The voters and their addresses, as the rest of the node sees them.
+    /// The current voter set and its addresses, shared with the rest of the node.
     pub voters: Electorate,
     pub peers: Peers,
     pub inbox: Inbox<Message>,
-    /// Posts to that inbox, for tasks that the driver starts.
+    /// Sends to `inbox`. The tasks that the driver starts report their results through it.
     pub post: Post<Message>,
-    /// Messages that arrived during a barrier.
-    pub held: VecDeque<Message>,
-    /// The next events for the machine.
+    /// Messages that arrived while the driver was waiting for the disk. They are handled before those in `inbox`.
+    pub deferred_messages: VecDeque<Message>,
+    /// The events that the state machine has yet to process.
     pub events: VecDeque<Event>,
     pub status: Arc<Mutex<Status>>,
     pub origin: Arc<Mutex<Origin>>,
     pub feed: Feed,
-    /// The pending read of committed batches.
-    pub feeding: Option<Ticket>,
-    pub requested: SortedMap<RequestId, oneshot::Sender<Replied>>,
+    /// The pending read of committed batches for `feed`.
+    pub committed_read: Option<Ticket>,
+    /// Where to send the response to each request that the state machine has not answered yet.
+    pub unanswered_requests: SortedMap<RequestId, oneshot::Sender<Replied>>,
     pub next_request: RequestId,
-    /// Responses that wait for their records.
-    pub reading: SortedMap<Ticket, (oneshot::Sender<Replied>, Response)>,
-    /// Pending appends and flushes, with the generation that the machine gave them.
-    pub writing: SortedMap<Ticket, u64>,
+    /// Fetch responses whose records are being read from the log.
+    pub fetch_reads: SortedMap<Ticket, (oneshot::Sender<Replied>, Response)>,
+    /// The generation of each pending append and flush. The state machine chose it, and expects it in the completion.
+    pub write_generations: SortedMap<Ticket, u64>,
     /// Appends that have not completed, in order.
-    pub unwritten: VecDeque<Unwritten>,
-    /// A flush that failed because the disk was full, with its generation.
-    pub unflushed: Option<u64>,
-    /// Whether the disk has said of the last failed append that it is making room.
-    pub expects_room: bool,
-    /// The pending operation that empties the log.
-    pub resetting: Option<Ticket>,
+    pub pending_appends: VecDeque<PendingAppend>,
+    /// The generation of a flush that failed because the disk was full.
+    pub failed_flush: Option<u64>,
+    /// Whether the node is freeing reserved disk space for the last append that failed.
+    pub is_freeing_reserve: bool,
+    /// The pending operation that empties the log, after a snapshot from the leader has replaced it.
+    pub pending_reset: Option<Ticket>,
     pub snapshots: SnapshotStore,
-    /// The longest time that a leader waits for its disk.
-    pub patience: Duration,
-    /// A change of the voters that the machine gets next.
+    /// How long an append may be pending before a leader resigns.
+    pub stalled_disk_timeout: Duration,
+    /// A voter change that the state machine gets once `events` is empty.
     pub proposed_change: Option<Box<ChangeProposal>>,
-    /// The offset of a change that is not committed, and who waits for it.
-    pub awaited_change: Option<(Offset, ChangeReply)>,
-    /// The offset that a log which was empty at the start must reach before the node votes; 0 until a leader has told
-    /// it. `None` if the log was not empty, or has reached that offset.
-    pub end_to_copy: Option<Offset>,
+    /// The offset of an uncommitted voter change, and where to report its commit.
+    pub uncommitted_change: Option<(Offset, ChangeReply)>,
+    /// If the log was empty at startup, the end offset that it must reach before this node votes. It is 0 until a
+    /// leader has reported its high watermark. `None` if the log was not empty, or has caught up.
+    pub catch_up_offset: Option<Offset>,
     pub abstention_warning: Throttle,
-    pub seen: Option<View>,
-    pub stopping: Vec<oneshot::Sender<()>>,
+    /// The state of the state machine when it was last reported to the rest of the node.
+    pub reported_view: Option<View>,
+    /// The callers that wait for the shutdown to complete.
+    pub shutdown_waiters: Vec<oneshot::Sender<()>>,
+    /// Set when the task has to end.
     pub ended: Option<Ended>,
 }
 
 impl Driver {
     pub fn new(start: Start) -> Self {
-        let end_to_copy = (start.log.log_end_offset() == Offset::ZERO).then_some(Offset::ZERO);
+        let catch_up_offset = (start.log.log_end_offset() == Offset::ZERO).then_some(Offset::ZERO);
         Self {
             env: start.env,
             machine: start.machine,
             log: start.log,
-            file: start.file,
+            quorum_state_file: start.file,
             reach: start.reach,
             history: start.history,
             voters: start.voters,
@@ -117,29 +122,30 @@ impl Driver {
             status: start.status,
             feed: start.feed,
             snapshots: start.snapshots,
-            patience: start.patience,
-            held: VecDeque::new(),
+            stalled_disk_timeout: start.patience,
+            deferred_messages: VecDeque::new(),
             events: VecDeque::new(),
-            feeding: None,
-            requested: SortedMap::new(),
+            committed_read: None,
+            unanswered_requests: SortedMap::new(),
             next_request: 0,
-            reading: SortedMap::new(),
-            writing: SortedMap::new(),
-            unwritten: VecDeque::new(),
-            unflushed: None,
-            expects_room: false,
-            resetting: None,
+            fetch_reads: SortedMap::new(),
+            write_generations: SortedMap::new(),
+            pending_appends: VecDeque::new(),
+            failed_flush: None,
+            is_freeing_reserve: false,
+            pending_reset: None,
             proposed_change: None,
-            awaited_change: None,
+            uncommitted_change: None,
             origin: start.origin,
-            end_to_copy,
+            catch_up_offset,
             abstention_warning: Throttle::default(),
-            seen: None,
-            stopping: Vec::new(),
+            reported_view: None,
+            shutdown_waiters: Vec::new(),
             ended: None,
         }
     }
 
+    /// Ends the task with a fatal error, which ends the process.
     pub fn fail(&mut self, why: String) {
         tracing::error!(why, "the quorum driver is exiting");
         self.env.observe(Observation::Fatal { why: why.clone() });
@@ -148,29 +154,30 @@ impl Driver {
 }
 
 /// An append that has not completed.
-pub struct Unwritten {
-    /// `None` if the append has failed.
+pub struct PendingAppend {
+    /// `None` if the append has to be retried because the disk was full.
     pub ticket: Option<Ticket>,
     pub generation: u64,
     pub base: Offset,
-    pub appending: Appending,
+    pub content: AppendContent,
+    /// The time of the latest attempt.
     pub since: Monotonic,
 }
 
 /// The content of an append.
 #[derive(Clone)]
-pub enum Appending {
+pub enum AppendContent {
     /// Batches that this node wrote as leader.
-    Led(LeaderEpoch, Vec<Batch>),
-    /// Batches from a leader, with the largest epoch that they may have.
-    Copied(LeaderEpoch, Chunks),
+    AsLeader(LeaderEpoch, Vec<Batch>),
+    /// Batches fetched from a leader, with the highest epoch that they may have.
+    AsFollower(LeaderEpoch, Chunks),
 }
 
 /// The snapshots of the metadata log.
 pub struct SnapshotStore {
     pub files: SnapshotFiles,
-    /// `log.segment.delete.delay.ms`: the time until files of the log that are out of use are deleted.
+    /// `log.segment.delete.delay.ms`: the time between removing a segment from the log and deleting its files.
     pub delete_delay: Duration,
-    /// The time of the next check of the log start.
+    /// When to check next whether old segments and snapshots can be deleted.
     pub look_at: Monotonic,
 }

@@ -1,40 +1,50 @@
-//! Writes the voters to the log, and applies those that the log names.
+//! Writes the voter set to the metadata log, and applies the voter sets that the log contains (KIP-853).
 
 use protocol::batch::ControlRecord;
 use raft::{Content, Event, VotersBatch};
 use runtime::{Fact, effect};
 
-use super::state::{Appending, Driver};
+use super::state::{AppendContent, Driver};
 use crate::quorum::change::Change;
-use crate::quorum::message::{ChangeProposal, NameVotersError};
+use crate::quorum::message::{ChangeProposal, KraftUpgradeError};
 use crate::quorum::voters::Voters;
 
 impl Driver {
+    /// Appends a voter change at the offset that the controller has reserved with a no-op record. If the state machine
+    /// refuses the change, the no-op record is proposed instead, because the controller has already counted that
+    /// offset.
     pub async fn change_voters(&mut self, proposal: ChangeProposal) {
-        let ChangeProposal { epoch, ticket, records, order } = proposal;
+        let ChangeProposal { epoch, ticket, records, request } = proposal;
         assert_eq!(records.len(), 1, "the voters take the offset of one record");
+
         let mut effects = Vec::new();
         let outcome =
-            self.machine.change_voters(self.env.now(), epoch, ticket, order.change.for_machine(), &mut effects);
-        self.carry_out(effects).await;
+            self.machine.change_voters(self.env.now(), epoch, ticket, request.change.to_raft_change(), &mut effects);
+        self.execute_effects(effects).await;
         if self.ended.is_some() {
             return;
         }
+
         match &outcome {
             Ok(batch) => {
-                self.append_voters(batch, order.change);
+                self.append_voters(batch, request.change);
                 self.events.push_back(Event::Tick);
             }
             Err(_) => self.events.push_back(Event::Propose { epoch, ticket, records }),
         }
+
+        // A refusal is reported at once. A success may have to wait for the commit.
         match outcome {
-            Ok(batch) if order.awaits_commit => self.awaited_change = Some((batch.offset, order.reply)),
-            outcome => _ = order.reply.send(outcome.map(drop)), // the receiver may have stopped waiting
+            Ok(batch) if request.awaits_commit => self.uncommitted_change = Some((batch.offset, request.reply)),
+            outcome => _ = request.reply.send(outcome.map(drop)), // the receiver may have stopped waiting
         }
     }
 
+    /// Applies a change to the voter set, and appends the result as a control batch.
     fn append_voters(&mut self, batch: &VotersBatch, change: Change) {
         let VotersBatch { generation, offset, epoch, .. } = *batch;
+
+        // A voter set takes effect as soon as it is in the log, before it is committed.
         let Voters::InLog(mut record) = self.history.latest() else { unreachable!("static voters do not change") };
         change.apply(&mut record);
         self.history.note(offset, record.clone());
@@ -42,14 +52,19 @@ impl Driver {
         assert_eq!(voters.keys(), batch.voters, "the log and the quorum disagree about the voters");
         self.env.report(Fact::VotersWritten { epoch, base: offset, voters: voters.directories() });
         self.report_voters();
+
         let encoded = ControlRecord::batch(offset, epoch, self.env.now().wall, &[ControlRecord::KraftVoters(record)]);
         let point = effect!("quorum.append");
         self.env.before(point);
-        self.append(generation, offset, Appending::Led(epoch, vec![encoded.expect("version 0 says all of it")]));
+        self.append(
+            generation,
+            offset,
+            AppendContent::AsLeader(epoch, vec![encoded.expect("version 0 says all of it")]),
+        );
         self.env.after(point);
     }
 
-    /// Tells the checks on which voters the machine acts.
+    /// Reports the voter set that the state machine uses to the simulator's checks.
     pub fn report_voters(&self) {
         let voters = self.voters.voters();
         if voters.kraft_version() > 0 || voters.keys().is_empty() {
@@ -60,27 +75,29 @@ impl Driver {
         }
     }
 
-    /// The voters that a new leader names in its first batch.
-    pub fn name_again(&mut self, first: &raft::Batch) -> Voters {
+    /// The voter set that a new leader writes after its LeaderChange record. If `first` is any other batch, the result
+    /// is an empty static set, which adds no records.
+    pub fn voters_for_new_epoch(&mut self, first: &raft::Batch) -> Voters {
         if !matches!(first.content, Content::LeaderChange { .. }) {
             return Voters::InFiles(Vec::new());
         }
+
         let voters = self.voters.restated();
-        if let Voters::InLog(named) = &voters {
-            self.history.note(first.base, named.clone());
+        if let Voters::InLog(dynamic) = &voters {
+            self.history.note(first.base, dynamic.clone());
             self.voters.set(voters.clone(), None);
             self.env.report(Fact::VotersWritten { epoch: first.epoch, base: first.base, voters: voters.directories() });
         }
         voters
     }
 
-    /// Applies a change of the voters that the log names.
-    pub fn voters_changed(&mut self) {
+    /// Passes a changed voter set from the log on to the rest of the node and to the state machine.
+    pub fn on_voters_changed(&mut self) {
         let voters = self.publish_voters();
         self.events.push_back(Event::Voters { voters: voters.keys(), in_log: voters.kraft_version() > 0 });
     }
 
-    /// Shows the latest voters of the log to the rest of the node.
+    /// Shares the log's latest voter set with the rest of the node, and returns it.
     fn publish_voters(&self) -> Voters {
         let voters = self.history.latest();
         let keys = voters.keys();
@@ -90,21 +107,26 @@ impl Driver {
         voters
     }
 
-    /// Begins an epoch in which the log names the voters. If another node wins it, the voters stay in the configuration
-    /// files: see `notice_changes`.
-    pub fn name_voters(&mut self) -> Result<(), NameVotersError> {
-        let known = self.machine.describe(self.env.now()).ok_or(NameVotersError::NotLeader)?;
+    /// Starts the upgrade to `kraft.version` 1, at which the log contains the voter set.
+    ///
+    /// This leader starts a new epoch, whose first batch will contain the voters. If another node wins that election,
+    /// the voters remain static, and `report_state_changes` undoes the upgrade.
+    pub fn upgrade_to_dynamic_voters(&mut self) -> Result<(), KraftUpgradeError> {
+        let description = self.machine.describe(self.env.now()).ok_or(KraftUpgradeError::NotLeader)?;
         let voters = self.history.latest();
         if voters.kraft_version() > 0 {
             return Ok(());
         }
-        let directories = known.voters.iter().map(|voter| (voter.key.id, voter.key.directory)).collect();
-        let named = voters
-            .named(&directories, &self.voters.listener())
-            .map_err(|node| NameVotersError::UnknownDirectory { node })?;
-        let named = Voters::InLog(named);
-        self.events.push_back(Event::Voters { voters: named.keys(), in_log: true });
-        self.voters.set(named, None);
+
+        // A dynamic voter set needs each voter's directory id, which the leader has learned from its Fetch requests.
+        let directories = description.voters.iter().map(|voter| (voter.key.id, voter.key.directory)).collect();
+        let dynamic = voters
+            .to_record(&directories, &self.voters.listener())
+            .map_err(|node| KraftUpgradeError::UnknownDirectory { node })?;
+
+        let dynamic = Voters::InLog(dynamic);
+        self.events.push_back(Event::Voters { voters: dynamic.keys(), in_log: true });
+        self.voters.set(dynamic, None);
         Ok(())
     }
 }

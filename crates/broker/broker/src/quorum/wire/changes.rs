@@ -1,4 +1,4 @@
-//! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853).
+//! Builds and validates AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter requests (KIP-853).
 
 use std::time::Duration;
 
@@ -14,8 +14,8 @@ use super::Identity;
 use crate::quorum::change::ChangeError;
 use crate::quorum::voters::{Entry, entry};
 
-/// The same endpoints in the type of another message. Kafka writes the names of listeners in capitals.
-macro_rules! converted {
+/// Converts endpoints to the endpoint type of another message. Listener names become upper case, as in Kafka.
+macro_rules! convert_endpoints {
     ($endpoints:expr, $($kind:ident)::+) => {
         Vec::from_iter($endpoints.iter().map(|it| $($kind)::+ {
             name: Str::from(it.name.to_ascii_uppercase()),
@@ -38,13 +38,16 @@ impl Identity {
             timeout_ms: i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX),
             voter_id: voter.voter_id,
             voter_directory_id: voter.voter_directory_id,
-            listeners: converted!(voter.endpoints, add::Listener),
+            listeners: convert_endpoints!(voter.endpoints, add::Listener),
             ..Default::default()
         }
     }
 
     pub fn read_add_voter(&self, request: &AddRaftVoterRequest) -> Result<Entry, ChangeError> {
-        let voter = entry(key(request.voter_id, request.voter_directory_id)?, converted!(request.listeners, Endpoint));
+        let voter = entry(
+            validate_voter_key(request.voter_id, request.voter_directory_id)?,
+            convert_endpoints!(request.listeners, Endpoint),
+        );
         self.endpoint_of(&voter)?;
         Ok(voter)
     }
@@ -59,7 +62,7 @@ impl Identity {
     }
 
     pub fn read_remove_voter(&self, request: &RemoveRaftVoterRequest) -> Result<VoterKey, ChangeError> {
-        key(request.voter_id, request.voter_directory_id)
+        validate_voter_key(request.voter_id, request.voter_directory_id)
     }
 
     pub fn update_voter_request(&self, voter: &Entry, epoch: LeaderEpoch) -> UpdateRaftVoterRequest {
@@ -68,7 +71,7 @@ impl Identity {
             current_leader_epoch: epoch.0,
             voter_id: voter.voter_id,
             voter_directory_id: voter.voter_directory_id,
-            listeners: converted!(voter.endpoints, update::Listener),
+            listeners: convert_endpoints!(voter.endpoints, update::Listener),
             ..Default::default()
         };
         request.kraft_version_feature.min_supported_version = voter.kraft_version_feature.min_supported_version;
@@ -77,21 +80,24 @@ impl Identity {
     }
 
     pub fn read_update_voter(&self, request: &UpdateRaftVoterRequest) -> Result<Entry, ChangeError> {
-        let voter = entry(key(request.voter_id, request.voter_directory_id)?, converted!(request.listeners, Endpoint));
+        let voter = entry(
+            validate_voter_key(request.voter_id, request.voter_directory_id)?,
+            convert_endpoints!(request.listeners, Endpoint),
+        );
         self.endpoint_of(&voter)?;
-        let levels = &request.kraft_version_feature;
-        self.with_levels(voter, levels.min_supported_version, levels.max_supported_version)
+        let versions = &request.kraft_version_feature;
+        self.with_kraft_versions(voter, versions.min_supported_version, versions.max_supported_version)
     }
 
-    /// The endpoint at which this node reaches a voter.
+    /// The voter's endpoint for this node's controller listener. A voter without one is rejected.
     pub fn endpoint_of<'a>(&self, voter: &'a Entry) -> Result<&'a Endpoint, ChangeError> {
         let why = "the voter has no endpoint for the first of the leader's `controller.listener.names`";
         let found = voter.endpoints.iter().find(|endpoint| endpoint.name.eq_ignore_ascii_case(&self.listener));
         found.ok_or(ChangeError::new(ErrorCode::InvalidRequest, why))
     }
 
-    /// The voter with its range of `kraft.version`, which must include the level of the quorum.
-    pub fn with_levels(&self, mut voter: Entry, min: i16, max: i16) -> Result<Entry, ChangeError> {
+    /// Sets the voter's supported `kraft.version` range, which must include the quorum's current level.
+    pub fn with_kraft_versions(&self, mut voter: Entry, min: i16, max: i16) -> Result<Entry, ChangeError> {
         if min < 0 || !(min..=max).contains(&self.voters.kraft_version()) {
             return Err(ChangeError::new(ErrorCode::InvalidRequest, "the voter lacks the quorum's `kraft.version`"));
         }
@@ -101,7 +107,7 @@ impl Identity {
     }
 }
 
-fn key(id: i32, directory: Uuid) -> Result<VoterKey, ChangeError> {
+fn validate_voter_key(id: i32, directory: Uuid) -> Result<VoterKey, ChangeError> {
     if id < 0 || directory.is_zero() {
         return Err(ChangeError::new(ErrorCode::InvalidRequest, "a voter needs an id and a directory id"));
     }

@@ -1,4 +1,4 @@
-//! DescribeQuorum.
+//! Builds DescribeQuorum responses.
 
 use config::Voter;
 use protocol::messages::{
@@ -9,8 +9,8 @@ use protocol::{ErrorCode, Offset, Str, Uuid};
 use super::{Identity, METADATA_TOPIC};
 
 impl Identity {
-    /// The quorum as its leader sees it. Other nodes respond with NOT_LEADER_OR_FOLLOWER. Version 2 added directories
-    /// and listeners.
+    /// Describes the quorum as its leader sees it. `description` is `None` on any other node, which responds with
+    /// NOT_LEADER_OR_FOLLOWER. Directory ids and listeners are included from version 2 on.
     pub fn describe_response(&self, description: Option<&raft::Description>, version: i16) -> DescribeQuorumResponse {
         let replica_state = |replica: &raft::ReplicaDescription| described::ReplicaState {
             replica_id: replica.key.id.0,
@@ -31,6 +31,7 @@ impl Identity {
             }
             None => partition.error_code = ErrorCode::NotLeaderOrFollower.code(),
         }
+
         let node = |voter: &Voter| described::Node {
             node_id: voter.id.0,
             listeners: vec![described::Listener {
@@ -47,20 +48,21 @@ impl Identity {
                 partitions: vec![partition],
                 ..Default::default()
             }],
-            nodes: if version >= 2 { self.voters.places().iter().map(node).collect() } else { Vec::new() },
+            nodes: if version >= 2 { self.voters.with_addresses().iter().map(node).collect() } else { Vec::new() },
             ..Default::default()
         }
     }
 }
 
-/// The response to a DescribeQuorum that asks for anything except the only partition of the metadata topic.
-pub fn describe_refused(request: &DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
+/// The error response to a request for anything other than the metadata partition. `None` if the request is valid.
+pub fn refuse_other_partitions(request: &DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
     if let [topic] = &request.topics[..]
         && let [partition] = &topic.partitions[..]
         && (topic.topic_name.as_str(), partition.partition_index) == (METADATA_TOPIC, 0)
     {
         return None;
     }
+
     let partition = |it: &describe_quorum_request::PartitionData| described::PartitionData {
         partition_index: it.partition_index,
         error_code: ErrorCode::UnknownTopicOrPartition.code(),

@@ -1,8 +1,9 @@
-//! The quorum's messages in Kafka's format: Vote 0-2, BeginQuorumEpoch and EndQuorumEpoch 0-1, Fetch 17-18 (older
-//! versions can be read), DescribeQuorum 0-2 in [`describe`], and FetchSnapshot 0-1 in `snapshots`.
+//! Converts between the state machine's messages and Kafka's: Vote 0-2, BeginQuorumEpoch and EndQuorumEpoch 0-1, and
+//! Fetch 17-18 (older versions can be read). DescribeQuorum 0-2 is in [`describe`], FetchSnapshot 0-1 in `snapshots`,
+//! and the voter changes are in `changes`.
 //!
-//! This is also where the parts are checked that the machine does not know: the cluster id, the topic, and that there
-//! is exactly one partition.
+//! A method such as `vote_request` builds Kafka's message, and `read_vote_request` converts it back. Reading also
+//! validates what the state machine never sees: the cluster id, the topic, and that there is exactly one partition.
 
 mod changes;
 pub mod describe;
@@ -27,7 +28,7 @@ use runtime::Address;
 use super::records;
 use super::voters::Electorate;
 
-/// What messages say about this node and its cluster.
+/// The facts about this node and its cluster that are needed to build and validate the quorum's messages.
 #[derive(Clone, Debug)]
 pub struct Identity {
     pub cluster_id: Str,
@@ -40,7 +41,7 @@ pub struct Identity {
     pub request_timeout: Duration,
 }
 
-/// The only partition of a message, or an error if there is not exactly one.
+/// The data of the metadata partition in a message, or INVALID_REQUEST if the message has anything else.
 macro_rules! only_partition {
     ($topics:expr) => {
         match $topics.as_slice() {
@@ -53,7 +54,7 @@ macro_rules! only_partition {
     };
 }
 
-/// The topics of a message with one partition.
+/// A topic list that contains only the metadata partition.
 macro_rules! one_topic {
     ($module:ident, $partition:expr) => {
         vec![$module::TopicData {
@@ -64,11 +65,11 @@ macro_rules! one_topic {
     };
 }
 
-/// The address of the leader, if it is known and the version has a field for it.
+/// The `node_endpoints` of a response: the leader's address, if it is known and the response version has that field.
 macro_rules! endpoints {
-    ($identity:expr, $module:ident, $leader:expr, $has_them:expr) => {
+    ($identity:expr, $module:ident, $leader:expr, $version_has_field:expr) => {
         if let Some(leader) = $leader
-            && $has_them
+            && $version_has_field
             && let Some(voter) = $identity.voter(leader)
         {
             vec![$module::NodeEndpoint {
@@ -95,7 +96,7 @@ impl Identity {
         }
     }
 
-    /// The addressee of a request. Old versions do not name it.
+    /// The voter for which a request is meant. Old versions lack that field, so it defaults to this node.
     fn addressee(&self, id: i32, directory: Uuid) -> VoterKey {
         VoterKey { id: if id < 0 { self.node } else { NodeId(id) }, directory }
     }
@@ -140,8 +141,8 @@ impl Identity {
         let Header { error, epoch, leader } = response.header;
         let partition = voted::PartitionData {
             partition_index: 0,
-            error_code: code_of(error),
-            leader_id: id_of(leader),
+            error_code: wire_error_code(error),
+            leader_id: wire_leader_id(leader),
             leader_epoch: epoch.0,
             vote_granted: response.granted,
             ..Default::default()
@@ -191,13 +192,14 @@ impl Identity {
     pub fn read_begin_request(&self, request: &BeginQuorumEpochRequest) -> Result<raft::BeginRequest, ErrorCode> {
         self.check_cluster(request.cluster_id.as_ref())?;
         let partition = only_partition!(request.topics)?;
-        // The voters in this node's log may lack the leader, or have a former address of it.
+        // The voter set in this node's log may lack the leader, or have an outdated address for it.
         let leader = NodeId(partition.leader_id);
         if (self.voters.kraft_version() > 0 || self.voters.address(leader).is_none())
             && let Some(endpoint) = request.leader_endpoints.iter().find(|endpoint| endpoint.name == self.listener)
         {
             self.voters.learn(leader, Address::new(&*endpoint.host, endpoint.port));
         }
+
         Ok(raft::BeginRequest {
             epoch: LeaderEpoch(partition.leader_epoch),
             leader: NodeId(partition.leader_id),
@@ -208,8 +210,8 @@ impl Identity {
     pub fn begin_response(&self, response: Header, version: i16) -> BeginQuorumEpochResponse {
         let partition = began::PartitionData {
             partition_index: 0,
-            error_code: code_of(response.error),
-            leader_id: id_of(response.leader),
+            error_code: wire_error_code(response.error),
+            leader_id: wire_leader_id(response.leader),
             leader_epoch: response.epoch.0,
             ..Default::default()
         };
@@ -264,8 +266,8 @@ impl Identity {
     pub fn end_response(&self, response: Header, version: i16) -> EndQuorumEpochResponse {
         let partition = ended::PartitionData {
             partition_index: 0,
-            error_code: code_of(response.error),
-            leader_id: id_of(response.leader),
+            error_code: wire_error_code(response.error),
+            leader_id: wire_leader_id(response.leader),
             leader_epoch: response.epoch.0,
             ..Default::default()
         };
@@ -320,14 +322,16 @@ impl Identity {
         if partition.partition != 0 {
             return Err(ErrorCode::InvalidRequest);
         }
+
+        // Version 15 moved the replica id into `replica_state`. The field that a version lacks is -1.
         let replica = request.replica_state.replica_id.max(request.replica_id);
         Ok(raft::FetchRequest {
             replica: VoterKey { id: NodeId(replica), directory: partition.replica_directory_id },
             epoch: LeaderEpoch(partition.current_leader_epoch),
             offset: Offset(partition.fetch_offset),
             last_epoch: LeaderEpoch(partition.last_fetched_epoch),
-            // Older versions have no such field. It then has the largest offset, which means that the sender never
-            // waits for a high watermark.
+            // In older versions this field defaults to the largest offset, so the leader never responds early just
+            // to report a new high watermark.
             high_watermark: Some(Offset(partition.high_watermark)).filter(|offset| offset.0 >= 0),
             max_wait_ms: u32::try_from(request.max_wait_ms).unwrap_or(0),
             max_bytes: u32::try_from(request.max_bytes).unwrap_or(0),
@@ -338,13 +342,13 @@ impl Identity {
         let Header { error, epoch, leader } = response.header;
         let mut partition = fetched::PartitionData {
             partition_index: 0,
-            error_code: code_of(error),
+            error_code: wire_error_code(error),
             high_watermark: response.high_watermark.unwrap_or(Offset::NONE).0,
             log_start_offset: response.log_start.0,
             records: Some(records),
             ..Default::default()
         };
-        partition.current_leader.leader_id = id_of(leader);
+        partition.current_leader.leader_id = wire_leader_id(leader);
         partition.current_leader.leader_epoch = epoch.0;
         if let Some(diverging) = response.diverging {
             partition.diverging_epoch.epoch = diverging.epoch.0;
@@ -354,6 +358,7 @@ impl Identity {
             partition.snapshot_id.end_offset = snapshot.end.0;
             partition.snapshot_id.epoch = snapshot.epoch.0;
         }
+
         let topic = fetched::FetchableTopicResponse {
             topic: Str::from_static(METADATA_TOPIC),
             topic_id: Uuid::METADATA_TOPIC,
@@ -373,14 +378,15 @@ impl Identity {
     }
 
     pub fn read_fetch_response(response: FetchResponse) -> Result<raft::Response, Failure> {
-        let top = response.error_code;
+        let top_level_error = response.error_code;
         let partition = match <[_; 1]>::try_from(response.responses) {
             Ok([topic]) if topic.topic_id == Uuid::METADATA_TOPIC || &*topic.topic == METADATA_TOPIC => {
                 <[_; 1]>::try_from(topic.partitions).map(|[partition]| partition).map_err(|_| ErrorCode::InvalidRequest)
             }
             _ => Err(ErrorCode::InvalidRequest),
         };
-        let (partition, error) = partition_of(top, partition, |partition| partition.error_code)?;
+        let (partition, error) = partition_of(top_level_error, partition, |partition| partition.error_code)?;
+
         let leader = &partition.current_leader;
         let diverging = &partition.diverging_epoch;
         let snapshot = &partition.snapshot_id;
@@ -393,18 +399,21 @@ impl Identity {
             snapshot: (snapshot.epoch >= 0 && snapshot.end_offset >= 0)
                 .then_some(SnapshotId { end: Offset(snapshot.end_offset), epoch: LeaderEpoch(snapshot.epoch) }),
             log_start: Offset(partition.log_start_offset),
-            records: partition.records.filter(|records| !records.is_empty()).map_or(Records::None, records::arrived),
+            records: partition
+                .records
+                .filter(|records| !records.is_empty())
+                .map_or(Records::None, records::validate_fetched),
         }))
     }
 }
 
-/// Notes the address of the leader, which a response names together with its id.
+/// Records the leader's address from a Fetch response, unless it is already known.
 pub(super) fn learn_endpoints(voters: &Electorate, response: &FetchResponse) {
-    for end in &response.node_endpoints {
-        let (node, Ok(port)) = (NodeId(end.node_id), u16::try_from(end.port)) else { continue };
+    for endpoint in &response.node_endpoints {
+        let (node, Ok(port)) = (NodeId(endpoint.node_id), u16::try_from(endpoint.port)) else { continue };
         let known = voters.address(node);
-        if known.is_none_or(|known| (&*known.host, known.port) != (&*end.host, port)) {
-            voters.learn(node, Address::new(&*end.host, port));
+        if known.is_none_or(|known| (&*known.host, known.port) != (&*endpoint.host, port)) {
+            voters.learn(node, Address::new(&*endpoint.host, port));
         }
     }
 }
@@ -413,25 +422,26 @@ fn header(error: Option<raft::ErrorCode>, epoch: i32, leader: i32) -> Header {
     Header { error, epoch: LeaderEpoch(epoch), leader: Some(NodeId(leader)).filter(|leader| leader.0 >= 0) }
 }
 
-fn id_of(leader: Option<NodeId>) -> i32 {
+fn wire_leader_id(leader: Option<NodeId>) -> i32 {
     leader.unwrap_or(NodeId::NONE).0
 }
 
-/// The partition of a response and its error. If the whole response is an error, or the error means nothing to the
-/// quorum, the request counts as failed: the sender waits and repeats it.
+/// Returns the partition of a response, with its error. If the response has a top-level error, or a partition error
+/// that the state machine does not know, the request counts as failed: the sender backs off and retries it.
 fn partition_of<P>(
-    top: i16,
+    top_level_error: i16,
     partition: Result<P, ErrorCode>,
     error_code: impl Fn(&P) -> i16,
 ) -> Result<(P, Option<raft::ErrorCode>), Failure> {
-    if top == ErrorCode::InconsistentClusterId.code() {
+    if top_level_error == ErrorCode::InconsistentClusterId.code() {
         tracing::warn!("a controller has another `cluster.id`, or a metadata log that was started on an empty disk");
         return Err(Failure::Disconnected);
     }
-    if top != 0 {
-        tracing::warn!(error = top, "a node of the quorum refuses a request");
+    if top_level_error != 0 {
+        tracing::warn!(error = top_level_error, "a node of the quorum refuses a request");
         return Err(Failure::Disconnected);
     }
+
     let partition = partition.map_err(|_| Failure::Disconnected)?;
     match error_code(&partition) {
         0 => Ok((partition, None)),
@@ -442,11 +452,12 @@ fn partition_of<P>(
     }
 }
 
-fn code_of(error: Option<raft::ErrorCode>) -> i16 {
+fn wire_error_code(error: Option<raft::ErrorCode>) -> i16 {
     let wire = error.and_then(|error| ERRORS.iter().find(|(known, _)| *known == error));
     wire.map_or(0, |(_, wire)| wire.code())
 }
 
+/// The state machine's errors, each with Kafka's error code for it.
 const ERRORS: [(raft::ErrorCode, ErrorCode); 8] = [
     (raft::ErrorCode::FencedLeaderEpoch, ErrorCode::FencedLeaderEpoch),
     (raft::ErrorCode::UnknownLeaderEpoch, ErrorCode::UnknownLeaderEpoch),

@@ -1,4 +1,4 @@
-//! FetchSnapshot (KIP-630).
+//! Converts FetchSnapshot requests and responses (KIP-630).
 
 use protocol::messages::{
     FetchSnapshotRequest, FetchSnapshotResponse, fetch_snapshot_request as fetch, fetch_snapshot_response as fetched,
@@ -6,7 +6,7 @@ use protocol::messages::{
 use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Str};
 use raft::{Failure, Piece, SnapshotId, VoterKey};
 
-use super::{Identity, METADATA_TOPIC, code_of, header, id_of, partition_of};
+use super::{Identity, METADATA_TOPIC, header, partition_of, wire_error_code, wire_leader_id};
 
 impl Identity {
     pub fn snapshot_request(&self, request: &raft::FetchSnapshotRequest) -> FetchSnapshotRequest {
@@ -58,19 +58,19 @@ impl Identity {
         version: i16,
     ) -> FetchSnapshotResponse {
         let raft::Header { error, epoch, leader } = response.header;
-        let SnapshotId { end, epoch: of } = response.snapshot;
+        let SnapshotId { end, epoch: snapshot_epoch } = response.snapshot;
         let mut partition = fetched::PartitionSnapshot {
             index: 0,
-            error_code: code_of(error),
-            snapshot_id: fetched::SnapshotId { end_offset: end.0, epoch: of.0, ..Default::default() },
+            error_code: wire_error_code(error),
+            snapshot_id: fetched::SnapshotId { end_offset: end.0, epoch: snapshot_epoch.0, ..Default::default() },
             size: i64::try_from(response.size).unwrap_or(i64::MAX),
             position: i64::try_from(response.position).unwrap_or(i64::MAX),
             unaligned_records: Some(piece),
             ..Default::default()
         };
-        partition.current_leader.leader_id = id_of(leader);
+        partition.current_leader.leader_id = wire_leader_id(leader);
         partition.current_leader.leader_epoch = epoch.0;
-        let name = Str::from_static(METADATA_TOPIC);
+
         let mut node_endpoints = Vec::new();
         if let Some(leader) = leader
             && version >= 1
@@ -83,6 +83,8 @@ impl Identity {
                 ..Default::default()
             });
         }
+
+        let name = Str::from_static(METADATA_TOPIC);
         FetchSnapshotResponse {
             topics: vec![fetched::TopicSnapshot { name, partitions: vec![partition], ..Default::default() }],
             node_endpoints,
@@ -91,19 +93,20 @@ impl Identity {
     }
 
     pub fn read_snapshot_response(response: FetchSnapshotResponse) -> Result<raft::Response, Failure> {
-        let top = response.error_code;
+        let top_level_error = response.error_code;
         let partition = match <[_; 1]>::try_from(response.topics) {
             Ok([topic]) if &*topic.name == METADATA_TOPIC => {
                 <[_; 1]>::try_from(topic.partitions).map(|[partition]| partition).map_err(|_| ErrorCode::InvalidRequest)
             }
             _ => Err(ErrorCode::InvalidRequest),
         };
-        let (partition, error) = partition_of(top, partition, |partition| partition.error_code)?;
+        let (partition, error) = partition_of(top_level_error, partition, |partition| partition.error_code)?;
+
         let leader = &partition.current_leader;
-        let of = &partition.snapshot_id;
+        let snapshot_id = &partition.snapshot_id;
         Ok(raft::Response::FetchSnapshot(raft::FetchSnapshotResponse {
             header: header(error, leader.leader_epoch, leader.leader_id),
-            snapshot: SnapshotId { end: Offset(of.end_offset), epoch: LeaderEpoch(of.epoch) },
+            snapshot: SnapshotId { end: Offset(snapshot_id.end_offset), epoch: LeaderEpoch(snapshot_id.epoch) },
             size: u64::try_from(partition.size).unwrap_or(0),
             position: u64::try_from(partition.position).unwrap_or(0),
             piece: Piece::Bytes(partition.unaligned_records.unwrap_or_default()),

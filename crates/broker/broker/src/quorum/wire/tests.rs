@@ -1,4 +1,4 @@
-//! Messages can be read after they were written.
+//! Tests that the quorum's messages survive encoding and decoding.
 
 use config::Config;
 use protocol::messages::Message;
@@ -22,13 +22,14 @@ fn identity() -> Identity {
     }
 }
 
-fn through<M: Message>(message: M, version: i16) -> M {
+/// Encodes a message in `version`, and decodes it again.
+fn round_trip<M: Message>(message: M, version: i16) -> M {
     let bytes = message.to_bytes(version).expect("the version can say it");
     M::decode_exact(bytes, version).expect("what was written can be read")
 }
 
 #[test]
-fn written_requests_can_be_read() {
+fn requests_are_unchanged_by_encoding_and_decoding() {
     let identity = identity();
     let vote = raft::VoteRequest {
         epoch: LeaderEpoch(7),
@@ -38,12 +39,15 @@ fn written_requests_can_be_read() {
         last_offset: Offset(44),
         pre_vote: true,
     };
-    assert_eq!(identity.read_vote_request(&through(identity.vote_request(&vote), 2)), Ok(vote));
+    assert_eq!(identity.read_vote_request(&round_trip(identity.vote_request(&vote), 2)), Ok(vote));
+
     let begin = raft::BeginRequest { epoch: LeaderEpoch(7), leader: NodeId(2), addressee: VoterKey::of(NodeId(1)) };
-    assert_eq!(identity.read_begin_request(&through(identity.begin_request(&begin), 1)), Ok(begin));
+    assert_eq!(identity.read_begin_request(&round_trip(identity.begin_request(&begin), 1)), Ok(begin));
+
     let end =
         raft::EndRequest { epoch: LeaderEpoch(7), leader: NodeId(2), preferred_successors: vec![NodeId(3), NodeId(1)] };
-    assert_eq!(identity.read_end_request(&through(identity.end_request(&end), 1)), Ok(end));
+    assert_eq!(identity.read_end_request(&round_trip(identity.end_request(&end), 1)), Ok(end));
+
     let fetch = raft::FetchRequest {
         replica: VoterKey { id: NodeId(1), directory: Uuid::from_halves(1, 2) },
         epoch: LeaderEpoch(7),
@@ -53,7 +57,8 @@ fn written_requests_can_be_read() {
         max_wait_ms: 500,
         max_bytes: 1 << 20,
     };
-    assert_eq!(identity.read_fetch_request(&through(identity.fetch_request(&fetch), 18)), Ok(fetch));
+    assert_eq!(identity.read_fetch_request(&round_trip(identity.fetch_request(&fetch), 18)), Ok(fetch));
+
     let piece = raft::FetchSnapshotRequest {
         replica: VoterKey { id: NodeId(1), directory: Uuid::from_halves(1, 2) },
         epoch: LeaderEpoch(7),
@@ -61,25 +66,30 @@ fn written_requests_can_be_read() {
         position: 100,
         max_bytes: 1 << 20,
     };
-    assert_eq!(identity.read_snapshot_request(&through(identity.snapshot_request(&piece), 1)), Ok(piece));
+    assert_eq!(identity.read_snapshot_request(&round_trip(identity.snapshot_request(&piece), 1)), Ok(piece));
+
+    // Version 17 has no high watermark, and decodes it as the largest offset.
     let old = raft::FetchRequest { high_watermark: Some(Offset(i64::MAX)), ..fetch };
-    assert_eq!(identity.read_fetch_request(&through(identity.fetch_request(&old), 17)), Ok(old));
+    assert_eq!(identity.read_fetch_request(&round_trip(identity.fetch_request(&old), 17)), Ok(old));
 }
 
 #[test]
-fn written_responses_can_be_read() {
+fn responses_are_unchanged_by_encoding_and_decoding() {
     let identity = identity();
     let header = |error| Header { error, epoch: LeaderEpoch(7), leader: Some(NodeId(1)) };
+
     let vote = raft::VoteResponse { header: header(None), granted: true };
-    let read = Identity::read_vote_response(&through(identity.vote_response(&vote, 2), 2));
+    let read = Identity::read_vote_response(&round_trip(identity.vote_response(&vote, 2), 2));
     assert_eq!(read, Ok(raft::Response::Vote(vote)));
+
     for (error, _) in ERRORS {
         let refused = header(Some(error));
-        let begin = Identity::read_begin_response(&through(identity.begin_response(refused, 1), 1));
+        let begin = Identity::read_begin_response(&round_trip(identity.begin_response(refused, 1), 1));
         assert_eq!(begin, Ok(raft::Response::Begin(refused)));
-        let end = Identity::read_end_response(&through(identity.end_response(refused, 1), 1));
+        let end = Identity::read_end_response(&round_trip(identity.end_response(refused, 1), 1));
         assert_eq!(end, Ok(raft::Response::End(refused)));
     }
+
     let fetch = raft::FetchResponse {
         header: header(None),
         high_watermark: Some(Offset(40)),
@@ -88,8 +98,9 @@ fn written_responses_can_be_read() {
         log_start: Offset(20),
         records: Records::None,
     };
-    let read = Identity::read_fetch_response(through(identity.fetch_response(&fetch, Chunks::new(), 18), 18));
+    let read = Identity::read_fetch_response(round_trip(identity.fetch_response(&fetch, Chunks::new(), 18), 18));
     assert_eq!(read, Ok(raft::Response::Fetch(fetch)));
+
     let piece = |piece| raft::FetchSnapshotResponse {
         header: header(None),
         snapshot: SnapshotId { end: Offset(30), epoch: LeaderEpoch(4) },
@@ -99,7 +110,7 @@ fn written_responses_can_be_read() {
     };
     let bytes = Chunks::from(vec![7; 50]);
     let sent = identity.snapshot_response(&piece(Piece::Read(50)), bytes.clone(), 1);
-    let read = Identity::read_snapshot_response(through(sent, 1));
+    let read = Identity::read_snapshot_response(round_trip(sent, 1));
     assert_eq!(read, Ok(raft::Response::FetchSnapshot(piece(Piece::Bytes(bytes)))));
 }
 
@@ -111,9 +122,9 @@ fn a_request_from_another_cluster_is_refused() {
     assert_eq!(ours.read_end_request(&theirs.end_request(&end)), Err(ErrorCode::InconsistentClusterId));
 }
 
-/// Fields that an older version does not have are left out.
+/// A response must leave out the fields that its version does not have.
 #[test]
-fn every_version_can_be_answered() {
+fn responses_can_be_encoded_in_every_supported_version() {
     let identity = identity();
     let header = Header { error: None, epoch: LeaderEpoch(7), leader: Some(NodeId(1)) };
     let replica = raft::ReplicaDescription {
@@ -128,19 +139,22 @@ fn every_version_can_be_answered() {
         voters: vec![replica],
         observers: vec![replica],
     };
+
     for version in ApiKey::DescribeQuorum.versions() {
-        let described = through(identity.describe_response(Some(&description), version), version);
+        let described = round_trip(identity.describe_response(Some(&description), version), version);
         assert_eq!(described.topics[0].partitions[0].current_voters.len(), 1);
         assert_eq!(described.nodes.len(), if version >= 2 { 2 } else { 0 });
     }
+
     let vote = raft::VoteResponse { header, granted: true };
     for version in ApiKey::Vote.versions() {
-        through(identity.vote_response(&vote, version), version);
+        round_trip(identity.vote_response(&vote, version), version);
     }
     for version in 0..=1 {
-        through(identity.begin_response(header, version), version);
-        through(identity.end_response(header, version), version);
+        round_trip(identity.begin_response(header, version), version);
+        round_trip(identity.end_response(header, version), version);
     }
+
     let fetch = raft::FetchResponse {
         header,
         high_watermark: Some(Offset(40)),
@@ -151,6 +165,6 @@ fn every_version_can_be_answered() {
     };
     // Before version 12 a Fetch has no epochs, which the quorum needs.
     for version in 12..=ApiKey::Fetch.max_version() {
-        through(identity.fetch_response(&fetch, Chunks::new(), version), version);
+        round_trip(identity.fetch_response(&fetch, Chunks::new(), version), version);
     }
 }
