@@ -1,4 +1,8 @@
-//! The response that refuses all of a request, for any API. It repeats only what the request names.
+//! Builds the error response that refuses a whole request, for any API.
+//!
+//! Some responses have a single top-level error code. Others have one for each topic, partition or group, so they need
+//! an entry for each entry of the request. Such a response only echoes the names and IDs from the request, and
+//! therefore reveals nothing about the cluster.
 
 use collections::StableSort;
 use metadata::controller::Request;
@@ -6,7 +10,8 @@ use protocol::messages as m;
 use protocol::{ApiKey, Chunks, Decoder, Encoder, ErrorCode, Message};
 use transport::server::{Reply, RequestContext};
 
-/// A list of the response with an entry for each one of the request. Other fields have their defaults.
+/// Adds an entry to the response list `$to` for each entry of the request list `$from`. The statements copy fields from
+/// the request's entry (`$old`) to the response's entry (`$new`). All other fields keep their defaults.
 macro_rules! mirror {
     ($to:expr, $from:expr, |$new:ident, $old:pat_param| $($fill:expr);*) => {
         mirror(&mut $to, $from, |$new, $old| { $($fill;)* })
@@ -21,9 +26,11 @@ fn mirror<T: Default, F>(to: &mut Vec<T>, from: impl IntoIterator<Item = F>, fil
     }
 }
 
+/// Refuses the request in `body` with an error code. Closes the connection if the request cannot be decoded, or if no
+/// error response is defined for its API.
 pub fn reply(context: &RequestContext, body: Chunks, code: ErrorCode) -> Reply {
     RefusedRequest { body, version: context.api_version, code }
-        .of(context.api_key)
+        .encode(context.api_key)
         .map_or(Reply::Close, Reply::Response)
 }
 
@@ -34,8 +41,9 @@ struct RefusedRequest {
 }
 
 impl RefusedRequest {
-    /// `fill` gives the response its entries, and the encoder puts the code into each.
-    fn with<R: protocol::Request>(self, fill: impl FnOnce(&mut R::Response, R)) -> Option<Chunks> {
+    /// Decodes the request and encodes its error response. `fill` adds the entries to the response, and the encoder
+    /// then writes the error code into every error code field.
+    fn encode_response<R: protocol::Request>(self, fill: impl FnOnce(&mut R::Response, R)) -> Option<Chunks> {
         let mut response = R::Response::default();
         fill(&mut response, R::decode(&mut Decoder::new(self.body), self.version).ok()?);
         let mut out = Encoder::refusing(self.code.code());
@@ -43,15 +51,18 @@ impl RefusedRequest {
         Some(out.finish())
     }
 
-    fn of(self, api: ApiKey) -> Option<Chunks> {
-        macro_rules! one_code {
+    /// Encodes the error response for any API. Each `encode_*` function handles one family of APIs and passes all
+    /// others on to the next function.
+    fn encode(self, api: ApiKey) -> Option<Chunks> {
+        // These responses need only their top-level error code.
+        macro_rules! top_level_error_only {
             ($($request:ident)*) => {$(
                 if api == <m::$request as protocol::Request>::KEY {
-                    return self.with::<m::$request>(|_, _| ());
+                    return self.encode_response::<m::$request>(|_, _| ());
                 }
             )*};
         }
-        one_code!(
+        top_level_error_only!(
             AddOffsetsToTxnRequest AddRaftVoterRequest ApiVersionsRequest AssignReplicasToDirsRequest
             BeginQuorumEpochRequest
             ConsumerGroupHeartbeatRequest DescribeAclsRequest DescribeClusterRequest DescribeLogDirsRequest
@@ -61,50 +72,52 @@ impl RefusedRequest {
             ListTransactionsRequest RemoveRaftVoterRequest SaslHandshakeRequest SyncGroupRequest UpdateRaftVoterRequest
             VoteRequest
         );
+
+        // Requests that the controller serves build their own error responses.
         let Some(request) = Request::decode(api, &mut Decoder::new(self.body.clone()), self.version) else {
-            return self.of_records(api);
+            return self.encode_record_api(api);
         };
         let mut out = Encoder::new();
         request.ok()?.refused(self.code).encode(&mut out, self.version).ok()?;
         Some(out.finish())
     }
 
-    fn of_records(self, api: ApiKey) -> Option<Chunks> {
+    fn encode_record_api(self, api: ApiKey) -> Option<Chunks> {
         match api {
-            ApiKey::Produce => self.with(|out, it: m::ProduceRequest| {
+            ApiKey::Produce => self.encode_response(|out, it: m::ProduceRequest| {
                 mirror!(out.responses, it.topic_data, |out, it| out.name = it.name; out.topic_id = it.topic_id;
                     mirror!(out.partition_responses, it.partition_data, |out, it|
                         out.index = it.index; out.base_offset = -1));
             }),
-            ApiKey::ListOffsets => self.with(|out, it: m::ListOffsetsRequest| {
+            ApiKey::ListOffsets => self.encode_response(|out, it: m::ListOffsetsRequest| {
                 mirror!(out.topics, it.topics, |out, it| out.name = it.name;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));
             }),
-            ApiKey::OffsetForLeaderEpoch => self.with(|out, it: m::OffsetForLeaderEpochRequest| {
+            ApiKey::OffsetForLeaderEpoch => self.encode_response(|out, it: m::OffsetForLeaderEpochRequest| {
                 mirror!(out.topics, it.topics, |out, it| out.topic = it.topic;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition = it.partition));
             }),
-            ApiKey::DeleteRecords => self.with(|out, it: m::DeleteRecordsRequest| {
+            ApiKey::DeleteRecords => self.encode_response(|out, it: m::DeleteRecordsRequest| {
                 mirror!(out.topics, it.topics, |out, it| out.name = it.name;
                     mirror!(out.partitions, it.partitions, |out, it|
                         out.partition_index = it.partition_index; out.low_watermark = -1));
             }),
-            ApiKey::DescribeProducers => self.with(|out, it: m::DescribeProducersRequest| {
+            ApiKey::DescribeProducers => self.encode_response(|out, it: m::DescribeProducersRequest| {
                 mirror!(out.topics, it.topics, |out, it| out.name = it.name;
                     mirror!(out.partitions, it.partition_indexes, |out, it| out.partition_index = it));
             }),
-            ApiKey::Metadata => self.with(|out, it: m::MetadataRequest| {
+            ApiKey::Metadata => self.encode_response(|out, it: m::MetadataRequest| {
                 mirror!(out.topics, it.topics.unwrap_or_default(), |out, it|
                     out.name = it.name; out.topic_id = it.topic_id);
             }),
-            _ => self.of_groups(api),
+            _ => self.encode_group_api(api),
         }
     }
 
-    fn of_groups(self, api: ApiKey) -> Option<Chunks> {
-        let is_of_topics = self.code == ErrorCode::TopicAuthorizationFailed;
+    fn encode_group_api(self, api: ApiKey) -> Option<Chunks> {
+        let is_topic_error = self.code == ErrorCode::TopicAuthorizationFailed;
         match api {
-            ApiKey::FindCoordinator => self.with(|out, it: m::FindCoordinatorRequest| {
+            ApiKey::FindCoordinator => self.encode_response(|out, it: m::FindCoordinatorRequest| {
                 out.node_id = -1;
                 out.port = -1;
                 out.error_message = None;
@@ -112,135 +125,146 @@ impl RefusedRequest {
                     out.key = it; out.node_id = -1; out.port = -1; out.error_message = None);
             }),
             ApiKey::JoinGroup => {
+                // The protocol name is nullable only from version 7 on.
                 let name = (self.version < 7).then(Default::default);
-                self.with(|out, _: m::JoinGroupRequest| out.protocol_name = name)
+                self.encode_response(|out, _: m::JoinGroupRequest| out.protocol_name = name)
             }
-            ApiKey::OffsetCommit => self.with(|out, it: m::OffsetCommitRequest| {
+            ApiKey::OffsetCommit => self.encode_response(|out, it: m::OffsetCommitRequest| {
                 mirror!(out.topics, it.topics, |out, it| out.name = it.name; out.topic_id = it.topic_id;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));
             }),
-            ApiKey::OffsetDelete => self.with(|out, it: m::OffsetDeleteRequest| {
-                let topics = if is_of_topics { it.topics } else { Vec::new() };
+            ApiKey::OffsetDelete => self.encode_response(|out, it: m::OffsetDeleteRequest| {
+                let topics = if is_topic_error { it.topics } else { Vec::new() };
                 mirror!(out.topics, topics, |out, it| out.name = it.name;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));
             }),
             ApiKey::OffsetFetch => {
-                let has_no_code = self.version < 2;
-                self.with(|out, it: m::OffsetFetchRequest| {
+                // Before version 2 the response has no top-level error code, so each partition must carry the error.
+                let lacks_top_level_error = self.version < 2;
+                self.encode_response(|out, it: m::OffsetFetchRequest| {
                     mirror!(out.groups, it.groups, |out, it| out.group_id = it.group_id);
-                    let topics = if has_no_code { it.topics.unwrap_or_default() } else { Vec::new() };
+                    let topics = if lacks_top_level_error { it.topics.unwrap_or_default() } else { Vec::new() };
                     mirror!(out.topics, topics, |out, it|
                         out.name = it.name;
                         mirror!(out.partitions, it.partition_indexes, |out, it|
                             out.partition_index = it; out.committed_offset = -1));
                 })
             }
-            ApiKey::DescribeGroups => self.with(|out, it: m::DescribeGroupsRequest| {
+            ApiKey::DescribeGroups => self.encode_response(|out, it: m::DescribeGroupsRequest| {
                 mirror!(out.groups, it.groups, |out, it| out.group_id = it);
             }),
-            ApiKey::ConsumerGroupDescribe => self.with(|out, it: m::ConsumerGroupDescribeRequest| {
+            ApiKey::ConsumerGroupDescribe => self.encode_response(|out, it: m::ConsumerGroupDescribeRequest| {
                 mirror!(out.groups, it.group_ids, |out, it| out.group_id = it);
             }),
-            ApiKey::DeleteGroups => self.with(|out, it: m::DeleteGroupsRequest| {
+            ApiKey::DeleteGroups => self.encode_response(|out, it: m::DeleteGroupsRequest| {
                 mirror!(out.results, it.groups_names, |out, it| out.group_id = it);
             }),
-            _ => self.of_share_groups(api),
+            _ => self.encode_share_group_api(api),
         }
     }
 
-    fn of_share_groups(self, api: ApiKey) -> Option<Chunks> {
-        macro_rules! of_states {
+    fn encode_share_group_api(self, api: ApiKey) -> Option<Chunks> {
+        macro_rules! share_state_response {
             ($request:ident) => {
-                self.with(|out, it: m::$request| {
+                self.encode_response(|out, it: m::$request| {
                     mirror!(out.results, it.topics, |out, it| out.topic_id = it.topic_id;
                         mirror!(out.partitions, it.partitions, |out, it| out.partition = it.partition));
                 })
             };
         }
-        let is_of_topics = self.code == ErrorCode::TopicAuthorizationFailed;
+        let is_topic_error = self.code == ErrorCode::TopicAuthorizationFailed;
         match api {
-            ApiKey::ShareGroupHeartbeat => self.with(|_, _: m::ShareGroupHeartbeatRequest| ()),
-            ApiKey::ShareGroupDescribe => self.with(|out, it: m::ShareGroupDescribeRequest| {
+            ApiKey::ShareGroupHeartbeat => self.encode_response(|_, _: m::ShareGroupHeartbeatRequest| ()),
+            ApiKey::ShareGroupDescribe => self.encode_response(|out, it: m::ShareGroupDescribeRequest| {
                 mirror!(out.groups, it.group_ids, |out, it| out.group_id = it);
             }),
-            ApiKey::DescribeShareGroupOffsets => self.with(|out, it: m::DescribeShareGroupOffsetsRequest| {
-                mirror!(out.groups, it.groups, |out, it| out.group_id = it.group_id);
-            }),
-            ApiKey::AlterShareGroupOffsets => self.with(|out, it: m::AlterShareGroupOffsetsRequest| {
-                let topics = if is_of_topics { it.topics } else { Vec::new() };
+            ApiKey::DescribeShareGroupOffsets => {
+                self.encode_response(|out, it: m::DescribeShareGroupOffsetsRequest| {
+                    mirror!(out.groups, it.groups, |out, it| out.group_id = it.group_id);
+                })
+            }
+            ApiKey::AlterShareGroupOffsets => self.encode_response(|out, it: m::AlterShareGroupOffsetsRequest| {
+                let topics = if is_topic_error { it.topics } else { Vec::new() };
                 mirror!(out.responses, topics, |out, it| out.topic_name = it.topic_name;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));
             }),
-            ApiKey::DeleteShareGroupOffsets => self.with(|out, it: m::DeleteShareGroupOffsetsRequest| {
-                let topics = if is_of_topics { it.topics } else { Vec::new() };
+            ApiKey::DeleteShareGroupOffsets => self.encode_response(|out, it: m::DeleteShareGroupOffsetsRequest| {
+                let topics = if is_topic_error { it.topics } else { Vec::new() };
                 mirror!(out.responses, topics, |out, it| out.topic_name = it.topic_name);
             }),
-            ApiKey::InitializeShareGroupState => of_states!(InitializeShareGroupStateRequest),
-            ApiKey::ReadShareGroupState => of_states!(ReadShareGroupStateRequest),
-            ApiKey::WriteShareGroupState => of_states!(WriteShareGroupStateRequest),
-            ApiKey::DeleteShareGroupState => of_states!(DeleteShareGroupStateRequest),
-            ApiKey::ReadShareGroupStateSummary => of_states!(ReadShareGroupStateSummaryRequest),
-            _ => self.of_transactions(api),
+            ApiKey::InitializeShareGroupState => share_state_response!(InitializeShareGroupStateRequest),
+            ApiKey::ReadShareGroupState => share_state_response!(ReadShareGroupStateRequest),
+            ApiKey::WriteShareGroupState => share_state_response!(WriteShareGroupStateRequest),
+            ApiKey::DeleteShareGroupState => share_state_response!(DeleteShareGroupStateRequest),
+            ApiKey::ReadShareGroupStateSummary => share_state_response!(ReadShareGroupStateSummaryRequest),
+            _ => self.encode_transaction_api(api),
         }
     }
 
-    fn of_transactions(self, api: ApiKey) -> Option<Chunks> {
+    fn encode_transaction_api(self, api: ApiKey) -> Option<Chunks> {
         let code = self.code.code();
         match api {
-            ApiKey::InitProducerId => self.with(|out, _: m::InitProducerIdRequest| out.producer_epoch = -1),
-            ApiKey::AddPartitionsToTxn => self.with(|out, it: m::AddPartitionsToTxnRequest| {
+            ApiKey::InitProducerId => self.encode_response(|out, _: m::InitProducerIdRequest| out.producer_epoch = -1),
+            ApiKey::AddPartitionsToTxn => self.encode_response(|out, it: m::AddPartitionsToTxnRequest| {
                 mirror!(out.results_by_topic_v3_and_below, it.v3_and_below_topics, |out, it| out.name = it.name;
                     mirror!(out.results_by_partition, it.partitions, |out, it|
                         out.partition_index = it; out.partition_error_code = code));
             }),
-            ApiKey::TxnOffsetCommit => self.with(|out, it: m::TxnOffsetCommitRequest| {
+            ApiKey::TxnOffsetCommit => self.encode_response(|out, it: m::TxnOffsetCommitRequest| {
                 mirror!(out.topics, it.topics, |out, it| out.name = it.name;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));
             }),
-            ApiKey::WriteTxnMarkers => self.with(|out, it: m::WriteTxnMarkersRequest| {
+            ApiKey::WriteTxnMarkers => self.encode_response(|out, it: m::WriteTxnMarkersRequest| {
                 mirror!(out.markers, it.markers, |out, it| out.producer_id = it.producer_id;
                     mirror!(out.topics, it.topics, |out, it| out.name = it.name;
                         mirror!(out.partitions, it.partition_indexes, |out, it| out.partition_index = it)));
             }),
-            ApiKey::DescribeTransactions => self.with(|out, it: m::DescribeTransactionsRequest| {
+            ApiKey::DescribeTransactions => self.encode_response(|out, it: m::DescribeTransactionsRequest| {
                 mirror!(out.transaction_states, it.transactional_ids, |out, it| out.transactional_id = it);
             }),
-            _ => self.of_administration(api),
+            _ => self.encode_admin_api(api),
         }
     }
 
-    fn of_administration(self, api: ApiKey) -> Option<Chunks> {
+    fn encode_admin_api(self, api: ApiKey) -> Option<Chunks> {
         match api {
-            ApiKey::DescribeConfigs => self.with(|out, it: m::DescribeConfigsRequest| {
+            ApiKey::DescribeConfigs => self.encode_response(|out, it: m::DescribeConfigsRequest| {
                 mirror!(out.results, it.resources, |out, it|
                     out.resource_type = it.resource_type; out.resource_name = it.resource_name;
                     out.error_message = None);
             }),
-            ApiKey::AlterReplicaLogDirs => self.with(|out, it: m::AlterReplicaLogDirsRequest| {
+            ApiKey::AlterReplicaLogDirs => self.encode_response(|out, it: m::AlterReplicaLogDirsRequest| {
                 mirror!(out.results, it.dirs.into_iter().flat_map(|it| it.topics), |out, it| out.topic_name = it.name;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it));
             }),
-            ApiKey::CreateAcls => self.with(|out, it: m::CreateAclsRequest| {
+            ApiKey::CreateAcls => self.encode_response(|out, it: m::CreateAclsRequest| {
                 mirror!(out.results, it.creations, |out, _| out.error_message = None);
             }),
-            ApiKey::DeleteAcls => self.with(|out, it: m::DeleteAclsRequest| {
+            ApiKey::DeleteAcls => self.encode_response(|out, it: m::DeleteAclsRequest| {
                 mirror!(out.filter_results, it.filters, |out, _| out.error_message = None);
             }),
-            ApiKey::DescribeClientQuotas => self.with(|out, _: m::DescribeClientQuotasRequest| out.entries = None),
-            ApiKey::AlterClientQuotas => self.with(|out, it: m::AlterClientQuotasRequest| {
+            ApiKey::DescribeClientQuotas => {
+                self.encode_response(|out, _: m::DescribeClientQuotasRequest| out.entries = None)
+            }
+            ApiKey::AlterClientQuotas => self.encode_response(|out, it: m::AlterClientQuotasRequest| {
                 mirror!(out.entries, it.entries, |out, it| out.error_message = None;
                     mirror!(out.entity, it.entity, |out, it|
                         out.entity_type = it.entity_type; out.entity_name = it.entity_name));
             }),
-            ApiKey::DescribeUserScramCredentials => self.with(|out, it: m::DescribeUserScramCredentialsRequest| {
-                mirror!(out.results, it.users.unwrap_or_default(), |out, it| out.user = it.name);
-            }),
-            ApiKey::AlterUserScramCredentials => self.with(|out, it: m::AlterUserScramCredentialsRequest| {
-                mirror!(out.results, it.deletions, |out, it| out.user = it.name);
-                mirror!(out.results, it.upsertions, |out, it| out.user = it.name);
-                out.results.stable_sort_by(|a, b| a.user.cmp(&b.user));
-                out.results.dedup();
-            }),
+            ApiKey::DescribeUserScramCredentials => {
+                self.encode_response(|out, it: m::DescribeUserScramCredentialsRequest| {
+                    mirror!(out.results, it.users.unwrap_or_default(), |out, it| out.user = it.name);
+                })
+            }
+            ApiKey::AlterUserScramCredentials => {
+                self.encode_response(|out, it: m::AlterUserScramCredentialsRequest| {
+                    mirror!(out.results, it.deletions, |out, it| out.user = it.name);
+                    mirror!(out.results, it.upsertions, |out, it| out.user = it.name);
+                    // A user that the request names several times gets a single result.
+                    out.results.stable_sort_by(|a, b| a.user.cmp(&b.user));
+                    out.results.dedup();
+                })
+            }
             _ => None,
         }
     }

@@ -1,22 +1,22 @@
-//! [`Throttle`]: keeps a warning that could come with every request from filling the log.
+//! [`Throttle`] rate-limits a warning that every request could trigger, so that it does not flood the log.
 
 use std::time::Duration;
 
 use protocol::Monotonic;
 
-/// The least time between two warnings of one kind.
-const INTERVAL: Duration = Duration::from_secs(60);
+/// The minimum time between two warnings of the same kind.
+const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// When a kind of warning may be logged next.
+/// The earliest time at which one kind of warning may be logged again.
 #[derive(Default, Debug)]
 pub struct Throttle(Option<Monotonic>);
 
 impl Throttle {
-    /// Whether the warning may be logged now. If so, the caller must log it.
+    /// Whether the warning may be logged now. If so, a new interval starts, so the caller must log the warning.
     pub fn allows(&mut self, now: Monotonic) -> bool {
         let allows = self.0.is_none_or(|next| next <= now);
         if allows {
-            self.0 = Some(now + INTERVAL);
+            self.0 = Some(now + MIN_WARNING_INTERVAL);
         }
         allows
     }

@@ -1,9 +1,9 @@
-//! What a running node keeps for TLS, SASL and quotas.
+//! A node's runtime state for access control: TLS certificates, SASL users, connection limits and client quotas.
 
 mod connections;
 mod quotas;
 pub mod stores;
 pub mod users;
 
-pub use connections::{admission, mute};
+pub use connections::{admission, mute_connection};
 pub use quotas::{ClientQuotas, Quota, window};

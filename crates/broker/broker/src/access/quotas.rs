@@ -1,4 +1,4 @@
-//! What each client has used of its quotas at this node.
+//! Tracks how much of its quotas each client has used on this node, and computes throttle times.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -14,141 +14,158 @@ use transport::server::RequestContext;
 
 use crate::image::{ImageCell, Subscriber};
 
-/// What a request is taken to cost outside its handler: reading it, its work at a shard, and writing its response.
-const REQUEST_TIME: Duration = Duration::from_micros(20);
+/// The estimated cost of a request outside its handler: reading it, the work on a shard, and writing the response.
+const REQUEST_OVERHEAD_TIME: Duration = Duration::from_micros(20);
 
-/// Clients choose their ids. Beyond this many accounts, new ids of a user share one.
-const ACCOUNTS_MAX: usize = 100_000;
-const ID_LETTERS_MAX: usize = 256;
+/// Clients choose their own client IDs, so the number of tracked accounts needs a limit. Beyond it, all new client IDs
+/// of a user share one account.
+const MAX_ACCOUNTS: usize = 100_000;
+/// Client IDs are truncated to this many characters in the key of an account.
+const MAX_CLIENT_ID_CHARS: usize = 256;
 
-/// As in Kafka.
-const BUCKET_KEPT: Duration = Duration::from_secs(3_600);
+/// How long the token bucket for controller mutations is kept after its last use. Kafka uses the same time.
+const IDLE_BUCKET_RETENTION: Duration = Duration::from_secs(3_600);
 
-/// By the properties that begin with `prefix`.
+/// Reads a quota window from the properties `{prefix}.window.num` and `{prefix}.window.size.seconds`.
 pub fn window(config: &Config, prefix: &str) -> Window {
     let number = |name| config.number_of(&format!("{prefix}.window.{name}")).min(86_400.0) as u32;
     Window::new(number("num"), Duration::from_secs(number("size.seconds").into()))
 }
 
+/// The quota usage of all clients of this node.
 pub struct ClientQuotas {
     pub env: Env,
     image: ImageCell,
-    /// Spares requests the look at the image.
-    exist: AtomicBool,
+    /// Whether the cluster has any client quota. It saves requests from loading the metadata image if there is none.
+    any_configured: AtomicBool,
     pub(super) window: Window,
-    of_mutations: Window,
-    used: Mutex<Used>,
+    mutation_window: Window,
+    usage: Mutex<Usage>,
 }
 
+/// The recent usage of each account. An account is a user, a client ID or both; for connection rates it is a listener
+/// or an IP address.
 #[derive(Default)]
-struct Used {
+struct Usage {
+    /// The measured rate for each quota type and account. Only the controller mutation quota has a token bucket.
     accounts: SortedMap<(Key, Account), (Rate, Option<Bucket>)>,
+    /// When idle accounts are removed next.
     next_sweep: Monotonic,
 }
 
 impl ClientQuotas {
     pub fn new(env: &Env, config: &Config, image: ImageCell) -> Arc<Self> {
-        let of_mutations = window(config, "controller.quota");
+        let mutation_window = window(config, "controller.quota");
         let window = window(config, "quota");
         Arc::new(Self {
             env: env.clone(),
             image,
-            exist: AtomicBool::default(),
+            any_configured: AtomicBool::default(),
             window,
-            of_mutations,
-            used: Mutex::default(),
+            mutation_window,
+            usage: Mutex::default(),
         })
     }
 
+    /// Returns the metadata subscriber that keeps [`Self::any_configured()`] up to date.
     pub fn subscriber(self: Arc<Self>) -> Subscriber {
-        Box::new(move |changed| self.exist.store(changed.image.has_quotas(), Ordering::Relaxed))
+        Box::new(move |changed| self.any_configured.store(changed.image.has_quotas(), Ordering::Relaxed))
     }
 
-    pub fn exist(&self) -> bool {
-        self.exist.load(Ordering::Relaxed)
+    pub fn any_configured(&self) -> bool {
+        self.any_configured.load(Ordering::Relaxed)
     }
 
-    /// The quota that applies to the sender of a request.
-    pub fn of(self: &Arc<Self>, key: Key, context: &RequestContext) -> Option<Quota> {
-        let image = self.exist().then(|| self.image.load())?;
+    /// Finds the quota of type `key` that applies to the sender of a request, if there is one.
+    pub fn find_quota(self: &Arc<Self>, key: Key, context: &RequestContext) -> Option<Quota> {
+        let image = self.any_configured().then(|| self.image.load())?;
         let user = Str::from(context.principal.split_once(':')?.1);
         let (limit, (mut user, mut id)) = image.access().quotas.of_client(key, &user, &context.client_id)?;
         inject!(default_quota_shared, user = None);
         inject!(quota_per_client_id if id.is_none(), id = Some(context.client_id.clone()));
-        Some(self.quota(key, (user, id.map(|id| format!("{:.ID_LETTERS_MAX$}", &*id).into())), limit))
+        Some(self.quota_for_account(key, (user, id.map(|id| format!("{:.MAX_CLIENT_ID_CHARS$}", &*id).into())), limit))
     }
 
-    pub(super) fn quota(self: &Arc<Self>, key: Key, account: Account, limit: f64) -> Quota {
-        Quota { all: Arc::clone(self), account: (key, account), limit }
+    pub(super) fn quota_for_account(self: &Arc<Self>, key: Key, account: Account, limit: f64) -> Quota {
+        Quota { quotas: Arc::clone(self), account: (key, account), limit }
     }
 
-    /// Counts the time since the request's arrival, and returns the client's wait.
-    pub fn add_time(self: &Arc<Self>, context: &RequestContext) -> Duration {
-        let Some(quota) = self.of(Key::RequestTime, context) else { return Duration::ZERO };
-        let percent = (self.env.mono().since(context.arrival) + REQUEST_TIME).as_secs_f64() * 100.0;
-        quota.count(percent, true).min(self.window.span())
+    /// Charges the time since the request's arrival to the `request_percentage` quota, and returns the throttle time.
+    pub fn record_request_time(self: &Arc<Self>, context: &RequestContext) -> Duration {
+        let Some(quota) = self.find_quota(Key::RequestTime, context) else { return Duration::ZERO };
+        let percent = (self.env.mono().since(context.arrival) + REQUEST_OVERHEAD_TIME).as_secs_f64() * 100.0;
+        quota.record_rate(percent, true).min(self.window.span())
     }
 }
 
-/// One quota of one client. Each function returns how long the client has to wait.
+/// One quota of one client. Each `record` method returns the resulting throttle time.
 pub struct Quota {
-    all: Arc<ClientQuotas>,
+    quotas: Arc<ClientQuotas>,
     account: (Key, Account),
     limit: f64,
 }
 
 impl Quota {
-    /// The most that can pass at once without a wait.
-    pub fn burst(&self) -> usize {
-        (self.limit * self.all.window.least().as_secs_f64()) as usize
+    /// The largest amount that an idle client can use at once without being throttled.
+    pub fn max_burst(&self) -> usize {
+        (self.limit * self.quotas.window.least().as_secs_f64()) as usize
     }
 
-    pub fn add(&self, amount: usize) -> Duration {
-        self.count(amount as f64, true)
+    /// Records usage, even if it exceeds the quota.
+    pub fn record(&self, amount: usize) -> Duration {
+        self.record_rate(amount as f64, true)
     }
 
-    /// Counts nothing if the client has to wait. A batch above the burst passes when nothing else counts, or it never
-    /// would.
-    pub fn try_add(&self, amount: usize) -> Duration {
-        let within = amount.min(self.burst());
-        let wait = self.count(within as f64, false);
-        if wait.is_zero() && within < amount {
-            self.add(amount - within);
+    /// Records usage only if the client is not throttled for it.
+    ///
+    /// An amount above [`Self::max_burst`], such as a very large batch, could never pass this test. So only the burst
+    /// is tested, which succeeds when the client has no other recent usage, and the rest is recorded afterwards.
+    pub fn try_record(&self, amount: usize) -> Duration {
+        let within_burst = amount.min(self.max_burst());
+        let throttle_time = self.record_rate(within_burst as f64, false);
+        if throttle_time.is_zero() && within_burst < amount {
+            self.record(amount - within_burst);
         }
-        wait
+        throttle_time
     }
 
-    fn count(&self, amount: f64, even_if_it_waits: bool) -> Duration {
-        let window = self.all.window;
-        self.with(|now, (rate, _)| {
+    fn record_rate(&self, amount: f64, keep_if_throttled: bool) -> Duration {
+        let window = self.quotas.window;
+        self.update_account(|now, (rate, _)| {
             rate.add(now, window, amount);
-            let wait = rate.wait(now, window, self.limit);
-            if !wait.is_zero() && !even_if_it_waits {
+            let throttle_time = rate.wait(now, window, self.limit);
+            if !throttle_time.is_zero() && !keep_if_throttled {
                 rate.add(now, window, -amount);
             }
-            wait
+            throttle_time
         })
     }
 
-    pub fn mutate(&self, partitions: f64) -> Duration {
-        self.with(|now, (_, bucket)| {
-            bucket.get_or_insert_default().take(now, self.all.of_mutations, self.limit, partitions)
+    /// Takes tokens for created or deleted partitions from the bucket of the controller mutation quota.
+    pub fn record_mutations(&self, partitions: f64) -> Duration {
+        self.update_account(|now, (_, bucket)| {
+            bucket.get_or_insert_default().take(now, self.quotas.mutation_window, self.limit, partitions)
         })
     }
 
-    fn with(&self, count: impl FnOnce(Monotonic, &mut (Rate, Option<Bucket>)) -> Duration) -> Duration {
-        let mut used = lock(&self.all.used);
-        let now = self.all.env.mono();
-        let window = self.all.window;
-        if used.next_sweep <= now {
-            used.next_sweep = now + window.whole();
-            used.accounts.retain(|_, (rate, bucket)| {
-                !rate.expire(now, window) || bucket.as_ref().is_some_and(|it| now.since(it.last_use()) < BUCKET_KEPT)
+    /// Calls `update` with the usage of this quota's account, which is created if necessary.
+    fn update_account(&self, update: impl FnOnce(Monotonic, &mut (Rate, Option<Bucket>)) -> Duration) -> Duration {
+        let mut usage = lock(&self.quotas.usage);
+        let now = self.quotas.env.mono();
+        let window = self.quotas.window;
+
+        // Once per quota window, remove the accounts without recent usage.
+        if usage.next_sweep <= now {
+            usage.next_sweep = now + window.whole();
+            usage.accounts.retain(|_, (rate, bucket)| {
+                !rate.expire(now, window)
+                    || bucket.as_ref().is_some_and(|it| now.since(it.last_use()) < IDLE_BUCKET_RETENTION)
             });
         }
+
         let (key, (user, id)) = self.account.clone();
-        let has_room = used.accounts.len() < ACCOUNTS_MAX || used.accounts.contains_key(&self.account);
+        let has_room = usage.accounts.len() < MAX_ACCOUNTS || usage.accounts.contains_key(&self.account);
         let id = if has_room { id } else { None };
-        count(now, used.accounts.entry((key, (user, id))).or_default())
+        update(now, usage.accounts.entry((key, (user, id))).or_default())
     }
 }

@@ -1,4 +1,5 @@
-//! New certificates without a restart (KIP-226): each change of this node's configuration reads its stores again.
+//! Replaces certificates without a restart (KIP-226). Every change to this node's dynamic configuration reloads its key
+//! stores and trust stores.
 
 use std::sync::Arc;
 
@@ -8,24 +9,26 @@ use protocol::NodeId;
 
 use crate::image::Subscriber;
 
-/// It reads them at once, so that no listener opens with a store that was replaced before the start.
+/// Returns the metadata subscriber that reloads the stores. It reloads them synchronously, so that a starting node does
+/// not open a listener with a store that the dynamic configuration has replaced.
 pub fn subscriber(node: NodeId, security: Arc<NodeSecurity>) -> Subscriber {
-    let own = ConfigResource::broker(node);
+    let own_resource = ConfigResource::broker(node);
     Box::new(move |changed| {
         if !changed
             .delta
             .changes
             .iter()
-            .any(|it| matches!(&it.change, Change::Config { resource, .. } if *resource == own))
+            .any(|it| matches!(&it.change, Change::Config { resource, .. } if *resource == own_resource))
         {
             return;
         }
-        let set = changed.image.configs(&own).cloned().unwrap_or_default();
+
+        let dynamic_configs = changed.image.configs(&own_resource).cloned().unwrap_or_default();
         for listener in security.encrypted() {
-            match security.reread(listener, &set) {
-                Ok(ends) => {
-                    for (place, new) in ends {
-                        place.replace(new);
+            match security.reread(listener, &dynamic_configs) {
+                Ok(reloaded) => {
+                    for (slot, new) in reloaded {
+                        slot.replace(new);
                     }
                     tracing::info!(listener, "reloaded the key store and the trust store");
                 }

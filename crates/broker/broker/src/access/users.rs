@@ -1,4 +1,5 @@
-//! The users of a listener: those of its settings, of the metadata, and of an issuer of tokens.
+//! Looks up the SASL users of a listener: PLAIN passwords in its configuration, SCRAM credentials in the cluster
+//! metadata, and OAUTHBEARER tokens by the keys of their issuer.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,52 +16,55 @@ use transport::server::Authentication;
 
 use crate::image::ImageCell;
 
-/// The least time between two downloads of an issuer's keys.
-const KEYS_PAUSE: Duration = Duration::from_secs(10);
+/// The minimum time between two downloads of a token issuer's keys.
+const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
-struct OfListener {
+struct ListenerUsers {
     settings: Arc<ListenerSecurity>,
     image: ImageCell,
     nonces: Mutex<ChaCha8Rng>,
 }
 
+/// Builds the authentication settings of a listener. With OAUTHBEARER, this also starts a task that refreshes the keys
+/// of the token issuer.
 pub fn authentication(
     env: &Env,
     listener: &str,
     settings: &Arc<ListenerSecurity>,
     image: &ImageCell,
 ) -> Authentication {
-    let mut demands = settings.authentication.clone();
+    let mut authentication = settings.authentication.clone();
     if !settings.offers.is_empty() {
         let nonces = Mutex::new(env.rng(&format!("nonces of {listener}")));
-        let users = OfListener { settings: Arc::clone(settings), image: image.clone(), nonces };
-        demands.sasl = Some((settings.offers[..].into(), Arc::new(users)));
+        let users = ListenerUsers { settings: Arc::clone(settings), image: image.clone(), nonces };
+        authentication.sasl = Some((settings.offers[..].into(), Arc::new(users)));
     }
+
     if let Some(bearer) = &settings.bearer {
         env.spawn_detached("issuer-keys", refresh_keys(env.clone(), Arc::clone(bearer)));
     }
-    demands
+    authentication
 }
 
 async fn refresh_keys(env: Env, bearer: Arc<Bearer>) {
-    let mut read = env.mono();
+    let mut last_refresh = env.mono();
     loop {
-        env.sleep(KEYS_PAUSE).await;
-        if bearer.is_stale(env.mono().since(read)) {
+        env.sleep(KEY_REFRESH_INTERVAL).await;
+        if bearer.is_stale(env.mono().since(last_refresh)) {
             let bearer = Arc::clone(&bearer);
             match env.in_background(async move { bearer.read_keys() }).await {
-                Ok(()) => read = env.mono(),
+                Ok(()) => last_refresh = env.mono(),
                 Err(why) => tracing::warn!("cannot refresh the token issuer's keys; keeping the previous ones: {why}"),
             }
         }
     }
 }
 
-impl Users for OfListener {
+impl Users for ListenerUsers {
     fn has_password(&self, user: &str, password: &str) -> bool {
-        // An unknown user takes as long as a known one.
-        let known = self.settings.passwords.get(user);
-        known.unwrap_or(&Secret::new("")).is(password) && known.is_some()
+        // The comparison also runs for an unknown user, so that the response time does not reveal which users exist.
+        let expected = self.settings.passwords.get(user);
+        expected.unwrap_or(&Secret::new("")).is(password) && expected.is_some()
     }
 
     fn credential(&self, user: &str, hash: Hash) -> Option<Credential> {

@@ -1,4 +1,4 @@
-//! The rights to make, change and delete topics and configurations.
+//! ACL checks for the admin APIs of topics, configurations and the cluster.
 
 use metadata::ResourceKind;
 use protocol::messages::{
@@ -10,19 +10,29 @@ use security::acl::CLUSTER;
 use security::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
 use security::acl::Resource::{Cluster, Group, Topic};
 
-use super::call::{Call, Guarded};
+use super::call::{Call, GuardResult};
 use crate::authorizer::Decision;
 
-pub fn create_topics(call: &Call<'_>) -> Guarded {
-    let request: CreateTopicsRequest = call.read()?;
-    let response = if call.rights.has_on_cluster(Create) {
-        call.pass()
+/// CreateTopics requires Create on the cluster or on each topic.
+pub fn authorize_create_topics(call: &Call<'_>) -> GuardResult {
+    let request: CreateTopicsRequest = call.decode_request()?;
+    let response = if call.rights.allows_on_cluster(Create) {
+        call.run_handler()
     } else {
-        call.each(request, |it| &mut it.topics, |it| &mut it.topics, |it| call.rights.need(Create, Topic, &it.name))
+        call.filter_entries(
+            request,
+            |it| &mut it.topics,
+            |it| &mut it.topics,
+            |it| call.rights.authorize(Create, Topic, &it.name),
+        )
     };
-    Ok(call.amend(response, |response: &mut CreateTopicsResponse, rights| {
-        for topic in
-            response.topics.iter_mut().filter(|it| it.error_code == 0 && !rights.has(DescribeConfigs, Topic, &it.name))
+
+    // The response describes each new topic, but only to a client that has DescribeConfigs on that topic.
+    Ok(call.edit_response(response, |response: &mut CreateTopicsResponse, rights| {
+        for topic in response
+            .topics
+            .iter_mut()
+            .filter(|it| it.error_code == 0 && !rights.allows(DescribeConfigs, Topic, &it.name))
         {
             topic.topic_config_error_code = Topic.refusal().code();
             topic.num_partitions = -1;
@@ -32,96 +42,115 @@ pub fn create_topics(call: &Call<'_>) -> Guarded {
     }))
 }
 
-pub fn delete_topics(call: &Call<'_>) -> Guarded {
+/// DeleteTopics requires Delete on the cluster, or both Describe and Delete on each topic.
+pub fn authorize_delete_topics(call: &Call<'_>) -> GuardResult {
     let rights = call.rights;
-    if rights.has_on_cluster(Delete) {
-        return Ok(call.pass());
+    if rights.allows_on_cluster(Delete) {
+        return Ok(call.run_handler());
     }
+
+    // Describe is checked first, so only a client that may describe a topic learns whether it exists.
     let decide = |name: &str, id: Uuid| {
-        rights.need_on_topic(Describe, name, id)?;
-        let is_missing = id.is_zero() && !rights.knows_topic(name);
+        rights.authorize_on_topic(Describe, name, id)?;
+        let is_missing = id.is_zero() && !rights.topic_exists(name);
         rights
-            .need_on_topic(Delete, name, id)
+            .authorize_on_topic(Delete, name, id)
             .map_err(|code| if is_missing { ErrorCode::UnknownTopicOrPartition } else { code })
     };
-    let request: DeleteTopicsRequest = call.read()?;
+
+    // Before version 6 the request has only topic names.
+    let request: DeleteTopicsRequest = call.decode_request()?;
     if call.context.api_version < 6 {
-        return Ok(call.each(
+        return Ok(call.filter_entries(
             request,
             |it| &mut it.topic_names,
             |it| &mut it.responses,
             |name| decide(name, Uuid::ZERO),
         ));
     }
-    let response = call.each(
+
+    let response = call.filter_entries(
         request,
         |it| &mut it.topics,
         |it| &mut it.responses,
         |it| {
+            // An entry must have either a name or a topic ID, but not both.
             if it.name.is_some() != it.topic_id.is_zero() {
                 return Err(ErrorCode::InvalidRequest);
             }
             decide(it.name.as_deref().unwrap_or_default(), it.topic_id)
         },
     );
-    Ok(call.amend(response, |response: &mut DeleteTopicsResponse, rights| {
+
+    // The error entry for a topic ID has no name. Add the name if the client may describe the topic.
+    Ok(call.edit_response(response, |response: &mut DeleteTopicsResponse, rights| {
         for topic in response.responses.iter_mut().filter(|it| it.name.is_none()) {
-            topic.name = rights.name_of(topic.topic_id).filter(|name| rights.sees_topic(name)).cloned();
+            topic.name = rights.topic_name(topic.topic_id).filter(|name| rights.may_describe_topic(name)).cloned();
         }
     }))
 }
 
-pub fn create_partitions(call: &Call<'_>) -> Guarded {
-    let request: CreatePartitionsRequest = call.read()?;
-    Ok(call.each(request, |it| &mut it.topics, |it| &mut it.results, |it| call.rights.need(Alter, Topic, &it.name)))
+pub fn authorize_create_partitions(call: &Call<'_>) -> GuardResult {
+    let request: CreatePartitionsRequest = call.decode_request()?;
+    Ok(call.filter_entries(
+        request,
+        |it| &mut it.topics,
+        |it| &mut it.results,
+        |it| call.rights.authorize(Alter, Topic, &it.name),
+    ))
 }
 
-fn on_config(call: &Call<'_>, operation: Operation, kind: i8, name: &str) -> Decision {
-    match ResourceKind::from_code(kind) {
-        Some(ResourceKind::Topic) => call.rights.need(operation, Topic, name),
-        Some(ResourceKind::Group) => call.rights.need(operation, Group, name),
-        _ => call.rights.need_on_cluster(operation),
+/// Checks an operation on a config resource. Topics and groups have their own ACLs; all other resource types require
+/// the operation on the cluster.
+fn authorize_config_resource(call: &Call<'_>, operation: Operation, resource_type: i8, name: &str) -> Decision {
+    match ResourceKind::from_code(resource_type) {
+        Some(ResourceKind::Topic) => call.rights.authorize(operation, Topic, name),
+        Some(ResourceKind::Group) => call.rights.authorize(operation, Group, name),
+        _ => call.rights.authorize_on_cluster(operation),
     }
 }
 
-pub fn describe_configs(call: &Call<'_>) -> Guarded {
-    let request: DescribeConfigsRequest = call.read()?;
-    Ok(call.each(
+pub fn authorize_describe_configs(call: &Call<'_>) -> GuardResult {
+    let request: DescribeConfigsRequest = call.decode_request()?;
+    Ok(call.filter_entries(
         request,
         |it| &mut it.resources,
         |it| &mut it.results,
-        |it| on_config(call, DescribeConfigs, it.resource_type, &it.resource_name),
+        |it| authorize_config_resource(call, DescribeConfigs, it.resource_type, &it.resource_name),
     ))
 }
 
-/// The broker checks the right too, since it opens the stores that a request names.
-pub fn change_configs(call: &Call<'_>) -> Guarded {
-    let request: IncrementalAlterConfigsRequest = call.read()?;
-    Ok(call.each(
+/// The broker authorizes this request as well as the controller, because the broker opens the key stores and trust
+/// stores that the request names before it forwards the request.
+pub fn authorize_incremental_alter_configs(call: &Call<'_>) -> GuardResult {
+    let request: IncrementalAlterConfigsRequest = call.decode_request()?;
+    Ok(call.filter_entries(
         request,
         |it| &mut it.resources,
         |it| &mut it.responses,
-        |it| on_config(call, AlterConfigs, it.resource_type, &it.resource_name),
+        |it| authorize_config_resource(call, AlterConfigs, it.resource_type, &it.resource_name),
     ))
 }
 
-pub fn replace_configs(call: &Call<'_>) -> Guarded {
-    let request: AlterConfigsRequest = call.read()?;
-    Ok(call.each(
+pub fn authorize_alter_configs(call: &Call<'_>) -> GuardResult {
+    let request: AlterConfigsRequest = call.decode_request()?;
+    Ok(call.filter_entries(
         request,
         |it| &mut it.resources,
         |it| &mut it.responses,
-        |it| on_config(call, AlterConfigs, it.resource_type, &it.resource_name),
+        |it| authorize_config_resource(call, AlterConfigs, it.resource_type, &it.resource_name),
     ))
 }
 
-pub fn describe_cluster(call: &Call<'_>) -> Guarded {
-    Ok(call.amend(call.pass(), |it: &mut DescribeClusterResponse, rights| {
-        rights.limit(&mut it.cluster_authorized_operations, Cluster, CLUSTER)
+/// Any client may send DescribeCluster to a broker. Only the authorized operations in the response depend on the ACLs.
+pub fn filter_cluster_operations(call: &Call<'_>) -> GuardResult {
+    Ok(call.edit_response(call.run_handler(), |it: &mut DescribeClusterResponse, rights| {
+        rights.filter_authorized_operations(&mut it.cluster_authorized_operations, Cluster, CLUSTER)
     }))
 }
 
-pub fn describe_controllers(call: &Call<'_>) -> Guarded {
-    call.rights.need_on_cluster(Alter)?;
-    describe_cluster(call)
+/// On a controller listener, DescribeCluster requires Alter on the cluster.
+pub fn authorize_describe_controllers(call: &Call<'_>) -> GuardResult {
+    call.rights.authorize_on_cluster(Alter)?;
+    filter_cluster_operations(call)
 }

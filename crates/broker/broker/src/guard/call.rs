@@ -1,4 +1,5 @@
-//! A request on its way to its handler.
+//! [`Call`]: a request together with its handler, and the ways in which a guard can filter the request and its
+//! response.
 
 use collections::SortedMap;
 use protocol::{Decoder, ErrorCode, Message, Request};
@@ -7,32 +8,43 @@ use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 use crate::authorizer::{Decision, Rights};
 use crate::{handlers, refusal};
 
-/// `Err` refuses the whole request.
-pub type Guarded = Result<ServiceResponse, ErrorCode>;
+/// The result of a guard function. `Err` refuses the whole request with that error code.
+pub type GuardResult = Result<ServiceResponse, ErrorCode>;
 
+/// A request that has not been passed to its handler yet.
 pub struct Call<'a> {
     pub context: &'a RequestContext,
     pub frame: &'a RequestFrame,
     pub rights: &'a Rights,
+    /// Serves the request, or a copy from which unauthorized entries were removed.
     pub handler: &'a dyn Fn(&RequestFrame) -> ServiceResponse,
 }
 
 impl Call<'_> {
-    /// A request that cannot be read has no refusal either, so its connection is closed.
-    pub fn read<R: Request>(&self) -> Result<R, ErrorCode> {
-        handlers::read(self.context, self.frame).ok_or(ErrorCode::InvalidRequest)
+    /// Decodes the request. If that fails, no error response can be built either, so the error closes the connection.
+    pub fn decode_request<R: Request>(&self) -> Result<R, ErrorCode> {
+        handlers::decode_request(self.context, self.frame).ok_or(ErrorCode::InvalidRequest)
     }
 
-    pub fn pass(&self) -> ServiceResponse {
+    /// Passes the unchanged request to its handler.
+    pub fn run_handler(&self) -> ServiceResponse {
         (self.handler)(self.frame)
     }
 
+    /// Refuses the whole request without running its handler.
     pub fn refuse(&self, code: ErrorCode) -> ServiceResponse {
         refusal::reply(self.context, self.frame.body(), code).into()
     }
 
-    /// Passes the request with those of its `entries` that are allowed, and adds the others to the `results`.
-    pub fn each<R: Request, E, O: Send + 'static>(
+    /// Passes only the allowed entries of a request to the handler, and answers the others with errors.
+    ///
+    /// `entries` selects a list in the request, `results` selects the corresponding list in the response, and `decide`
+    /// checks one entry. For example, if a client asks for the topics A, B and C but is not authorized for B:
+    ///
+    /// 1. The request is encoded again with only A and C, and passed to the handler.
+    /// 2. A request with only B is refused, which yields the error entry for B.
+    /// 3. That entry is appended to the handler's response, which then lists A, C and B.
+    pub fn filter_entries<R: Request, E, O: Send + 'static>(
         &self,
         mut request: R,
         entries: fn(&mut R) -> &mut Vec<E>,
@@ -41,33 +53,40 @@ impl Call<'_> {
     ) -> ServiceResponse {
         let decisions: Vec<_> = entries(&mut request).iter().map(&mut decide).collect();
         if decisions.iter().all(Result::is_ok) {
-            return self.pass();
+            return self.run_handler();
         }
+
+        // Group the entries by their error codes. The allowed entries have the code 0.
         let mut by_code = SortedMap::<i16, Vec<usize>>::new();
         for (index, decision) in decisions.iter().enumerate() {
             by_code.entry(decision.err().map_or(0, ErrorCode::code)).or_default().push(index);
         }
-        let mut all: Vec<_> = entries(&mut request).drain(..).map(Some).collect();
+
+        // Encode one request for each error code, and either handle it or refuse it.
+        let mut all_entries: Vec<_> = entries(&mut request).drain(..).map(Some).collect();
         let version = self.context.api_version;
         let mut allowed = None;
         let mut refused = Vec::new();
         for (code, indexes) in by_code {
-            *entries(&mut request) = indexes.into_iter().filter_map(|index| all[index].take()).collect();
-            let Ok(part) = request.to_chunks(version) else { return ServiceResponse::CLOSE };
+            *entries(&mut request) = indexes.into_iter().filter_map(|index| all_entries[index].take()).collect();
+            let Ok(partial_request) = request.to_chunks(version) else { return ServiceResponse::CLOSE };
             if code == 0 {
-                allowed = Some((self.handler)(&self.frame.with_body(part)));
+                allowed = Some((self.handler)(&self.frame.with_body(partial_request)));
             } else if let Some(mut response) =
-                decoded(refusal::reply(self.context, part, ErrorCode::from_code(code)), version)
+                decode_response(refusal::reply(self.context, partial_request, ErrorCode::from_code(code)), version)
             {
                 refused.append(results(&mut response));
             }
         }
+
+        // If no entry was allowed, the errors are added to an empty response.
         let allowed = allowed.unwrap_or_else(|| self.context.respond(&R::Response::default()));
-        self.amend(allowed, move |response, _| results(response).extend(refused))
+        self.edit_response(allowed, move |response, _| results(response).extend(refused))
     }
 
-    /// Changes the response. If there is none, the connection is closed.
-    pub fn amend<M: Message>(
+    /// Decodes the handler's response when it is ready, applies `change`, and encodes it again. If the handler sends no
+    /// response, the connection is closed.
+    pub fn edit_response<M: Message>(
         &self,
         response: ServiceResponse,
         change: impl FnOnce(&mut M, &Rights) + Send + 'static,
@@ -75,14 +94,14 @@ impl Call<'_> {
         let context = self.context.clone();
         let rights = self.rights.clone();
         response.map(Box::new(move |reply| {
-            let Some(mut response) = decoded(reply, context.api_version) else { return Reply::Close };
+            let Some(mut response) = decode_response(reply, context.api_version) else { return Reply::Close };
             change(&mut response, &rights);
             context.reply(&response)
         }))
     }
 }
 
-fn decoded<M: Message>(reply: Reply, version: i16) -> Option<M> {
+fn decode_response<M: Message>(reply: Reply, version: i16) -> Option<M> {
     let Reply::Response(body) = reply else { return None };
     M::decode(&mut Decoder::new(body), version).ok()
 }

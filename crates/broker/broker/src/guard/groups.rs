@@ -1,4 +1,4 @@
-//! The rights on groups and their offsets.
+//! ACL checks for the APIs of classic groups, consumer groups and committed offsets.
 
 use collections::SortedSet;
 use protocol::messages::consumer_group_describe_response::DescribedGroup;
@@ -13,78 +13,100 @@ use protocol::{ApiKey, Str, Uuid};
 use security::acl::Operation::{ClusterAction, Delete, Describe, Read};
 use security::acl::Resource::{Group, Topic, TransactionalId};
 
-use super::call::{Call, Guarded};
+use super::call::{Call, GuardResult};
 use crate::authorizer::Rights;
 
-pub fn find_coordinator(call: &Call<'_>) -> Guarded {
-    let request: FindCoordinatorRequest = call.read()?;
-    let kind = request.key_type;
-    let decide = |key: &Str| match kind {
-        0 => call.rights.need(Describe, Group, key),
-        1 => call.rights.need(Describe, TransactionalId, key),
-        _ => call.rights.need_on_cluster(ClusterAction),
+/// A group (key type 0) or a transactional ID (key type 1) requires Describe. Other key types are meant for brokers,
+/// and require ClusterAction.
+pub fn authorize_find_coordinator(call: &Call<'_>) -> GuardResult {
+    let request: FindCoordinatorRequest = call.decode_request()?;
+    let key_type = request.key_type;
+    let decide = |key: &Str| match key_type {
+        0 => call.rights.authorize(Describe, Group, key),
+        1 => call.rights.authorize(Describe, TransactionalId, key),
+        _ => call.rights.authorize_on_cluster(ClusterAction),
     };
+
+    // Before version 4 the request has a single key instead of a list.
     if call.context.api_version < 4 {
         decide(&request.key)?;
     }
-    Ok(call.each(request, |it| &mut it.coordinator_keys, |it| &mut it.coordinators, decide))
+    Ok(call.filter_entries(request, |it| &mut it.coordinator_keys, |it| &mut it.coordinators, decide))
 }
 
-pub fn classic(call: &Call<'_>) -> Guarded {
+/// JoinGroup, SyncGroup, Heartbeat and LeaveGroup require Read on the group.
+pub fn authorize_classic_member(call: &Call<'_>) -> GuardResult {
     let group = match call.context.api_key {
-        ApiKey::JoinGroup => call.read::<JoinGroupRequest>()?.group_id,
-        ApiKey::SyncGroup => call.read::<SyncGroupRequest>()?.group_id,
-        ApiKey::Heartbeat => call.read::<HeartbeatRequest>()?.group_id,
-        _ => call.read::<LeaveGroupRequest>()?.group_id,
+        ApiKey::JoinGroup => call.decode_request::<JoinGroupRequest>()?.group_id,
+        ApiKey::SyncGroup => call.decode_request::<SyncGroupRequest>()?.group_id,
+        ApiKey::Heartbeat => call.decode_request::<HeartbeatRequest>()?.group_id,
+        _ => call.decode_request::<LeaveGroupRequest>()?.group_id,
     };
-    call.rights.need(Read, Group, &group)?;
-    Ok(call.pass())
+    call.rights.authorize(Read, Group, &group)?;
+    Ok(call.run_handler())
 }
 
-pub fn heartbeat(call: &Call<'_>) -> Guarded {
-    let request: ConsumerGroupHeartbeatRequest = call.read()?;
-    call.rights.need(Read, Group, &request.group_id)?;
-    request.subscribed_topic_names.iter().flatten().try_for_each(|name| call.rights.need(Describe, Topic, name))?;
-    Ok(call.pass())
+/// ConsumerGroupHeartbeat requires Read on the group, and Describe on each topic that it subscribes to by name.
+pub fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
+    let request: ConsumerGroupHeartbeatRequest = call.decode_request()?;
+    call.rights.authorize(Read, Group, &request.group_id)?;
+    request
+        .subscribed_topic_names
+        .iter()
+        .flatten()
+        .try_for_each(|name| call.rights.authorize(Describe, Topic, name))?;
+    Ok(call.run_handler())
 }
 
-pub fn commit(call: &Call<'_>) -> Guarded {
-    let request: OffsetCommitRequest = call.read()?;
-    call.rights.need(Read, Group, &request.group_id)?;
-    Ok(call.each(
+pub fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
+    let request: OffsetCommitRequest = call.decode_request()?;
+    call.rights.authorize(Read, Group, &request.group_id)?;
+    Ok(call.filter_entries(
         request,
         |it| &mut it.topics,
         |it| &mut it.topics,
-        |it| call.rights.need_on_topic(Read, &it.name, it.topic_id),
+        |it| call.rights.authorize_on_topic(Read, &it.name, it.topic_id),
     ))
 }
 
-pub fn delete_offsets(call: &Call<'_>) -> Guarded {
-    let request: OffsetDeleteRequest = call.read()?;
-    call.rights.need(Delete, Group, &request.group_id)?;
-    Ok(call.each(request, |it| &mut it.topics, |it| &mut it.topics, |it| call.rights.need(Read, Topic, &it.name)))
+pub fn authorize_offset_delete(call: &Call<'_>) -> GuardResult {
+    let request: OffsetDeleteRequest = call.decode_request()?;
+    call.rights.authorize(Delete, Group, &request.group_id)?;
+    Ok(call.filter_entries(
+        request,
+        |it| &mut it.topics,
+        |it| &mut it.topics,
+        |it| call.rights.authorize(Read, Topic, &it.name),
+    ))
 }
 
-pub fn fetch_offsets(call: &Call<'_>) -> Guarded {
-    let request: OffsetFetchRequest = call.read()?;
+/// OffsetFetch requires Describe on the group and on each topic. An unauthorized topic gets an error if the request
+/// names it, and is omitted if the request asks for all offsets of the group.
+pub fn authorize_offset_fetch(call: &Call<'_>) -> GuardResult {
+    let request: OffsetFetchRequest = call.decode_request()?;
+    // Before version 8 the request has a single group instead of a list.
     if call.context.api_version < 8 {
-        call.rights.need(Describe, Group, &request.group_id)?;
+        call.rights.authorize(Describe, Group, &request.group_id)?;
     }
-    let is_one_whole = request.topics.is_none();
-    let whole: SortedSet<Str> =
+
+    // A null list of topics asks for all offsets of the group.
+    let single_group_wants_all = request.topics.is_none();
+    let groups_wanting_all: SortedSet<Str> =
         request.groups.iter().filter(|it| it.topics.is_none()).map(|it| it.group_id.clone()).collect();
-    let response = call.each(
+
+    let response = call.filter_entries(
         request,
         |it| &mut it.groups,
         |it| &mut it.groups,
-        |it| call.rights.need(Describe, Group, &it.group_id),
+        |it| call.rights.authorize(Describe, Group, &it.group_id),
     );
-    Ok(call.amend(response, move |response: &mut OffsetFetchResponse, rights| {
+    Ok(call.edit_response(response, move |response: &mut OffsetFetchResponse, rights| {
+        // The single-group and multi-group responses have the same field names but different types.
         macro_rules! hide {
-            ($topics:expr, $is_whole:expr, $partition:ident, |$topic:ident| $id:expr) => {
-                $topics.retain(|$topic| !$is_whole || is_seen(rights, &$topic.name, $id));
+            ($topics:expr, $wants_all:expr, $partition:ident, |$topic:ident| $id:expr) => {
+                $topics.retain(|$topic| !$wants_all || is_topic_visible(rights, &$topic.name, $id));
                 for $topic in &mut $topics {
-                    let Err(code) = rights.need_on_topic(Describe, &$topic.name, $id) else { continue };
+                    let Err(code) = rights.authorize_on_topic(Describe, &$topic.name, $id) else { continue };
                     let hidden = $partition { committed_offset: -1, error_code: code.code(), ..Default::default() };
                     for it in &mut $topic.partitions {
                         *it = $partition { partition_index: it.partition_index, ..hidden.clone() };
@@ -92,39 +114,54 @@ pub fn fetch_offsets(call: &Call<'_>) -> Guarded {
                 }
             };
         }
-        hide!(response.topics, is_one_whole, OffsetFetchResponsePartition, |topic| Uuid::ZERO);
+
+        hide!(response.topics, single_group_wants_all, OffsetFetchResponsePartition, |topic| Uuid::ZERO);
         for group in &mut response.groups {
-            hide!(group.topics, whole.contains(&group.group_id), OffsetFetchResponsePartitions, |topic| topic.topic_id);
+            hide!(group.topics, groups_wanting_all.contains(&group.group_id), OffsetFetchResponsePartitions, |topic| {
+                topic.topic_id
+            });
         }
     }))
 }
 
-fn is_seen(rights: &Rights, name: &Str, id: Uuid) -> bool {
-    if id.is_zero() { Some(name) } else { rights.name_of(id) }.is_some_and(|name| rights.sees_topic(name))
+/// Whether the client may describe a topic that is identified by name or, if `id` is not zero, by topic ID.
+fn is_topic_visible(rights: &Rights, name: &Str, id: Uuid) -> bool {
+    if id.is_zero() { Some(name) } else { rights.topic_name(id) }.is_some_and(|name| rights.may_describe_topic(name))
 }
 
-pub fn describe(call: &Call<'_>) -> Guarded {
-    let request: DescribeGroupsRequest = call.read()?;
-    let response =
-        call.each(request, |it| &mut it.groups, |it| &mut it.groups, |it| call.rights.need(Describe, Group, it));
-    Ok(call.amend(response, |response: &mut DescribeGroupsResponse, rights| {
+pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
+    let request: DescribeGroupsRequest = call.decode_request()?;
+    let response = call.filter_entries(
+        request,
+        |it| &mut it.groups,
+        |it| &mut it.groups,
+        |it| call.rights.authorize(Describe, Group, it),
+    );
+    Ok(call.edit_response(response, |response: &mut DescribeGroupsResponse, rights| {
         for it in &mut response.groups {
-            rights.limit(&mut it.authorized_operations, Group, &it.group_id);
+            rights.filter_authorized_operations(&mut it.authorized_operations, Group, &it.group_id);
         }
     }))
 }
 
-pub fn describe_consumers(call: &Call<'_>) -> Guarded {
-    let request: ConsumerGroupDescribeRequest = call.read()?;
-    let response =
-        call.each(request, |it| &mut it.group_ids, |it| &mut it.groups, |it| call.rights.need(Describe, Group, it));
-    Ok(call.amend(response, |response: &mut ConsumerGroupDescribeResponse, rights| {
+/// ConsumerGroupDescribe requires Describe on the group, and on every topic in the current and target assignments of
+/// its members.
+pub fn authorize_consumer_group_describe(call: &Call<'_>) -> GuardResult {
+    let request: ConsumerGroupDescribeRequest = call.decode_request()?;
+    let response = call.filter_entries(
+        request,
+        |it| &mut it.group_ids,
+        |it| &mut it.groups,
+        |it| call.rights.authorize(Describe, Group, it),
+    );
+    Ok(call.edit_response(response, |response: &mut ConsumerGroupDescribeResponse, rights| {
         for group in &mut response.groups {
-            rights.limit(&mut group.authorized_operations, Group, &group.group_id);
+            rights.filter_authorized_operations(&mut group.authorized_operations, Group, &group.group_id);
+
             let assignments = group.members.iter().flat_map(|it| [&it.assignment, &it.target_assignment]);
             let decision = assignments
                 .flat_map(|it| &it.topic_partitions)
-                .try_for_each(|it| rights.need(Describe, Topic, &it.topic_name));
+                .try_for_each(|it| rights.authorize(Describe, Topic, &it.topic_name));
             if let Err(code) = decision {
                 let error_message = Some(Str::from_static("the group has a topic that the client may not describe"));
                 *group = DescribedGroup {
@@ -138,14 +175,20 @@ pub fn describe_consumers(call: &Call<'_>) -> Guarded {
     }))
 }
 
-pub fn list(call: &Call<'_>) -> Guarded {
-    Ok(call.amend(call.pass(), |response: &mut ListGroupsResponse, rights| {
-        let sees_all = rights.has_on_cluster(Describe);
-        response.groups.retain(|it| sees_all || rights.has(Describe, Group, &it.group_id));
+/// ListGroups shows all groups to a client with Describe on the cluster, and otherwise those that it may describe.
+pub fn filter_listed_groups(call: &Call<'_>) -> GuardResult {
+    Ok(call.edit_response(call.run_handler(), |response: &mut ListGroupsResponse, rights| {
+        let sees_all = rights.allows_on_cluster(Describe);
+        response.groups.retain(|it| sees_all || rights.allows(Describe, Group, &it.group_id));
     }))
 }
 
-pub fn delete(call: &Call<'_>) -> Guarded {
-    let request: DeleteGroupsRequest = call.read()?;
-    Ok(call.each(request, |it| &mut it.groups_names, |it| &mut it.results, |it| call.rights.need(Delete, Group, it)))
+pub fn authorize_delete_groups(call: &Call<'_>) -> GuardResult {
+    let request: DeleteGroupsRequest = call.decode_request()?;
+    Ok(call.filter_entries(
+        request,
+        |it| &mut it.groups_names,
+        |it| &mut it.results,
+        |it| call.rights.authorize(Delete, Group, it),
+    ))
 }

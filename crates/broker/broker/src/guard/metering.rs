@@ -1,4 +1,5 @@
-//! Counts a request against the quotas of its client, tells it the wait, and mutes its connection (KIP-219).
+//! Charges a request to its client's quotas. A client that exceeds a quota gets the throttle time in the response, and
+//! its connection is muted for that time (KIP-219).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,11 +12,12 @@ use security::quota::Key;
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::call::Call;
-use super::table::{Needs, Role, guarded, needs};
-use crate::access::{ClientQuotas, mute};
+use super::table::{Requirement, Role, authorize_and_handle, requirement_of};
+use crate::access::{ClientQuotas, mute_connection};
 
-/// The version from which on a client is refused while it is in debt. `None` for other APIs than the three.
-pub const fn strict_from(api: ApiKey) -> Option<i16> {
+/// The first version of an API that fails with THROTTLING_QUOTA_EXCEEDED while the client exceeds its controller
+/// mutation quota (KIP-599). Older versions are only throttled. `None` if that quota does not apply to the API.
+pub const fn first_strict_quota_version(api: ApiKey) -> Option<i16> {
     match api {
         ApiKey::CreateTopics => Some(6),
         ApiKey::DeleteTopics => Some(5),
@@ -24,53 +26,68 @@ pub const fn strict_from(api: ApiKey) -> Option<i16> {
     }
 }
 
+/// Authorizes and handles a request, and then applies the quotas for produced bytes and for request time.
 pub fn metered(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> ServiceResponse {
     let context = call.context;
     let api = context.api_key;
-    let response = guarded(call, role);
-    let is_of_nodes = matches!(needs(api, role), Some(Needs::OnCluster(ClusterAction)))
+    let response = authorize_and_handle(call, role);
+
+    // Requests between nodes are exempt from quotas, and the Fetch handler applies the quotas itself.
+    let is_inter_node = matches!(requirement_of(api, role), Some(Requirement::OnCluster(ClusterAction)))
         || matches!((api, context.api_version), (ApiKey::WriteTxnMarkers, _) | (ApiKey::AddPartitionsToTxn, 4..));
-    // The handler of Fetch counts by itself.
-    if !quotas.exist() || api == ApiKey::Fetch || is_of_nodes && call.rights.has_on_cluster(ClusterAction) {
+    if !quotas.any_configured() || api == ApiKey::Fetch || is_inter_node && call.rights.allows_on_cluster(ClusterAction)
+    {
         return response;
     }
+
     if api == ApiKey::Produce && quotas.env.observed() {
         let principal = context.principal.clone();
         let client_id = context.client_id.clone();
         quotas.env.report(Fact::ProduceTaken { principal, client_id, bytes: call.frame.whole().len() });
     }
-    let bytes = (api == ApiKey::Produce).then(|| quotas.of(Key::Produce, context)).flatten();
-    let wait = bytes.map_or(Duration::ZERO, |quota| quota.add(call.frame.whole().len())).max(quotas.add_time(context));
-    if wait.is_zero() && strict_from(api).is_none() {
+
+    let produce_quota = (api == ApiKey::Produce).then(|| quotas.find_quota(Key::Produce, context)).flatten();
+    let throttle_time = produce_quota
+        .map_or(Duration::ZERO, |quota| quota.record(call.frame.whole().len()))
+        .max(quotas.record_request_time(context));
+
+    // The controller may put a throttle time into the response to a topic mutation, which must mute the connection too.
+    if throttle_time.is_zero() && first_strict_quota_version(api).is_none() {
         return response;
     }
 
-    // The connection is muted for the throttle time, so that a client which ignores that time is slowed, too.
+    // Muting the connection also slows down a client that ignores the throttle time in the response.
     let context = context.clone();
     let env = quotas.env.clone();
     let mut feedback = Arc::clone(call.frame.feedback());
     inject!(throttle_without_mute, feedback = Arc::default());
-    feedback.mute_until(env.mono() + wait);
+    feedback.mute_until(env.mono() + throttle_time);
     response.map(Box::new(move |reply| {
-        let (reply, wait) = with_wait(&context, reply, wait);
-        mute(&env, &feedback, &context, wait);
+        let (reply, throttle_time) = raise_throttle_time(&context, reply, throttle_time);
+        mute_connection(&env, &feedback, &context, throttle_time);
         reply
     }))
 }
 
-/// The reply with at least this `ThrottleTimeMs`, and the time that it has then.
-pub(super) fn with_wait(context: &RequestContext, reply: Reply, wait: Duration) -> (Reply, Duration) {
-    let Reply::Response(body) = reply else { return (reply, wait) };
-    let mut ms = i32::try_from(wait.as_millis()).unwrap_or(i32::MAX);
+/// Raises the `ThrottleTimeMs` of a response to at least `throttle_time`. Returns the reply and the resulting throttle
+/// time.
+pub(super) fn raise_throttle_time(
+    context: &RequestContext,
+    reply: Reply,
+    throttle_time: Duration,
+) -> (Reply, Duration) {
+    let Reply::Response(body) = reply else { return (reply, throttle_time) };
+    let mut throttle_ms = i32::try_from(throttle_time.as_millis()).unwrap_or(i32::MAX);
     let mut input = Decoder::new(body.clone());
     let version = context.api_version;
+
     macro_rules! raise {
         ($($request:ident)*) => {
             match context.api_key {
                 $(<messages::$request>::KEY => {
                     <messages::$request as Request>::Response::decode(&mut input, version).ok().and_then(|mut it| {
-                        ms = ms.max(it.throttle_time_ms);
-                        it.throttle_time_ms = ms;
+                        throttle_ms = throttle_ms.max(it.throttle_time_ms);
+                        it.throttle_time_ms = throttle_ms;
                         it.to_chunks(version).ok()
                     })
                 })*
@@ -95,5 +112,5 @@ pub(super) fn with_wait(context: &RequestContext, reply: Reply, wait: Duration) 
         ShareAcknowledgeRequest ShareFetchRequest
         TxnOffsetCommitRequest UnregisterBrokerRequest UpdateFeaturesRequest
     );
-    (Reply::Response(raised.unwrap_or(body)), Duration::from_millis(ms.unsigned_abs().into()))
+    (Reply::Response(raised.unwrap_or(body)), Duration::from_millis(throttle_ms.unsigned_abs().into()))
 }

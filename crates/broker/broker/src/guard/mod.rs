@@ -1,5 +1,15 @@
-//! Stands between a listener and the handlers: takes what its sender may not do out of a request, and what it may not
-//! see out of the response. `table` has the right that each API needs.
+//! Enforces ACLs and client quotas between a listener and the request handlers.
+//!
+//! Before a handler runs, the guard removes the entries that the sender is not authorized for from the request.
+//! Afterwards it adds errors for those entries to the response, and removes whatever the sender may not see.
+//!
+//! | File | Contents |
+//! |---|---|
+//! | `table` | The permission that each API requires |
+//! | `call` | [`Call`], with the operations that filter a request and edit its response |
+//! | `records`, `groups`, `share_groups`, `transactions`, `administration` | The ACL checks of each API |
+//! | `metering` | The quotas for produced bytes and for request time |
+//! | `mutations` | The quota for created and deleted partitions |
 
 mod administration;
 mod call;
@@ -12,5 +22,5 @@ mod table;
 mod transactions;
 
 pub use call::Call;
-pub use records::hide_topics;
-pub use table::{Role, guarded};
+pub use records::hide_unauthorized_topics;
+pub use table::{Role, authorize_and_handle};

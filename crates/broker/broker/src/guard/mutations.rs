@@ -1,4 +1,8 @@
-//! `controller_mutation_rate` (KIP-599): the partitions that a client creates and deletes.
+//! Enforces `controller_mutation_rate` (KIP-599), the quota for the partitions that a client creates and deletes.
+//!
+//! The quota is a token bucket that can go into debt. A request in a strict version is refused while the bucket is in
+//! debt, and is otherwise accepted without throttling. A request in an older version is always accepted, and is
+//! throttled until the debt is paid off.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -8,73 +12,91 @@ use protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest, DeleteTop
 use protocol::{ApiKey, ErrorCode};
 use transport::server::ServiceResponse;
 
-use super::call::{Call, Guarded};
-use super::metering::{strict_from, with_wait};
+use super::call::{Call, GuardResult};
+use super::metering::{first_strict_quota_version, raise_throttle_time};
 use crate::access::Quota;
 use crate::authorizer::Decision;
 
-/// The controller refuses a request for more, so that costs nothing.
-const PARTITIONS_MAX: i64 = 10_000;
+/// The controller refuses to create more partitions than this in one request, so such a request is not charged.
+/// Deleting a larger topic is charged as this many partitions.
+const MAX_CHARGED_PARTITIONS: i64 = 10_000;
 
-/// `default` is `num.partitions`.
-pub fn metered(call: &Call<'_>, quota: &Quota, image: &Image, default: i64) -> ServiceResponse {
-    let is_strict = strict_from(call.context.api_key) <= Some(call.context.api_version);
-    let wait = Cell::new(Duration::ZERO);
-    let take = |partitions: i64| {
-        if !(1..=PARTITIONS_MAX).contains(&partitions) {
+/// Charges each topic of a request to the quota, and handles the topics that the quota admits. `default_partitions` is
+/// the value of `num.partitions`.
+pub fn charge_and_handle(call: &Call<'_>, quota: &Quota, image: &Image, default_partitions: i64) -> ServiceResponse {
+    let is_strict = first_strict_quota_version(call.context.api_key) <= Some(call.context.api_version);
+    let throttle_time = Cell::new(Duration::ZERO);
+    let charge = |partitions: i64| {
+        if !(1..=MAX_CHARGED_PARTITIONS).contains(&partitions) {
             return Ok(());
         }
-        wait.set(quota.mutate(0.0));
-        if is_strict && !wait.get().is_zero() {
+
+        // Charging nothing yields the throttle time for the existing debt.
+        throttle_time.set(quota.record_mutations(0.0));
+        if is_strict && !throttle_time.get().is_zero() {
             return Err(ErrorCode::ThrottlingQuotaExceeded);
         }
-        let debt = quota.mutate(partitions as f64);
-        wait.set(if is_strict { Duration::ZERO } else { debt });
+
+        let debt = quota.record_mutations(partitions as f64);
+        throttle_time.set(if is_strict { Duration::ZERO } else { debt });
         Ok(())
     };
-    let response = each_topic(call, image, default, &take).unwrap_or_else(|code| call.refuse(code));
+
+    let response = charge_topics(call, image, default_partitions, &charge).unwrap_or_else(|code| call.refuse(code));
     let context = call.context.clone();
-    let wait = wait.get();
-    response.map(Box::new(move |reply| with_wait(&context, reply, wait).0))
+    let throttle_time = throttle_time.get();
+    response.map(Box::new(move |reply| raise_throttle_time(&context, reply, throttle_time).0))
 }
 
-fn each_topic(call: &Call<'_>, image: &Image, default: i64, take: &dyn Fn(i64) -> Decision) -> Guarded {
-    let size = |topic: &TopicImage| topic.partitions.len() as i64;
-    let size_of = |name: &str| image.topic_named(name).map(|topic| size(topic));
+/// Calls `charge` for each topic with the number of partitions that the request would create or delete, and passes the
+/// accepted topics to the handler.
+fn charge_topics(
+    call: &Call<'_>,
+    image: &Image,
+    default_partitions: i64,
+    charge: &dyn Fn(i64) -> Decision,
+) -> GuardResult {
+    let partition_count = |topic: &TopicImage| topic.partitions.len() as i64;
+    let partition_count_by_name = |name: &str| image.topic_named(name).map(|topic| partition_count(topic));
+
     Ok(match call.context.api_key {
-        ApiKey::CreateTopics => call.each(
-            call.read::<CreateTopicsRequest>()?,
+        ApiKey::CreateTopics => call.filter_entries(
+            call.decode_request::<CreateTopicsRequest>()?,
             |it| &mut it.topics,
             |it| &mut it.topics,
             |it| {
-                take(match (it.assignments.len(), it.num_partitions) {
-                    _ if size_of(&it.name).is_some() => 0,
-                    (0, -1) => default,
+                charge(match (it.assignments.len(), it.num_partitions) {
+                    _ if partition_count_by_name(&it.name).is_some() => 0,
+                    (0, -1) => default_partitions,
                     (0, count) => count.into(),
                     (count, _) => count as i64,
                 })
             },
         ),
-        ApiKey::CreatePartitions => call.each(
-            call.read::<CreatePartitionsRequest>()?,
+        ApiKey::CreatePartitions => call.filter_entries(
+            call.decode_request::<CreatePartitionsRequest>()?,
             |it| &mut it.topics,
             |it| &mut it.results,
-            |it| take(size_of(&it.name).map_or(0, |present| i64::from(it.count) - present)),
+            |it| charge(partition_count_by_name(&it.name).map_or(0, |existing| i64::from(it.count) - existing)),
         ),
-        _ if call.context.api_version < 6 => call.each(
-            call.read::<DeleteTopicsRequest>()?,
+        // The remaining API is DeleteTopics, which has only topic names before version 6.
+        _ if call.context.api_version < 6 => call.filter_entries(
+            call.decode_request::<DeleteTopicsRequest>()?,
             |it| &mut it.topic_names,
             |it| &mut it.responses,
-            |name| take(size_of(name).unwrap_or(0).min(PARTITIONS_MAX)),
+            |name| charge(partition_count_by_name(name).unwrap_or(0).min(MAX_CHARGED_PARTITIONS)),
         ),
-        _ => call.each(
-            call.read::<DeleteTopicsRequest>()?,
+        _ => call.filter_entries(
+            call.decode_request::<DeleteTopicsRequest>()?,
             |it| &mut it.topics,
             |it| &mut it.responses,
             |it| {
-                let present =
-                    it.name.as_deref().and_then(size_of).or(image.topic(it.topic_id).map(|topic| size(topic)));
-                take(present.unwrap_or(0).min(PARTITIONS_MAX))
+                let existing = it
+                    .name
+                    .as_deref()
+                    .and_then(partition_count_by_name)
+                    .or(image.topic(it.topic_id).map(|topic| partition_count(topic)));
+                charge(existing.unwrap_or(0).min(MAX_CHARGED_PARTITIONS))
             },
         ),
     })

@@ -1,4 +1,4 @@
-//! The rights on share groups and their offsets.
+//! ACL checks for the APIs of share groups and their offsets.
 
 use collections::SortedSet;
 use protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponsePartition;
@@ -12,26 +12,33 @@ use protocol::{Str, Uuid};
 use security::acl::Operation::{Delete, Describe, Read};
 use security::acl::Resource::{Group, Topic};
 
-use super::call::{Call, Guarded};
+use super::call::{Call, GuardResult};
 
-pub fn heartbeat(call: &Call<'_>) -> Guarded {
-    let request: ShareGroupHeartbeatRequest = call.read()?;
-    call.rights.need(Read, Group, &request.group_id)?;
+/// ShareGroupHeartbeat requires Read on the group, and Describe on each subscribed topic.
+pub fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
+    let request: ShareGroupHeartbeatRequest = call.decode_request()?;
+    call.rights.authorize(Read, Group, &request.group_id)?;
     for name in request.subscribed_topic_names.iter().flatten() {
-        call.rights.need(Describe, Topic, name)?;
+        call.rights.authorize(Describe, Topic, name)?;
     }
-    Ok(call.pass())
+    Ok(call.run_handler())
 }
 
-pub fn describe(call: &Call<'_>) -> Guarded {
-    let request: ShareGroupDescribeRequest = call.read()?;
-    let response =
-        call.each(request, |it| &mut it.group_ids, |it| &mut it.groups, |it| call.rights.need(Describe, Group, it));
-    Ok(call.amend(response, |response: &mut ShareGroupDescribeResponse, rights| {
+/// ShareGroupDescribe requires Describe on the group, and on every topic that is assigned to one of its members.
+pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
+    let request: ShareGroupDescribeRequest = call.decode_request()?;
+    let response = call.filter_entries(
+        request,
+        |it| &mut it.group_ids,
+        |it| &mut it.groups,
+        |it| call.rights.authorize(Describe, Group, it),
+    );
+    Ok(call.edit_response(response, |response: &mut ShareGroupDescribeResponse, rights| {
         for group in &mut response.groups {
-            rights.limit(&mut group.authorized_operations, Group, &group.group_id);
+            rights.filter_authorized_operations(&mut group.authorized_operations, Group, &group.group_id);
+
             let mut topics = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
-            if let Err(code) = topics.try_for_each(|topic| rights.need(Describe, Topic, &topic.topic_name)) {
+            if let Err(code) = topics.try_for_each(|topic| rights.authorize(Describe, Topic, &topic.topic_name)) {
                 *group = DescribedGroup {
                     error_code: code.code(),
                     error_message: Some(Str::from_static("the group has a topic that the client may not describe")),
@@ -43,24 +50,27 @@ pub fn describe(call: &Call<'_>) -> Guarded {
     }))
 }
 
-/// A topic that the client may not describe is refused if the request names it, and left out otherwise.
-pub fn describe_offsets(call: &Call<'_>) -> Guarded {
-    let request: DescribeShareGroupOffsetsRequest = call.read()?;
-    let whole: SortedSet<Str> =
+/// DescribeShareGroupOffsets requires Describe on the group and on each topic. An unauthorized topic gets an error if
+/// the request names it, and is omitted if the request asks for all offsets of the group.
+pub fn authorize_describe_offsets(call: &Call<'_>) -> GuardResult {
+    let request: DescribeShareGroupOffsetsRequest = call.decode_request()?;
+    let groups_wanting_all: SortedSet<Str> =
         request.groups.iter().filter(|it| it.topics.is_none()).map(|it| it.group_id.clone()).collect();
-    let response = call.each(
+
+    let response = call.filter_entries(
         request,
         |it| &mut it.groups,
         |it| &mut it.groups,
-        |it| call.rights.need(Describe, Group, &it.group_id),
+        |it| call.rights.authorize(Describe, Group, &it.group_id),
     );
-    Ok(call.amend(response, move |response: &mut DescribeShareGroupOffsetsResponse, rights| {
+    Ok(call.edit_response(response, move |response: &mut DescribeShareGroupOffsetsResponse, rights| {
         for group in &mut response.groups {
-            if whole.contains(&group.group_id) {
-                group.topics.retain(|topic| rights.sees_topic(&topic.topic_name));
+            if groups_wanting_all.contains(&group.group_id) {
+                group.topics.retain(|topic| rights.may_describe_topic(&topic.topic_name));
             }
+
             for topic in &mut group.topics {
-                let Err(code) = rights.need(Describe, Topic, &topic.topic_name) else { continue };
+                let Err(code) = rights.authorize(Describe, Topic, &topic.topic_name) else { continue };
                 topic.topic_id = Uuid::ZERO;
                 for partition in &mut topic.partitions {
                     *partition = DescribeShareGroupOffsetsResponsePartition {
@@ -75,24 +85,24 @@ pub fn describe_offsets(call: &Call<'_>) -> Guarded {
     }))
 }
 
-pub fn alter_offsets(call: &Call<'_>) -> Guarded {
-    let request: AlterShareGroupOffsetsRequest = call.read()?;
-    call.rights.need(Read, Group, &request.group_id)?;
-    Ok(call.each(
+pub fn authorize_alter_offsets(call: &Call<'_>) -> GuardResult {
+    let request: AlterShareGroupOffsetsRequest = call.decode_request()?;
+    call.rights.authorize(Read, Group, &request.group_id)?;
+    Ok(call.filter_entries(
         request,
         |it| &mut it.topics,
         |it| &mut it.responses,
-        |it| call.rights.need(Read, Topic, &it.topic_name),
+        |it| call.rights.authorize(Read, Topic, &it.topic_name),
     ))
 }
 
-pub fn delete_offsets(call: &Call<'_>) -> Guarded {
-    let request: DeleteShareGroupOffsetsRequest = call.read()?;
-    call.rights.need(Delete, Group, &request.group_id)?;
-    Ok(call.each(
+pub fn authorize_delete_offsets(call: &Call<'_>) -> GuardResult {
+    let request: DeleteShareGroupOffsetsRequest = call.decode_request()?;
+    call.rights.authorize(Delete, Group, &request.group_id)?;
+    Ok(call.filter_entries(
         request,
         |it| &mut it.topics,
         |it| &mut it.responses,
-        |it| call.rights.need(Read, Topic, &it.topic_name),
+        |it| call.rights.authorize(Read, Topic, &it.topic_name),
     ))
 }

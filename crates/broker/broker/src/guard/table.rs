@@ -1,85 +1,89 @@
-//! The right that each API needs.
+//! The permission that each API requires.
 
 use protocol::ApiKey;
 use security::acl::Operation;
 use transport::server::ServiceResponse;
 
-use super::call::{Call, Guarded};
+use super::call::{Call, GuardResult};
 use super::{administration, groups, records, share_groups, transactions};
 
-/// Whose listener a request has come to.
+/// The kind of listener on which a request arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Role {
     Broker,
     Controller,
 }
 
-pub(super) enum Needs {
+/// How the requests of one API are authorized.
+pub(super) enum Requirement {
+    /// Every client may send the request.
     Nothing,
+    /// The request requires this operation on the cluster resource.
     OnCluster(Operation),
-    /// This function names the operations and the resources.
-    Guard(fn(&Call<'_>) -> Guarded),
-    /// An operation on each topic, which the handler checks: a session, a page or a list has topics that the request
-    /// does not name.
+    /// The permissions depend on the contents of the request, and this function checks them.
+    Guard(fn(&Call<'_>) -> GuardResult),
+    /// The handler checks each topic itself, because a fetch session, a page or a listing can contain topics that the
+    /// request does not name.
     InHandler,
-    /// What the controller needs, to which the request is forwarded.
+    /// The broker forwards the request, and the controller authorizes it.
     AtController,
 }
 
-pub(super) fn needs(api: ApiKey, role: Role) -> Option<Needs> {
+/// Returns how an API is authorized on this kind of listener, or `None` if the table has no entry for it.
+pub(super) fn requirement_of(api: ApiKey, role: Role) -> Option<Requirement> {
     use ApiKey::*;
-    use Needs::*;
+    use Requirement::*;
     let at_broker = role == Role::Broker;
     Some(match api {
         ApiVersions | SaslHandshake | SaslAuthenticate => Nothing,
         Fetch | ShareFetch | ShareAcknowledge | Metadata | DescribeTopicPartitions if at_broker => InHandler,
         CreateTopics | DeleteTopics | CreatePartitions if at_broker => AtController,
 
-        Produce => Guard(records::produce),
-        ListOffsets => Guard(records::list_offsets),
-        OffsetForLeaderEpoch => Guard(records::epoch_ends),
-        DeleteRecords => Guard(records::delete),
-        DescribeProducers => Guard(records::producers),
+        Produce => Guard(records::authorize_produce),
+        ListOffsets => Guard(records::authorize_list_offsets),
+        OffsetForLeaderEpoch => Guard(records::authorize_offset_for_leader_epoch),
+        DeleteRecords => Guard(records::authorize_delete_records),
+        DescribeProducers => Guard(records::authorize_describe_producers),
 
-        FindCoordinator => Guard(groups::find_coordinator),
-        JoinGroup | SyncGroup | Heartbeat | LeaveGroup => Guard(groups::classic),
-        ConsumerGroupHeartbeat => Guard(groups::heartbeat),
-        OffsetCommit => Guard(groups::commit),
-        OffsetFetch => Guard(groups::fetch_offsets),
-        OffsetDelete => Guard(groups::delete_offsets),
-        DescribeGroups => Guard(groups::describe),
-        ConsumerGroupDescribe => Guard(groups::describe_consumers),
-        ListGroups => Guard(groups::list),
-        DeleteGroups => Guard(groups::delete),
+        FindCoordinator => Guard(groups::authorize_find_coordinator),
+        JoinGroup | SyncGroup | Heartbeat | LeaveGroup => Guard(groups::authorize_classic_member),
+        ConsumerGroupHeartbeat => Guard(groups::authorize_heartbeat),
+        OffsetCommit => Guard(groups::authorize_offset_commit),
+        OffsetFetch => Guard(groups::authorize_offset_fetch),
+        OffsetDelete => Guard(groups::authorize_offset_delete),
+        DescribeGroups => Guard(groups::authorize_describe_groups),
+        ConsumerGroupDescribe => Guard(groups::authorize_consumer_group_describe),
+        ListGroups => Guard(groups::filter_listed_groups),
+        DeleteGroups => Guard(groups::authorize_delete_groups),
 
-        ShareGroupHeartbeat => Guard(share_groups::heartbeat),
-        ShareGroupDescribe => Guard(share_groups::describe),
-        DescribeShareGroupOffsets => Guard(share_groups::describe_offsets),
-        AlterShareGroupOffsets => Guard(share_groups::alter_offsets),
-        DeleteShareGroupOffsets => Guard(share_groups::delete_offsets),
+        ShareGroupHeartbeat => Guard(share_groups::authorize_heartbeat),
+        ShareGroupDescribe => Guard(share_groups::authorize_describe_groups),
+        DescribeShareGroupOffsets => Guard(share_groups::authorize_describe_offsets),
+        AlterShareGroupOffsets => Guard(share_groups::authorize_alter_offsets),
+        DeleteShareGroupOffsets => Guard(share_groups::authorize_delete_offsets),
         InitializeShareGroupState
         | ReadShareGroupState
         | WriteShareGroupState
         | DeleteShareGroupState
         | ReadShareGroupStateSummary => OnCluster(Operation::ClusterAction),
 
-        InitProducerId => Guard(transactions::init),
-        AddPartitionsToTxn => Guard(transactions::add_partitions),
-        AddOffsetsToTxn => Guard(transactions::add_offsets),
-        TxnOffsetCommit => Guard(transactions::commit),
-        EndTxn => Guard(transactions::end),
-        WriteTxnMarkers => Guard(transactions::markers),
-        DescribeTransactions => Guard(transactions::describe),
-        ListTransactions => Guard(transactions::list),
+        InitProducerId => Guard(transactions::authorize_init_producer_id),
+        AddPartitionsToTxn => Guard(transactions::authorize_add_partitions),
+        AddOffsetsToTxn => Guard(transactions::authorize_add_offsets),
+        TxnOffsetCommit => Guard(transactions::authorize_offset_commit),
+        EndTxn => Guard(transactions::authorize_end_txn),
+        WriteTxnMarkers => Guard(transactions::authorize_write_markers),
+        DescribeTransactions => Guard(transactions::authorize_describe_transactions),
+        ListTransactions => Guard(transactions::filter_listed_transactions),
 
-        CreateTopics => Guard(administration::create_topics),
-        DeleteTopics => Guard(administration::delete_topics),
-        CreatePartitions => Guard(administration::create_partitions),
-        DescribeConfigs => Guard(administration::describe_configs),
-        AlterConfigs => Guard(administration::replace_configs),
-        IncrementalAlterConfigs => Guard(administration::change_configs),
-        DescribeCluster if at_broker => Guard(administration::describe_cluster),
-        DescribeCluster => Guard(administration::describe_controllers),
+        CreateTopics => Guard(administration::authorize_create_topics),
+        DeleteTopics => Guard(administration::authorize_delete_topics),
+        CreatePartitions => Guard(administration::authorize_create_partitions),
+        DescribeConfigs => Guard(administration::authorize_describe_configs),
+        AlterConfigs => Guard(administration::authorize_alter_configs),
+        IncrementalAlterConfigs => Guard(administration::authorize_incremental_alter_configs),
+        DescribeCluster if at_broker => Guard(administration::filter_cluster_operations),
+        DescribeCluster => Guard(administration::authorize_describe_controllers),
 
         DescribeAcls | DescribeLogDirs | DescribeQuorum | ListPartitionReassignments | DescribeUserScramCredentials => {
             OnCluster(Operation::Describe)
@@ -113,18 +117,22 @@ pub(super) fn needs(api: ApiKey, role: Role) -> Option<Needs> {
     })
 }
 
-/// Serves as much of a request as its sender may do. An API that declares no right is for super users only.
-pub fn guarded(call: &Call<'_>, role: Role) -> ServiceResponse {
+/// Serves those parts of a request that its sender is authorized for. An API without an entry in the table is open to
+/// super users only; for anyone else the connection is closed.
+pub fn authorize_and_handle(call: &Call<'_>, role: Role) -> ServiceResponse {
     if !call.rights.are_restricted() {
-        return call.pass();
+        return call.run_handler();
     }
-    let guarded = match needs(call.context.api_key, role) {
+
+    let result = match requirement_of(call.context.api_key, role) {
         None => Ok(ServiceResponse::CLOSE),
-        Some(Needs::Nothing | Needs::InHandler | Needs::AtController) => Ok(call.pass()),
-        Some(Needs::OnCluster(operation)) => call.rights.need_on_cluster(operation).map(|()| call.pass()),
-        Some(Needs::Guard(guard)) => guard(call),
+        Some(Requirement::Nothing | Requirement::InHandler | Requirement::AtController) => Ok(call.run_handler()),
+        Some(Requirement::OnCluster(operation)) => {
+            call.rights.authorize_on_cluster(operation).map(|()| call.run_handler())
+        }
+        Some(Requirement::Guard(guard)) => guard(call),
     };
-    guarded.unwrap_or_else(|code| call.refuse(code))
+    result.unwrap_or_else(|code| call.refuse(code))
 }
 
 #[cfg(test)]
@@ -132,10 +140,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_served_api_declares_its_right() {
+    fn every_served_api_has_an_authorization_requirement() {
         let release = config::release::Release::current();
         for (apis, role) in [(release.broker_apis, Role::Broker), (release.controller_apis, Role::Controller)] {
-            let undeclared: Vec<_> = apis.iter().filter(|api| needs(api.key, role).is_none()).collect();
+            let undeclared: Vec<_> = apis.iter().filter(|api| requirement_of(api.key, role).is_none()).collect();
             assert!(undeclared.is_empty(), "{role:?}: {undeclared:?}");
         }
     }

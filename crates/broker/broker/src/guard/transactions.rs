@@ -1,4 +1,4 @@
-//! The rights of idempotent and transactional producers.
+//! ACL checks for the APIs of idempotent and transactional producers.
 
 use instrument::inject;
 use protocol::ErrorCode;
@@ -9,86 +9,102 @@ use protocol::messages::{
 use security::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
 use security::acl::Resource::{Group, Topic, TransactionalId};
 
-use super::call::{Call, Guarded};
+use super::call::{Call, GuardResult};
 
-pub fn init(call: &Call<'_>) -> Guarded {
-    match call.read::<InitProducerIdRequest>()?.transactional_id {
-        Some(id) => call.rights.need(Write, TransactionalId, &id)?,
-        None if call.rights.has_on_any(Write, Topic) => {}
-        None => call.rights.need_on_cluster(IdempotentWrite)?,
+/// A transactional producer needs Write on its transactional ID. An idempotent producer needs either Write on some
+/// topic or IdempotentWrite on the cluster.
+pub fn authorize_init_producer_id(call: &Call<'_>) -> GuardResult {
+    match call.decode_request::<InitProducerIdRequest>()?.transactional_id {
+        Some(id) => call.rights.authorize(Write, TransactionalId, &id)?,
+        None if call.rights.allows_on_any(Write, Topic) => {}
+        None => call.rights.authorize_on_cluster(IdempotentWrite)?,
     }
-    Ok(call.pass())
+    Ok(call.run_handler())
 }
 
-pub fn add_partitions(call: &Call<'_>) -> Guarded {
+pub fn authorize_add_partitions(call: &Call<'_>) -> GuardResult {
+    // From version 4 on, only brokers send this request.
     if call.context.api_version >= 4 {
-        call.rights.need_on_cluster(ClusterAction)?;
-        return Ok(call.pass());
+        call.rights.authorize_on_cluster(ClusterAction)?;
+        return Ok(call.run_handler());
     }
-    let request: AddPartitionsToTxnRequest = call.read()?;
-    call.rights.need(Write, TransactionalId, &request.v3_and_below_transactional_id)?;
-    if request.v3_and_below_topics.iter().all(|it| call.rights.has(Write, Topic, &it.name)) {
-        return Ok(call.pass());
+
+    let request: AddPartitionsToTxnRequest = call.decode_request()?;
+    call.rights.authorize(Write, TransactionalId, &request.v3_and_below_transactional_id)?;
+    if request.v3_and_below_topics.iter().all(|it| call.rights.allows(Write, Topic, &it.name)) {
+        return Ok(call.run_handler());
     }
-    Ok(call.each(
+
+    // The request is all or nothing: since one topic is unauthorized, the authorized ones are not added either.
+    Ok(call.filter_entries(
         request,
         |it| &mut it.v3_and_below_topics,
         |it| &mut it.results_by_topic_v3_and_below,
         |it| {
-            call.rights.need(Write, Topic, &it.name)?;
-            let exists = call.rights.knows_topic(&it.name);
+            call.rights.authorize(Write, Topic, &it.name)?;
+            let exists = call.rights.topic_exists(&it.name);
             Err(if exists { ErrorCode::OperationNotAttempted } else { ErrorCode::UnknownTopicOrPartition })
         },
     ))
 }
 
-pub fn add_offsets(call: &Call<'_>) -> Guarded {
-    let request: AddOffsetsToTxnRequest = call.read()?;
-    call.rights.need(Write, TransactionalId, &request.transactional_id)?;
-    call.rights.need(Read, Group, &request.group_id)?;
-    Ok(call.pass())
+pub fn authorize_add_offsets(call: &Call<'_>) -> GuardResult {
+    let request: AddOffsetsToTxnRequest = call.decode_request()?;
+    call.rights.authorize(Write, TransactionalId, &request.transactional_id)?;
+    call.rights.authorize(Read, Group, &request.group_id)?;
+    Ok(call.run_handler())
 }
 
-pub fn commit(call: &Call<'_>) -> Guarded {
-    let request: TxnOffsetCommitRequest = call.read()?;
+/// TxnOffsetCommit requires Write on the transactional ID, and Read on the group and on each topic.
+pub fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
+    let request: TxnOffsetCommitRequest = call.decode_request()?;
     let guard_topics = |request: TxnOffsetCommitRequest| {
-        call.each(request, |it| &mut it.topics, |it| &mut it.topics, |it| call.rights.need(Read, Topic, &it.name))
+        call.filter_entries(
+            request,
+            |it| &mut it.topics,
+            |it| &mut it.topics,
+            |it| call.rights.authorize(Read, Topic, &it.name),
+        )
     };
-    call.rights.need(Write, TransactionalId, &request.transactional_id)?;
+
+    call.rights.authorize(Write, TransactionalId, &request.transactional_id)?;
     inject!(txn_commit_skips_group, return Ok(guard_topics(request)));
-    call.rights.need(Read, Group, &request.group_id)?;
+    call.rights.authorize(Read, Group, &request.group_id)?;
     Ok(guard_topics(request))
 }
 
-pub fn end(call: &Call<'_>) -> Guarded {
-    call.rights.need(Write, TransactionalId, &call.read::<EndTxnRequest>()?.transactional_id)?;
-    Ok(call.pass())
+pub fn authorize_end_txn(call: &Call<'_>) -> GuardResult {
+    call.rights.authorize(Write, TransactionalId, &call.decode_request::<EndTxnRequest>()?.transactional_id)?;
+    Ok(call.run_handler())
 }
 
-pub fn markers(call: &Call<'_>) -> Guarded {
-    if !call.rights.has_on_cluster(Alter) {
-        call.rights.need_on_cluster(ClusterAction)?;
+/// WriteTxnMarkers requires Alter on the cluster (for an administrator who aborts a transaction) or ClusterAction (for
+/// a transaction coordinator).
+pub fn authorize_write_markers(call: &Call<'_>) -> GuardResult {
+    if !call.rights.allows_on_cluster(Alter) {
+        call.rights.authorize_on_cluster(ClusterAction)?;
     }
-    Ok(call.pass())
+    Ok(call.run_handler())
 }
 
-pub fn describe(call: &Call<'_>) -> Guarded {
-    let request: DescribeTransactionsRequest = call.read()?;
-    let response = call.each(
+/// DescribeTransactions requires Describe on each transactional ID, and omits topics that the client may not describe.
+pub fn authorize_describe_transactions(call: &Call<'_>) -> GuardResult {
+    let request: DescribeTransactionsRequest = call.decode_request()?;
+    let response = call.filter_entries(
         request,
         |it| &mut it.transactional_ids,
         |it| &mut it.transaction_states,
-        |id| call.rights.need(Describe, TransactionalId, id),
+        |id| call.rights.authorize(Describe, TransactionalId, id),
     );
-    Ok(call.amend(response, |response: &mut DescribeTransactionsResponse, rights| {
+    Ok(call.edit_response(response, |response: &mut DescribeTransactionsResponse, rights| {
         for state in &mut response.transaction_states {
-            state.topics.retain(|it| rights.sees_topic(&it.topic));
+            state.topics.retain(|it| rights.may_describe_topic(&it.topic));
         }
     }))
 }
 
-pub fn list(call: &Call<'_>) -> Guarded {
-    Ok(call.amend(call.pass(), |response: &mut ListTransactionsResponse, rights| {
-        response.transaction_states.retain(|it| rights.has(Describe, TransactionalId, &it.transactional_id));
+pub fn filter_listed_transactions(call: &Call<'_>) -> GuardResult {
+    Ok(call.edit_response(call.run_handler(), |response: &mut ListTransactionsResponse, rights| {
+        response.transaction_states.retain(|it| rights.allows(Describe, TransactionalId, &it.transactional_id));
     }))
 }

@@ -1,5 +1,5 @@
-//! Responds to requests for functions that a node or a listener does not have, as Kafka responds to them without
-//! those: an authorizer and SASL. The responses about voters are released names, which no node uses.
+//! Responds to ACL requests on a node without an authorizer, and to SASL requests on a connection that expects no
+//! authentication, in the same way as Kafka. The responses about voters are only kept as public API; no node uses them.
 
 use protocol::messages::create_acls_response::AclCreationResult;
 use protocol::messages::delete_acls_response::DeleteAclsFilterResult;
@@ -11,7 +11,7 @@ use protocol::messages::{
 use protocol::{ApiKey, ErrorCode, Str};
 use transport::server::{RequestContext, RequestFrame, ServiceResponse};
 
-use super::read;
+use super::decode_request;
 
 /// ListGroups of a broker that coordinates no group. A released name.
 #[doc(hidden)]
@@ -19,58 +19,60 @@ pub fn groups() -> protocol::messages::ListGroupsResponse {
     protocol::messages::ListGroupsResponse::default()
 }
 
-const NO_AUTHORIZER: Str = Str::from_static("this cluster has no authorizer");
+const NO_AUTHORIZER_MESSAGE: Str = Str::from_static("this cluster has no authorizer");
 
-/// Responds to a request for one of these functions; `None` for any other request.
+/// Responds to a request for one of these missing features. Returns `None` for any other request.
 pub fn call(context: &RequestContext, frame: &RequestFrame) -> Option<ServiceResponse> {
     let response = match context.api_key {
-        ApiKey::DescribeAcls => read::<DescribeAclsRequest>(context, frame).map(|_| context.respond(&acls())),
-        ApiKey::CreateAcls => read::<CreateAclsRequest>(context, frame).map(|requested| {
+        ApiKey::DescribeAcls => decode_request::<DescribeAclsRequest>(context, frame).map(|_| context.respond(&acls())),
+        ApiKey::CreateAcls => decode_request::<CreateAclsRequest>(context, frame).map(|request| {
             let refused = AclCreationResult {
                 error_code: ErrorCode::SecurityDisabled.code(),
-                error_message: Some(NO_AUTHORIZER),
+                error_message: Some(NO_AUTHORIZER_MESSAGE),
                 ..Default::default()
             };
-            let results = vec![refused; requested.creations.len()];
+            let results = vec![refused; request.creations.len()];
             context.respond(&CreateAclsResponse { results, ..Default::default() })
         }),
-        ApiKey::DeleteAcls => read::<DeleteAclsRequest>(context, frame).map(|requested| {
+        ApiKey::DeleteAcls => decode_request::<DeleteAclsRequest>(context, frame).map(|request| {
             let refused = DeleteAclsFilterResult {
                 error_code: ErrorCode::SecurityDisabled.code(),
-                error_message: Some(NO_AUTHORIZER),
+                error_message: Some(NO_AUTHORIZER_MESSAGE),
                 ..Default::default()
             };
-            let filter_results = vec![refused; requested.filters.len()];
+            let filter_results = vec![refused; request.filters.len()];
             context.respond(&DeleteAclsResponse { filter_results, ..Default::default() })
         }),
-        ApiKey::SaslHandshake => read::<SaslHandshakeRequest>(context, frame).map(|requested| {
+        ApiKey::SaslHandshake => decode_request::<SaslHandshakeRequest>(context, frame).map(|request| {
             let RequestContext { listener, peer, .. } = context;
             let cause = "the listener has no SASL (see the client's security.protocol), or no further login is due";
-            tracing::warn!(%listener, %peer, mechanism = &*requested.mechanism, "a client tried SASL, but {cause}");
+            tracing::warn!(%listener, %peer, mechanism = &*request.mechanism, "a client tried SASL, but {cause}");
             let error_code = ErrorCode::IllegalSaslState.code();
             context.respond(&SaslHandshakeResponse { error_code, ..Default::default() })
         }),
-        ApiKey::SaslAuthenticate => read::<SaslAuthenticateRequest>(context, frame).map(|_| {
+        ApiKey::SaslAuthenticate => decode_request::<SaslAuthenticateRequest>(context, frame).map(|_| {
             context.respond(&SaslAuthenticateResponse {
                 error_code: ErrorCode::IllegalSaslState.code(),
                 error_message: Some(Str::from_static("this connection expects no login")),
                 ..Default::default()
             })
         }),
-        ApiKey::AddRaftVoter => read::<AddRaftVoterRequest>(context, frame).map(|_| context.respond(&add_voter())),
+        ApiKey::AddRaftVoter => {
+            decode_request::<AddRaftVoterRequest>(context, frame).map(|_| context.respond(&add_voter()))
+        }
         ApiKey::RemoveRaftVoter => {
-            read::<RemoveRaftVoterRequest>(context, frame).map(|_| context.respond(&remove_voter()))
+            decode_request::<RemoveRaftVoterRequest>(context, frame).map(|_| context.respond(&remove_voter()))
         }
         _ => return None,
     };
     Some(response.unwrap_or(ServiceResponse::CLOSE))
 }
 
-/// The response to DescribeAcls.
+/// The response to DescribeAcls without an authorizer.
 pub fn acls() -> DescribeAclsResponse {
     DescribeAclsResponse {
         error_code: ErrorCode::SecurityDisabled.code(),
-        error_message: Some(NO_AUTHORIZER),
+        error_message: Some(NO_AUTHORIZER_MESSAGE),
         ..Default::default()
     }
 }

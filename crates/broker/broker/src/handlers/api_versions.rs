@@ -1,12 +1,13 @@
-//! ApiVersions: the requests and features of this node. Every client may ask for them, and asks for them first.
+//! ApiVersions: lists the API versions and features that this node supports. It is a client's first request, and needs
+//! no authorization.
 
 use config::release::{Release, ServedApi};
 use protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::{ErrorCode, Str};
 
-/// The response in `version`. `finalized` are the levels in force, and `finalized_epoch` is the metadata offset of
-/// their last change.
+/// Builds the response. `finalized` has the finalized level of each feature, and `finalized_epoch` is the metadata
+/// offset as of which these levels hold.
 pub fn handle(
     release: &Release,
     apis: &[ServedApi],
@@ -15,9 +16,13 @@ pub fn handle(
     request: &ApiVersionsRequest,
     version: i16,
 ) -> ApiVersionsResponse {
-    if version >= 3 && !(is_name(&request.client_software_name) && is_name(&request.client_software_version)) {
+    if version >= 3
+        && !(is_valid_software_field(&request.client_software_name)
+            && is_valid_software_field(&request.client_software_version))
+    {
         return ApiVersionsResponse { error_code: ErrorCode::InvalidRequest.code(), ..Default::default() };
     }
+
     ApiVersionsResponse {
         api_keys: apis
             .iter()
@@ -28,7 +33,7 @@ pub fn handle(
                 ..Default::default()
             })
             .collect(),
-        // Before version 4, features with the lowest level 0 are left out, because older clients cannot read them.
+        // Before version 4, features with the minimum level 0 are omitted, because older clients cannot parse them.
         supported_features: release
             .features
             .iter()
@@ -43,7 +48,7 @@ pub fn handle(
         finalized_features_epoch: finalized_epoch,
         finalized_features: finalized
             .iter()
-            // Kafka may have written levels of features that this build does not act on.
+            // Metadata that Kafka has written may contain features that this release does not know.
             .filter(|(name, level)| *level > 0 && release.knows(name))
             .map(|(name, level)| FinalizedFeatureKey {
                 name: name.clone(),
@@ -56,8 +61,8 @@ pub fn handle(
     }
 }
 
-/// `[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?` (KIP-511).
-fn is_name(text: &str) -> bool {
+/// Whether a client's software name or version matches `[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?` (KIP-511).
+fn is_valid_software_field(text: &str) -> bool {
     let inner = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'.';
     let bytes = text.as_bytes();
     match (bytes.first(), bytes.last()) {

@@ -1,5 +1,5 @@
-//! DeleteRecords: deletes all records below an offset. The response is sent when no live replica has them any more, or
-//! when the time to wait for followers is over; records that were deleted until then stay deleted.
+//! DeleteRecords: deletes all records below an offset. The response is sent once every live replica has deleted them,
+//! or when the request's timeout has passed. A timeout does not undo the deletion.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use protocol::{ErrorCode, Offset, Str, Uuid};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::HandlerContext;
-use super::lookup::find;
-use super::metadata::INTERNAL;
+use super::lookup::find_partition;
+use super::metadata::INTERNAL_TOPICS;
 use super::scatter::{PartitionOutcome, ShardGone, ShardRequests};
 use crate::shard::requests::deletions::Deletion;
 use crate::shard::{ShardMessage, rules};
 
-/// Stands for the end of the committed records.
+/// The special offset that requests deletion up to the high watermark.
 const HIGH_WATERMARK: i64 = -1;
 
 /// Starts a DeleteRecords request.
@@ -27,7 +27,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: DeleteRe
         topic.partitions.iter().map(|requested| ((&topic.name, requested.partition_index), requested.offset))
     });
     let mut offsets: SortedMap<(&Str, i32), i64> = requested.collect();
-    let mut partitions: Vec<Deleted> = Vec::new();
+
+    let mut partitions: Vec<DeletionOutcome> = Vec::new();
     let mut requests = ShardRequests::new(&broker.shards);
     for topic in &request.topics {
         for requested in &topic.partitions {
@@ -38,19 +39,21 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: DeleteRe
                 offset if offset < 0 => Err(ErrorCode::OffsetOutOfRange),
                 offset => Ok(Some(Offset(offset))),
             };
-            let found = find(&image, false, &topic.name, Uuid::ZERO, requested.partition_index);
+
+            let found = find_partition(&image, false, &topic.name, Uuid::ZERO, requested.partition_index);
             let checked = match found {
-                _ if INTERNAL.contains(&topic.name.as_str()) => Err(ErrorCode::InvalidTopicException),
+                _ if INTERNAL_TOPICS.contains(&topic.name.as_str()) => Err(ErrorCode::InvalidTopicException),
                 Ok(_) if rules::is_only_compacted(&image, &broker.config, &topic.name) => {
                     Err(ErrorCode::PolicyViolation)
                 }
-                found => found.and_then(|named| Ok((named, before?))),
+                found => found.and_then(|resolved| Ok((resolved, before?))),
             };
+
             match checked {
                 Err(error) => outcome = Some(Err((error, Offset::NONE))),
-                Ok((named, before)) => {
-                    let shard_request = Deletion { part: partitions.len(), partition: named.id, before };
-                    requests.add(&broker.shards, &named, shard_request);
+                Ok((resolved, before)) => {
+                    let shard_request = Deletion { part: partitions.len(), partition: resolved.id, before };
+                    requests.add(&broker.shards, &resolved, shard_request);
                 }
             }
             partitions.push(PartitionOutcome {
@@ -60,27 +63,30 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: DeleteRe
             });
         }
     }
+
     let id = broker.shards.request_id();
-    let requested: Vec<usize> = requests.by_shard().map(|(shard, _)| shard).collect();
+    let asked_shards: Vec<usize> = requests.by_shard().map(|(shard, _)| shard).collect();
     let mut responses =
         requests.submit(&broker.shards, |parts, reply| ShardMessage::Delete { request: id, parts, reply });
     let context = context.clone();
     if responses.is_complete() {
         return respond(&context, &partitions).into();
     }
+
     let broker = broker.clone();
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     ServiceResponse::later(async move {
-        let mut until = context.arrival + timeout;
+        let mut deadline = context.arrival + timeout;
         loop {
-            match broker.env.timeout_at(until, responses.next()).await {
+            match broker.env.timeout_at(deadline, responses.next()).await {
                 Ok(Ok(Some((index, outcome)))) => partitions[index].outcome = Some(outcome),
                 Ok(Ok(None)) => return respond(&context, &partitions),
                 Ok(Err(ShardGone)) => return Reply::Close,
                 Err(_) => {
-                    // Each shard now responds with the present state of its partitions.
-                    until = protocol::Monotonic::NEVER;
-                    for shard in requested.iter() {
+                    // The timeout has passed. Tell the shards to stop waiting for followers, and to respond with the
+                    // current state of their partitions.
+                    deadline = protocol::Monotonic::NEVER;
+                    for shard in asked_shards.iter() {
                         broker.shards.post(*shard, ShardMessage::EndDeletions(id));
                     }
                 }
@@ -89,10 +95,10 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: DeleteRe
     })
 }
 
-/// The outcome has the low watermark, also beside an error.
-type Deleted = PartitionOutcome<Offset, (ErrorCode, Offset)>;
+/// The outcome of one partition. It includes the low watermark even if there is an error.
+type DeletionOutcome = PartitionOutcome<Offset, (ErrorCode, Offset)>;
 
-fn respond(context: &RequestContext, partitions: &[Deleted]) -> Reply {
+fn respond(context: &RequestContext, partitions: &[DeletionOutcome]) -> Reply {
     let mut response = DeleteRecordsResponse::default();
     for part in partitions {
         let (error, low_watermark) = match part.outcome {
@@ -106,6 +112,7 @@ fn respond(context: &RequestContext, partitions: &[Deleted]) -> Reply {
             error_code: error.code(),
             ..Default::default()
         };
+
         match response.topics.last_mut().filter(|topic| topic.name == part.topic) {
             Some(topic) => topic.partitions.push(result),
             None => response.topics.push(DeleteRecordsTopicResult {

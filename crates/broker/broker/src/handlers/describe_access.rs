@@ -1,4 +1,4 @@
-//! DescribeAcls, DescribeClientQuotas and DescribeUserScramCredentials, from this node's image.
+//! DescribeAcls, DescribeClientQuotas and DescribeUserScramCredentials, answered from this node's metadata image.
 
 use ::metadata::Access;
 use collections::SortedMap;
@@ -17,7 +17,8 @@ use protocol::{ErrorCode, Str};
 use security::acl::{Acl, Filter};
 use security::quota::{CLIENT_ID, Entity, IP, USER};
 
-pub fn acls(access: &Access, request: DescribeAclsRequest) -> DescribeAclsResponse {
+pub fn describe_acls(access: &Access, request: DescribeAclsRequest) -> DescribeAclsResponse {
+    // DescribeAcls has the same filter fields as DeleteAcls, so both use the same matching code.
     let fields = DeleteAclsFilter {
         resource_type_filter: request.resource_type_filter,
         resource_name_filter: request.resource_name_filter,
@@ -38,6 +39,8 @@ pub fn acls(access: &Access, request: DescribeAclsRequest) -> DescribeAclsRespon
             };
         }
     };
+
+    // The response groups the ACLs by resource pattern.
     let pattern = |it: &Acl| (it.resource_type, it.resource_name.clone(), it.pattern_type);
     let described = |it: &&Acl| AclDescription {
         principal: it.principal.clone(),
@@ -59,14 +62,14 @@ pub fn acls(access: &Access, request: DescribeAclsRequest) -> DescribeAclsRespon
     DescribeAclsResponse { resources: resources.collect(), ..Default::default() }
 }
 
-/// `MatchType`.
-const EXACT: i8 = 0;
-const DEFAULT: i8 = 1;
-const ANY: i8 = 2;
+/// The values of `MatchType` in a quota filter.
+const MATCH_EXACT: i8 = 0;
+const MATCH_DEFAULT: i8 = 1;
+const MATCH_ANY: i8 = 2;
 
-pub fn quotas(access: &Access, request: &DescribeClientQuotasRequest) -> DescribeClientQuotasResponse {
+pub fn describe_quotas(access: &Access, request: &DescribeClientQuotasRequest) -> DescribeClientQuotasResponse {
     let wanted = &request.components;
-    if let Some((code, why)) = problem_of(wanted) {
+    if let Some((code, why)) = find_filter_error(wanted) {
         return DescribeClientQuotasResponse {
             error_code: code.code(),
             error_message: Some(why.into()),
@@ -74,12 +77,17 @@ pub fn quotas(access: &Access, request: &DescribeClientQuotasRequest) -> Describ
             ..Default::default()
         };
     }
+
+    // An entity must match every component of the filter. With `strict`, it must not have any other component.
     let is_wanted = |entity: &Entity| {
         let has = |it: &ComponentData| {
-            entity.iter().any(|(kind, name)| *kind == it.entity_type && (it.match_type == ANY || *name == it.r#match))
+            entity
+                .iter()
+                .any(|(kind, name)| *kind == it.entity_type && (it.match_type == MATCH_ANY || *name == it.r#match))
         };
         wanted.iter().all(has) && (!request.strict || entity.len() == wanted.len())
     };
+
     let part = |(entity_type, entity_name)| EntityData { entity_type, entity_name, ..Default::default() };
     let entries =
         access.quotas.all().iter().filter(|(entity, _)| is_wanted(entity)).map(|(entity, values)| EntryData {
@@ -93,13 +101,16 @@ pub fn quotas(access: &Access, request: &DescribeClientQuotasRequest) -> Describ
     DescribeClientQuotasResponse { entries: Some(entries.collect()), ..Default::default() }
 }
 
-fn problem_of(wanted: &[ComponentData]) -> Option<(ErrorCode, &'static str)> {
+/// Returns the error code and message if a quota filter is invalid.
+fn find_filter_error(wanted: &[ComponentData]) -> Option<(ErrorCode, &'static str)> {
     let kinds: Vec<&str> = wanted.iter().map(|it| it.entity_type.as_str()).collect();
     if kinds.iter().any(|kind| !["", USER, CLIENT_ID, IP].contains(kind)) {
         Some((ErrorCode::UnsupportedVersion, "the types of entities are user, client-id and ip"))
     } else if !matches!(kinds[..], [] | [USER | CLIENT_ID | IP] | [USER, CLIENT_ID] | [CLIENT_ID, USER]) {
         Some((ErrorCode::InvalidRequest, "a filter has a user, a client-id, both, or an ip"))
-    } else if !wanted.iter().all(|it| matches!((it.match_type, &it.r#match), (EXACT, Some(_)) | (DEFAULT | ANY, None)))
+    } else if !wanted
+        .iter()
+        .all(|it| matches!((it.match_type, &it.r#match), (MATCH_EXACT, Some(_)) | (MATCH_DEFAULT | MATCH_ANY, None)))
     {
         Some((ErrorCode::InvalidRequest, "an exact match needs a name, and no other match has one"))
     } else {
@@ -107,17 +118,22 @@ fn problem_of(wanted: &[ComponentData]) -> Option<(ErrorCode, &'static str)> {
     }
 }
 
-pub fn users(access: &Access, request: &DescribeUserScramCredentialsRequest) -> DescribeUserScramCredentialsResponse {
-    let mut times = SortedMap::<&Str, usize>::new();
+pub fn describe_scram_users(
+    access: &Access,
+    request: &DescribeUserScramCredentialsRequest,
+) -> DescribeUserScramCredentialsResponse {
+    let mut occurrences = SortedMap::<&Str, usize>::new();
     for user in request.users.iter().flatten() {
-        *times.entry(&user.name).or_default() += 1;
+        *occurrences.entry(&user.name).or_default() += 1;
     }
-    if times.is_empty() {
-        times.extend(access.users.keys().map(|name| (name, 1)));
+    // A request without users asks for all of them.
+    if occurrences.is_empty() {
+        occurrences.extend(access.users.keys().map(|name| (name, 1)));
     }
-    let results = times.into_iter().map(|(user, times)| {
+
+    let results = occurrences.into_iter().map(|(user, occurrences)| {
         let (code, why, credentials) = match access.users.get(user) {
-            _ if times > 1 => (ErrorCode::DuplicateResource, Some("the user is named twice"), &[][..]),
+            _ if occurrences > 1 => (ErrorCode::DuplicateResource, Some("the user is named twice"), &[][..]),
             None => (ErrorCode::ResourceNotFound, Some("the user has no credential"), &[][..]),
             Some(all) => (ErrorCode::None, None, &all[..]),
         };

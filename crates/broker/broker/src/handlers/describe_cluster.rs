@@ -1,4 +1,4 @@
-//! DescribeCluster: the id of the cluster, its brokers, and the broker that clients should treat as the controller.
+//! DescribeCluster: returns the cluster ID, the brokers, and the broker that clients should treat as the controller.
 
 use ::metadata::Image;
 use protocol::messages::describe_cluster_response::DescribeClusterBroker;
@@ -8,12 +8,12 @@ use protocol::{ErrorCode, Str};
 use crate::authorizer::CLUSTER_OPERATIONS;
 
 /// `EndpointType` of brokers.
-const BROKERS: i8 = 1;
+const BROKER_ENDPOINT_TYPE: i8 = 1;
 /// `EndpointType` of controllers.
-const CONTROLLERS: i8 = 2;
+const CONTROLLER_ENDPOINT_TYPE: i8 = 2;
 
-/// The response for a client of this broker. `listener` is the listener on which the request arrived, and `draw`
-/// selects the broker that is named as the controller.
+/// Builds the response on a broker listener. `listener` is the listener on which the request arrived, and `draw` is an
+/// arbitrary number that selects the live broker to report as the controller.
 pub fn handle(
     image: &Image,
     listener: &str,
@@ -28,11 +28,12 @@ pub fn handle(
         ..Default::default()
     };
     match request.endpoint_type {
-        BROKERS => {}
+        BROKER_ENDPOINT_TYPE => {}
         _ if version == 0 => return refused(ErrorCode::InvalidRequest, "unknown endpoint type"),
-        CONTROLLERS => return refused(ErrorCode::MismatchedEndpointType, "this is a broker's listener"),
+        CONTROLLER_ENDPOINT_TYPE => return refused(ErrorCode::MismatchedEndpointType, "this is a broker's listener"),
         _ => return refused(ErrorCode::UnsupportedEndpointType, "unknown endpoint type"),
     }
+
     let brokers: Vec<DescribeClusterBroker> = image
         .brokers()
         .filter(|broker| !broker.fenced || (version >= 2 && request.include_fenced_brokers))
@@ -48,9 +49,10 @@ pub fn handle(
             })
         })
         .collect();
+
     let live: Vec<i32> = brokers.iter().filter(|broker| !broker.is_fenced).map(|broker| broker.broker_id).collect();
     DescribeClusterResponse {
-        endpoint_type: BROKERS,
+        endpoint_type: BROKER_ENDPOINT_TYPE,
         cluster_id: cluster_id.clone(),
         controller_id: if live.is_empty() { -1 } else { live[draw as usize % live.len()] },
         brokers,

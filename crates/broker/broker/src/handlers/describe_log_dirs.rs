@@ -1,4 +1,4 @@
-//! DescribeLogDirs: the log directories of this broker, the sizes of their logs, and the sizes of the volumes.
+//! DescribeLogDirs: lists this broker's log directories, with the size of each log and the space on each volume.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 use super::HandlerContext;
 use crate::shard::requests::directories::{DirectoryRequest, PlacedLog};
 
-/// Starts a DescribeLogDirs request. Every shard reports its partitions.
+/// Starts a DescribeLogDirs request. Every shard reports the logs of its partitions.
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: DescribeLogDirsRequest) -> ServiceResponse {
     // The inbox needs no bound: each shard sends one response.
     let (reply, mut inbox) = inbox(usize::MAX);
@@ -22,7 +22,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: Describe
     for shard in 0..shards.count() {
         shards.ask_about_directories(shard, DirectoryRequest::Describe(reply.clone()));
     }
-    let entries = entries(broker);
+
+    let log_dirs = list_log_dirs(broker);
     let shows_cordons = broker.image.load().version().has_cordoned_directories();
     let context = context.clone();
     ServiceResponse::later(async move {
@@ -31,13 +32,19 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: Describe
             let Some(more) = inbox.recv().await else { return Reply::Close };
             logs.extend(more);
         }
+
         let directories = shards.directories();
         let mut results = Vec::new();
-        for Entry { path, online } in entries {
+        for LogDir { path, online } in log_dirs {
             let mut result = DescribeLogDirsResult { log_dir: path.into(), ..Default::default() };
             if let Some(index) = online {
                 let space = directories.dir(index).disk().space().await.ok();
-                describe(&mut result, space, &request, logs.extract_if(.., |log| log.directory == index).collect());
+                describe_directory(
+                    &mut result,
+                    space,
+                    &request,
+                    logs.extract_if(.., |log| log.directory == index).collect(),
+                );
                 result.is_cordoned = shows_cordons && directories.is_cordoned(index);
             } else {
                 result.error_code = ErrorCode::KafkaStorageError.code();
@@ -48,27 +55,29 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: Describe
     })
 }
 
-/// An entry of `log.dirs`.
-pub(super) struct Entry {
-    /// Absolute, and without a slash at its end.
+/// One directory of `log.dirs`.
+pub(super) struct LogDir {
+    /// The absolute path, without a trailing slash.
     pub path: String,
-    /// Its index, unless it is offline.
+    /// The index of the directory, or `None` if it is offline.
     pub online: Option<usize>,
 }
 
-pub(super) fn entries(broker: &HandlerContext) -> Vec<Entry> {
-    let mut entries = Vec::new();
+/// Lists the configured log directories for replicas, including the offline ones.
+pub(super) fn list_log_dirs(broker: &HandlerContext) -> Vec<LogDir> {
+    let mut log_dirs = Vec::new();
     for name in broker.config.layout().for_replicas {
         let online = broker.shards.directories().online(&name);
         let opened = broker.shards.directories().all.iter().find(|directory| directory.name == name);
         let disk = opened.map_or_else(|| broker.env.disk(&name), |directory| directory.storage.dir.disk().clone());
         let path = disk.0.root().unwrap_or(name);
-        entries.push(Entry { path: PathBuf::from_iter(Path::new(&path).components()).display().to_string(), online });
+        log_dirs.push(LogDir { path: PathBuf::from_iter(Path::new(&path).components()).display().to_string(), online });
     }
-    entries
+    log_dirs
 }
 
-fn describe(
+/// Fills in the result for an online directory: its disk space, and those of its logs that the request asks for.
+fn describe_directory(
     result: &mut DescribeLogDirsResult,
     space: Option<DiskSpace>,
     request: &DescribeLogDirsRequest,
@@ -81,6 +90,7 @@ fn describe(
     let wanted = |PlacedLog { size, .. }: &PlacedLog| {
         requested.as_ref().is_none_or(|requested| requested.contains(&(&size.name.topic, size.name.partition)))
     };
+
     let mut topics: SortedMap<Str, SortedMap<i32, DescribeLogDirsPartition>> = SortedMap::new();
     for PlacedLog { size, is_future, .. } in logs.into_iter().filter(wanted) {
         let partition = DescribeLogDirsPartition {
@@ -92,6 +102,7 @@ fn describe(
         };
         topics.entry(size.name.topic).or_default().insert(size.name.partition, partition);
     }
+
     let topic = |(name, partitions): (Str, SortedMap<i32, DescribeLogDirsPartition>)| DescribeLogDirsTopic {
         name,
         partitions: partitions.into_values().collect(),

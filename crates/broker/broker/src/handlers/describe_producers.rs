@@ -1,5 +1,5 @@
-//! DescribeProducers: the producers that have written to a partition, as one replica knows them (KIP-664). Any replica
-//! responds.
+//! DescribeProducers: lists the active producers of partitions (KIP-664). Any replica responds, with its own producer
+//! state.
 
 use collections::SortedSet;
 use protocol::messages::describe_producers_response::{PartitionResponse, TopicResponse};
@@ -8,38 +8,40 @@ use protocol::{ErrorCode, Uuid};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::HandlerContext;
-use super::lookup::find;
+use super::lookup::find_partition;
 use super::metadata::is_topic_name;
 use super::scatter::{ShardGone, ShardRequests};
 use crate::shard::ShardMessage;
 
-/// How often a request may name a partition again. Each time all its producers are listed.
-const REPEATS_MAX: usize = 16;
+/// How many duplicate partitions of one request are answered. Each duplicate lists all producers again, so further ones
+/// get INVALID_REQUEST.
+const MAX_REPEATS: usize = 16;
 
 /// Starts a DescribeProducers request.
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: &DescribeProducersRequest) -> ServiceResponse {
     let image = broker.image.load();
     let mut response = DescribeProducersResponse::default();
-    // For each request, the indexes of its topic and its partition in the response.
+    // For each request to a shard, the indexes of its topic and its partition in the response.
     let mut indexes = Vec::new();
     let mut requests = ShardRequests::new(&broker.shards);
     let mut seen = SortedSet::new();
+
     for topic in &request.topics {
         let mut partitions = Vec::new();
         for index in &topic.partition_indexes {
             let mut result = PartitionResponse { partition_index: *index, ..Default::default() };
             let found = if is_topic_name(&topic.name) {
-                find(&image, false, &topic.name, Uuid::ZERO, *index)
+                find_partition(&image, false, &topic.name, Uuid::ZERO, *index)
             } else {
                 Err(ErrorCode::InvalidTopicException)
             };
             match found {
                 Err(error) => result.error_code = error.code(),
-                Ok(named) if !seen.insert(named.id) && indexes.len() >= seen.len() + REPEATS_MAX => {
+                Ok(resolved) if !seen.insert(resolved.id) && indexes.len() >= seen.len() + MAX_REPEATS => {
                     result.error_code = ErrorCode::InvalidRequest.code();
                 }
-                Ok(named) => {
-                    requests.add(&broker.shards, &named, (indexes.len(), named.id));
+                Ok(resolved) => {
+                    requests.add(&broker.shards, &resolved, (indexes.len(), resolved.id));
                     indexes.push((response.topics.len(), partitions.len()));
                 }
             }
@@ -47,10 +49,12 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &Describ
         }
         response.topics.push(TopicResponse { name: topic.name.clone(), partitions, ..Default::default() });
     }
+
     let mut responses = requests.submit(&broker.shards, |parts, reply| ShardMessage::Producers { parts, reply });
     if responses.is_complete() {
         return context.respond(&response);
     }
+
     let context = context.clone();
     ServiceResponse::later(async move {
         loop {

@@ -1,4 +1,4 @@
-//! DescribeTopicPartitions (KIP-966): topics and partitions in the order of their names, one page at a time.
+//! DescribeTopicPartitions (KIP-966): describes topics and their partitions, sorted by topic name, one page at a time.
 
 use collections::SortedSet;
 use metadata::{Image, TopicImage};
@@ -9,51 +9,54 @@ use protocol::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartitions
 use protocol::{ErrorCode, NodeId, Str, Uuid};
 use security::acl::{Operation, Resource};
 
-use super::metadata::{INTERNAL, is_topic_name};
+use super::metadata::{INTERNAL_TOPICS, is_topic_name};
 use crate::authorizer::{Rights, TOPIC_OPERATIONS};
 
-/// Responds from `image`; `limit` is `max.request.partition.size.limit`.
+/// Builds the response without ACL checks. `limit` is the value of `max.request.partition.size.limit`.
 pub fn handle(
     image: &Image,
     listener: &str,
     limit: usize,
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
-    handle_as(image, listener, limit, request, &Rights::ALL)
+    handle_with_rights(image, listener, limit, request, &Rights::ALL)
 }
 
-/// Each topic needs Describe.
-pub(crate) fn handle_as(
+/// Like [`handle`], but each topic requires Describe. An unauthorized topic gets an error if the request names it, and
+/// is omitted from a listing of all topics.
+pub(crate) fn handle_with_rights(
     image: &Image,
     listener: &str,
     limit: usize,
     request: &DescribeTopicPartitionsRequest,
     rights: &Rights,
 ) -> DescribeTopicPartitionsResponse {
-    let all = request.topics.is_empty();
-    let from = request.cursor.as_ref();
-    let at_or_behind = |name: &&Str| from.is_none_or(|cursor| **name >= cursor.topic_name);
-    let names: SortedSet<Str> = if all {
+    let wants_all_topics = request.topics.is_empty();
+    let start = request.cursor.as_ref();
+    let is_at_or_after_cursor = |name: &&Str| start.is_none_or(|cursor| **name >= cursor.topic_name);
+    let names: SortedSet<Str> = if wants_all_topics {
         image
             .topics()
             .map(|topic| &topic.name)
-            .filter(at_or_behind)
-            .filter(|name| rights.sees_topic(name))
+            .filter(is_at_or_after_cursor)
+            .filter(|name| rights.may_describe_topic(name))
             .cloned()
             .collect()
     } else {
-        request.topics.iter().map(|topic| &topic.name).filter(at_or_behind).cloned().collect()
+        request.topics.iter().map(|topic| &topic.name).filter(is_at_or_after_cursor).cloned().collect()
     };
-    if let Some(cursor) = from
-        && (cursor.partition_index < 0 || !all && !names.contains(&cursor.topic_name))
+
+    if let Some(cursor) = start
+        && (cursor.partition_index < 0 || !wants_all_topics && !names.contains(&cursor.topic_name))
     {
-        return refused(request);
+        return invalid_cursor_response(request);
     }
+
     let requested = usize::try_from(request.response_partition_limit).unwrap_or(0);
-    let mut left = limit.min(requested).max(1);
+    let mut partitions_left = limit.min(requested).max(1);
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in names {
-        if let Err(code) = rights.need(Operation::Describe, Resource::Topic, &name) {
+        if let Err(code) = rights.authorize(Operation::Describe, Resource::Topic, &name) {
             response.topics.push(DescribeTopicPartitionsResponseTopic {
                 error_code: code.code(),
                 name: Some(name),
@@ -61,32 +64,37 @@ pub(crate) fn handle_as(
             });
             continue;
         }
-        let first = from.filter(|cursor| cursor.topic_name == name).map_or(0, |cursor| cursor.partition_index);
+
+        let first = start.filter(|cursor| cursor.topic_name == name).map_or(0, |cursor| cursor.partition_index);
         let Some(topic) = image.topic_named(&name) else {
             let code = if is_topic_name(&name) {
                 ErrorCode::UnknownTopicOrPartition
             } else {
                 ErrorCode::InvalidTopicException
             };
-            response.topics.push(failed(&name, code));
+            response.topics.push(topic_error(&name, code));
             continue;
         };
-        if left == 0 {
+
+        if partitions_left == 0 {
             response.next_cursor = Some(Cursor { topic_name: name, partition_index: first, ..Default::default() });
             break;
         }
-        let page: Vec<_> = topic.partitions.range(first..).take(left + 1).map(|(index, _)| *index).collect();
-        let shown = page.len().min(left);
-        let next = page.get(left).copied();
-        left -= shown;
-        response.topics.push(described(image, listener, topic, &page[..shown]));
+
+        // Take one partition more than fits. If it exists, the next page starts there.
+        let page: Vec<_> = topic.partitions.range(first..).take(partitions_left + 1).map(|(index, _)| *index).collect();
+        let shown = page.len().min(partitions_left);
+        let next = page.get(partitions_left).copied();
+        partitions_left -= shown;
+        response.topics.push(describe_topic(image, listener, topic, &page[..shown]));
         if let Some(partition_index) = next {
             response.next_cursor = Some(Cursor { topic_name: name, partition_index, ..Default::default() });
             break;
         }
     }
+
     for topic in &mut response.topics {
-        rights.limit(
+        rights.filter_authorized_operations(
             &mut topic.topic_authorized_operations,
             Resource::Topic,
             topic.name.as_deref().unwrap_or_default(),
@@ -95,23 +103,24 @@ pub(crate) fn handle_as(
     response
 }
 
-fn refused(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
-    let topics = request.topics.iter().map(|topic| failed(&topic.name, ErrorCode::InvalidRequest)).collect();
+/// The response to a request with an invalid cursor.
+fn invalid_cursor_response(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
+    let topics = request.topics.iter().map(|topic| topic_error(&topic.name, ErrorCode::InvalidRequest)).collect();
     DescribeTopicPartitionsResponse { topics, ..Default::default() }
 }
 
-fn failed(name: &Str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
+fn topic_error(name: &Str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
     DescribeTopicPartitionsResponseTopic {
         error_code: code.code(),
         name: Some(name.clone()),
         topic_id: Uuid::ZERO,
-        is_internal: INTERNAL.contains(&name.as_str()),
+        is_internal: INTERNAL_TOPICS.contains(&name.as_str()),
         topic_authorized_operations: TOPIC_OPERATIONS,
         ..Default::default()
     }
 }
 
-fn described(
+fn describe_topic(
     image: &Image,
     listener: &str,
     topic: &TopicImage,
@@ -139,7 +148,7 @@ fn described(
     DescribeTopicPartitionsResponseTopic {
         name: Some(topic.name.clone()),
         topic_id: topic.id,
-        is_internal: INTERNAL.contains(&topic.name.as_str()),
+        is_internal: INTERNAL_TOPICS.contains(&topic.name.as_str()),
         partitions: partitions.iter().map(partition).collect(),
         topic_authorized_operations: TOPIC_OPERATIONS,
         ..Default::default()
@@ -154,7 +163,7 @@ mod tests {
 
     use super::*;
 
-    /// The topics a and c with three partitions each, which have no leader.
+    /// An image with the topics `a` and `c`, each with three partitions that have no live leader.
     fn image() -> Image {
         let mut records = Vec::new();
         for (number, name) in [(1, "c"), (2, "a")] {
@@ -203,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_together_list_all_topics_by_name() {
+    fn following_the_cursor_lists_every_partition_in_topic_name_order() {
         let mut seen = Vec::new();
         let mut cursor = None;
         let mut pages = 0;
@@ -225,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_topics_are_reported_if_they_were_named() {
+    fn requested_topics_that_do_not_exist_get_errors() {
         let Page { topics, next } = ask(&["b", "a", "x y"], 0, None);
         assert_eq!(topics, [Listed { name: "a".to_owned(), code: 0, partitions: vec![0] }]);
         assert_eq!(next, Some(("a".to_owned(), 1)), "a limit of nothing still gives one");

@@ -1,4 +1,4 @@
-//! ListOffsets: the start and the end of a log, and offsets by time.
+//! ListOffsets: finds the start or the end of a log, or an offset by timestamp.
 
 use collections::SortedMap;
 use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
@@ -8,35 +8,36 @@ use replication::{ListOffsets, ListedOffset, ReadLimit};
 use runtime::Post;
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
-use super::lookup::{Named, find};
+use super::lookup::{ResolvedPartition, find_partition};
 use super::scatter::{PartitionOutcome, ShardGone, ShardRequests, respond_when_complete};
-use super::{HandlerContext, READ_COMMITTED, read};
+use super::{HandlerContext, READ_COMMITTED, decode_request};
 use crate::shard::requests::offsets::{ListOffset, OffsetReply};
 use crate::shard::{ShardMessage, Shards};
 
-/// `ReplicaId` of consumers.
-const CONSUMER: i32 = -1;
-/// `ReplicaId` of debugging tools: any replica responds, up to the end of its log.
-const DEBUGGING: i32 = -2;
+/// The `ReplicaId` of consumers.
+const CONSUMER_REPLICA_ID: i32 = -1;
+/// The `ReplicaId` of debugging tools. Any replica responds to it, up to its log end offset.
+const DEBUGGING_REPLICA_ID: i32 = -2;
 
-/// How many partitions of a request are searched by time at once.
-const LOOK_UPS: usize = 8;
+/// How many partitions of one request are searched by timestamp at the same time.
+const MAX_CONCURRENT_SEARCHES: usize = 8;
 
 /// Starts a ListOffsets request.
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
     let version = context.api_version;
-    let Some(request) = read::<ListOffsetsRequest>(context, frame) else { return ServiceResponse::CLOSE };
+    let Some(request) = decode_request::<ListOffsetsRequest>(context, frame) else { return ServiceResponse::CLOSE };
     let image = broker.image.load();
     let limit = match request.isolation_level {
-        _ if request.replica_id != CONSUMER => ReadLimit::LogEnd,
+        _ if request.replica_id != CONSUMER_REPLICA_ID => ReadLimit::LogEnd,
         READ_COMMITTED => ReadLimit::LastStable,
         _ => ReadLimit::HighWatermark,
     };
-    let leader_only = request.replica_id != DEBUGGING;
+    let leader_only = request.replica_id != DEBUGGING_REPLICA_ID;
+
     let mut partitions: Vec<PartitionOutcome<ListedOffset>> = Vec::new();
     let mut indexes = SortedMap::new();
     let mut requests = ShardRequests::new(&broker.shards);
-    let mut by_time = Vec::new();
+    let mut timestamp_searches = Vec::new();
     for topic in &request.topics {
         for requested in &topic.partitions {
             let index = *indexes.entry((topic.name.clone(), requested.partition_index)).or_insert(partitions.len());
@@ -44,24 +45,25 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
                 partitions[index].outcome = Some(Err(ErrorCode::InvalidRequest));
                 continue;
             }
-            let what = what(requested.timestamp, version);
-            let found = find(&image, false, &topic.name, Uuid::ZERO, requested.partition_index);
+
+            let query = parse_timestamp(requested.timestamp, version);
+            let found = find_partition(&image, false, &topic.name, Uuid::ZERO, requested.partition_index);
             let mut outcome = None;
-            match (what, found) {
+            match (query, found) {
                 (Err(error), _) | (_, Err(error)) => outcome = Some(Err(error)),
-                (Ok(what), Ok(named)) => {
+                (Ok(query), Ok(resolved)) => {
                     let shard_request = ListOffset {
                         part: index,
-                        partition: named.id,
+                        partition: resolved.id,
                         current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
                         limit,
                         leader_only,
-                        what,
+                        what: query,
                     };
-                    if matches!(what, ListOffsets::AtTimestamp(_) | ListOffsets::MaxTimestamp) {
-                        by_time.push((named, shard_request));
+                    if matches!(query, ListOffsets::AtTimestamp(_) | ListOffsets::MaxTimestamp) {
+                        timestamp_searches.push((resolved, shard_request));
                     } else {
-                        requests.add(&broker.shards, &named, shard_request);
+                        requests.add(&broker.shards, &resolved, shard_request);
                     }
                 }
             }
@@ -72,53 +74,58 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
             });
         }
     }
-    // A partition that the request names twice gets an error, and its shard is not asked.
+
+    // A partition that the request names twice has received an error above, so its shard is not asked.
     requests.retain(|shard_request| partitions[shard_request.part].outcome.is_none());
-    by_time.retain(|(_, shard_request)| partitions[shard_request.part].outcome.is_none());
-    let responses = requests.submit(&broker.shards, message);
-    if by_time.is_empty() {
+    timestamp_searches.retain(|(_, shard_request)| partitions[shard_request.part].outcome.is_none());
+
+    let responses = requests.submit(&broker.shards, shard_message);
+    if timestamp_searches.is_empty() {
         return respond_when_complete(context, partitions, responses, respond);
     }
+
     let shards = broker.shards.clone();
     let context = context.clone();
     ServiceResponse::later(async move {
         let answered = async {
-            look_up(&shards, &by_time, &mut partitions).await?;
-            responses.fill(&mut partitions).await
+            search_by_timestamp(&shards, &timestamp_searches, &mut partitions).await?;
+            responses.collect_outcomes(&mut partitions).await
         };
         answered.await.map_or(Reply::Close, |()| respond(&context, &partitions))
     })
 }
 
-fn message(parts: Vec<ListOffset>, reply: Post<OffsetReply>) -> ShardMessage {
+fn shard_message(parts: Vec<ListOffset>, reply: Post<OffsetReply>) -> ShardMessage {
     ShardMessage::ListOffsets { parts, reply }
 }
 
-/// Searches logs by time, a few at once: each search reads records.
-async fn look_up(
+/// Searches logs by timestamp. Each search reads records, so only a few run at the same time.
+async fn search_by_timestamp(
     shards: &Shards,
-    by_time: &[(Named, ListOffset)],
+    timestamp_searches: &[(ResolvedPartition, ListOffset)],
     partitions: &mut [PartitionOutcome<ListedOffset>],
 ) -> Result<(), ShardGone> {
-    for some in by_time.chunks(LOOK_UPS) {
-        let _permit = shards.may_look_up(some.len()).await;
+    for searches in timestamp_searches.chunks(MAX_CONCURRENT_SEARCHES) {
+        let _permit = shards.may_look_up(searches.len()).await;
         let mut requests = ShardRequests::new(shards);
-        for (named, request) in some {
-            requests.add(shards, named, *request);
+        for (resolved, request) in searches {
+            requests.add(shards, resolved, *request);
         }
-        requests.submit(shards, message).fill(partitions).await?;
+        requests.submit(shards, shard_message).collect_outcomes(partitions).await?;
     }
     Ok(())
 }
 
-/// What a timestamp in the request stands for. Later versions added special values.
-fn what(timestamp: i64, version: i16) -> Result<ListOffsets, ErrorCode> {
+/// Interprets the `Timestamp` field. Negative values have special meanings, some of them only in later versions.
+fn parse_timestamp(timestamp: i64, version: i16) -> Result<ListOffsets, ErrorCode> {
     match timestamp {
         0.. => Ok(ListOffsets::AtTimestamp(Timestamp(timestamp))),
         -1 => Ok(ListOffsets::Latest),
         -2 => Ok(ListOffsets::Earliest),
         -3 if version >= 7 => Ok(ListOffsets::MaxTimestamp),
+        // EARLIEST_LOCAL_TIMESTAMP. Without tiered storage, the whole log is local.
         -4 if version >= 8 => Ok(ListOffsets::Earliest),
+        // LATEST_TIERED_TIMESTAMP and EARLIEST_PENDING_UPLOAD_TIMESTAMP.
         -5 if version >= 9 => Ok(ListOffsets::Tiered),
         -6 if version >= 11 => Ok(ListOffsets::Tiered),
         _ => Err(ErrorCode::UnsupportedVersion),
@@ -145,6 +152,7 @@ fn respond(context: &RequestContext, partitions: &[PartitionOutcome<ListedOffset
             leader_epoch: if context.api_version >= 4 { found.leader_epoch.0 } else { -1 },
             ..Default::default()
         };
+
         match response.topics.last_mut().filter(|topic| topic.name == part.topic) {
             Some(topic) => topic.partitions.push(result),
             None => response.topics.push(ListOffsetsTopicResponse {

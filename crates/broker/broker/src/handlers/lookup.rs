@@ -1,18 +1,25 @@
-//! Finds the partitions that requests name in the image, and their leaders for clients that asked the wrong broker.
+//! Looks up a request's partitions in the metadata image, and their current leaders for clients that asked the wrong
+//! broker.
 
 use ::metadata::{Endpoint, Image};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Str, TopicIdPartition, Uuid};
 use transport::server::RequestContext;
 
-/// A partition that a request names, as the metadata knows it.
+/// A partition that exists in the metadata, with both the name and the ID of its topic.
 #[derive(Clone, Debug)]
-pub(super) struct Named {
+pub(super) struct ResolvedPartition {
     pub name: Str,
     pub id: TopicIdPartition,
 }
 
-/// Finds a partition: by the topic's id if `by_id` is set (the version of the request has ids), otherwise by its name.
-pub(super) fn find(image: &Image, by_id: bool, name: &Str, id: Uuid, partition: i32) -> Result<Named, ErrorCode> {
+/// Finds a partition by topic ID if `by_id` is set (the request's version uses topic IDs), and otherwise by topic name.
+pub(super) fn find_partition(
+    image: &Image,
+    by_id: bool,
+    name: &Str,
+    id: Uuid,
+    partition: i32,
+) -> Result<ResolvedPartition, ErrorCode> {
     let topic = if by_id {
         image.topic(id).ok_or(ErrorCode::UnknownTopicId)?
     } else {
@@ -21,13 +28,14 @@ pub(super) fn find(image: &Image, by_id: bool, name: &Str, id: Uuid, partition: 
     if !topic.partitions.contains_key(&partition) {
         return Err(ErrorCode::UnknownTopicOrPartition);
     }
-    Ok(Named { name: topic.name.clone(), id: TopicIdPartition { topic_id: topic.id, partition } })
+    Ok(ResolvedPartition { name: topic.name.clone(), id: TopicIdPartition { topic_id: topic.id, partition } })
 }
 
-/// The present leader of a partition (KIP-951), with its address on the client's listener.
+/// The current leader of a partition, which error responses include as a hint (KIP-951).
 pub(super) struct CurrentLeader {
     pub id: NodeId,
     pub epoch: LeaderEpoch,
+    /// The leader's address on the client's listener, and its rack.
     pub endpoint: Option<(Endpoint, Option<Str>)>,
 }
 

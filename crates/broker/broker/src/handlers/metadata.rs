@@ -1,5 +1,5 @@
-//! Metadata: brokers, topics, partitions and leaders, from this broker's own image, which may lag behind the
-//! controller's.
+//! Metadata: describes brokers, topics, partitions and leaders from this broker's metadata image, which may lag behind
+//! the controller's.
 
 use ::metadata::{Image, PartitionRegistration, TopicImage};
 use collections::SortedSet;
@@ -11,24 +11,25 @@ use protocol::{ErrorCode, NodeId, Str, Uuid};
 
 use crate::authorizer::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS};
 
-/// The response, and the topics that should be created.
+/// The response, and the topics to auto-create.
 #[derive(Debug)]
 pub struct Outcome {
-    /// The response can be sent at once. A topic that is being created is unknown until it exists.
+    /// The response does not wait for auto-creation. It reports a topic as unknown until the topic exists.
     pub response: MetadataResponse,
-    /// Valid names of topics that do not exist and may be created.
+    /// The requested topics that do not exist, have valid names, and may be auto-created.
     pub to_create: Vec<Str>,
 }
 
-/// The circumstances of a request.
+/// What the response depends on besides the request and the metadata.
 #[derive(Clone, Copy, Debug)]
 pub struct Requester<'a> {
-    /// The listener on which the request arrived. The response names the addresses of the same listener.
+    /// The listener on which the request arrived. The response has the brokers' addresses for the same listener.
     pub listener: &'a str,
     pub cluster_id: &'a Str,
-    /// Whether this broker may create topics.
+    /// The value of `auto.create.topics.enable`.
     pub auto_create: bool,
-    /// Selects the broker that is named as the controller. Any live broker will do, since all of them forward requests.
+    /// An arbitrary number that selects the broker to report as the controller. Any live broker will do, because all of
+    /// them forward admin requests to the real controller.
     pub draw: u32,
     pub version: i16,
 }
@@ -36,8 +37,8 @@ pub struct Requester<'a> {
 #[doc(hidden)]
 pub use Requester as Asker;
 
-/// Topics that only Kafka itself should use.
-pub(super) const INTERNAL: &[&str] = &[OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
+/// The internal topics, which only the coordinators should write to.
+pub(super) const INTERNAL_TOPICS: &[&str] = &[OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
 
 pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest) -> Outcome {
     let brokers: Vec<MetadataResponseBroker> = image
@@ -55,29 +56,31 @@ pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest
         })
         .collect();
     let controller_id = if brokers.is_empty() { -1 } else { brokers[requester.draw as usize % brokers.len()].node_id };
-    let mut lookup = Lookup { image, requester, topics: Vec::new(), to_create: Vec::new() };
+
+    let mut collector = TopicCollector { image, requester, topics: Vec::new(), to_create: Vec::new() };
     match &request.topics {
-        None => lookup.all(),
-        Some(topics) if topics.is_empty() && requester.version == 0 => lookup.all(),
+        None => collector.add_all_topics(),
+        // Version 0 has no null list, and asks for all topics with an empty one.
+        Some(topics) if topics.is_empty() && requester.version == 0 => collector.add_all_topics(),
         Some(topics) if topics.iter().any(|topic| !topic.topic_id.is_zero()) => {
             if requester.version < 12 {
                 for topic in topics {
                     let name = topic.name.clone().unwrap_or_default();
-                    lookup.refuse(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
+                    collector.add_error(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
                 }
             } else {
-                // If the request names any topic by its id, only ids count, and the response contains no names.
+                // If the request has any topic ID, its topic names are ignored.
                 let ids: SortedSet<Uuid> =
                     topics.iter().map(|topic| topic.topic_id).filter(|id| !id.is_zero()).collect();
                 for id in ids {
-                    lookup.by_id(id);
+                    collector.add_by_id(id);
                 }
             }
         }
         Some(topics) if topics.iter().any(|topic| topic.name.is_none()) => {
             for topic in topics {
                 let name = topic.name.clone().unwrap_or_default();
-                lookup.refuse(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
+                collector.add_error(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
             }
         }
         Some(topics) => {
@@ -85,17 +88,19 @@ pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest
             let mut seen = SortedSet::new();
             for name in topics.iter().filter_map(|topic| topic.name.as_ref()) {
                 if seen.insert(name) {
-                    lookup.by_name(name, may_create);
+                    collector.add_by_name(name, may_create);
                 }
             }
         }
     }
-    let Lookup { mut topics, to_create, .. } = lookup;
+
+    let TopicCollector { mut topics, to_create, .. } = collector;
     if request.include_topic_authorized_operations {
         for topic in topics.iter_mut() {
             topic.topic_authorized_operations = TOPIC_OPERATIONS;
         }
     }
+
     let response = MetadataResponse {
         brokers,
         cluster_id: Some(requester.cluster_id.clone()),
@@ -111,54 +116,56 @@ pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest
     Outcome { response, to_create }
 }
 
-struct Lookup<'a> {
+/// Collects the topic entries of a response.
+struct TopicCollector<'a> {
     image: &'a Image,
     requester: Requester<'a>,
     topics: Vec<MetadataResponseTopic>,
     to_create: Vec<Str>,
 }
 
-impl Lookup<'_> {
-    fn all(&mut self) {
+impl TopicCollector<'_> {
+    fn add_all_topics(&mut self) {
         let image = self.image;
         for topic in image.topics() {
-            self.found(topic);
+            self.add_topic(topic);
         }
     }
 
-    fn by_id(&mut self, id: Uuid) {
+    fn add_by_id(&mut self, id: Uuid) {
         match self.image.topic(id).cloned() {
-            Some(topic) => self.found(&topic),
-            None => self.refuse(None, id, ErrorCode::UnknownTopicId),
+            Some(topic) => self.add_topic(&topic),
+            None => self.add_error(None, id, ErrorCode::UnknownTopicId),
         }
     }
 
-    fn by_name(&mut self, name: &Str, may_create: bool) {
+    fn add_by_name(&mut self, name: &Str, may_create: bool) {
         match self.image.topic_named(name).cloned() {
-            Some(topic) => self.found(&topic),
+            Some(topic) => self.add_topic(&topic),
             None if !is_topic_name(name) => {
-                self.refuse(Some(name.clone()), Uuid::ZERO, ErrorCode::InvalidTopicException)
+                self.add_error(Some(name.clone()), Uuid::ZERO, ErrorCode::InvalidTopicException)
             }
             None => {
-                // The internal topics have their own numbers of partitions and settings. The coordinators create them.
-                if may_create && !INTERNAL.contains(&name.as_str()) {
+                // Internal topics need their own partition counts and settings, so they are only created for their
+                // coordinators.
+                if may_create && !INTERNAL_TOPICS.contains(&name.as_str()) {
                     self.to_create.push(name.detached());
                 }
-                self.refuse(Some(name.clone()), Uuid::ZERO, ErrorCode::UnknownTopicOrPartition);
+                self.add_error(Some(name.clone()), Uuid::ZERO, ErrorCode::UnknownTopicOrPartition);
             }
         }
     }
 
-    fn refuse(&mut self, name: Option<Str>, topic_id: Uuid, error: ErrorCode) {
+    fn add_error(&mut self, name: Option<Str>, topic_id: Uuid, error: ErrorCode) {
         self.topics.push(MetadataResponseTopic { error_code: error.code(), name, topic_id, ..Default::default() });
     }
 
-    fn found(&mut self, topic: &TopicImage) {
+    fn add_topic(&mut self, topic: &TopicImage) {
         let partitions = topic.partitions.iter().map(|(index, state)| self.partition(*index, state)).collect();
         self.topics.push(MetadataResponseTopic {
             name: Some(topic.name.clone()),
             topic_id: topic.id,
-            is_internal: INTERNAL.contains(&topic.name.as_str()),
+            is_internal: INTERNAL_TOPICS.contains(&topic.name.as_str()),
             partitions,
             ..Default::default()
         });
@@ -169,6 +176,7 @@ impl Lookup<'_> {
             self.image.live_broker(*node).is_some_and(|broker| broker.endpoints.contains_key(self.requester.listener))
         };
         let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
+
         let (error, leader) = if reachable(&state.leader) {
             (ErrorCode::None, state.leader.0)
         } else if self.requester.version >= 6 && self.image.live_broker(state.leader).is_some() {
@@ -176,6 +184,7 @@ impl Lookup<'_> {
         } else {
             (ErrorCode::LeaderNotAvailable, -1)
         };
+
         let is_offline = |node: &&NodeId| !reachable(node) || self.image.is_in_offline_directory(**node, state);
         let offline: Vec<NodeId> = state.replicas.iter().filter(is_offline).copied().collect();
         let mut partition = MetadataResponsePartition {
@@ -188,6 +197,7 @@ impl Lookup<'_> {
             offline_replicas: ids(&offline),
             ..Default::default()
         };
+
         if self.requester.version == 0 && error == ErrorCode::None {
             // Version 0 lists only live replicas, and reports an error if some are missing.
             let missing = |nodes: &[i32]| nodes.iter().any(|id| !reachable(&NodeId(*id)));
@@ -212,8 +222,8 @@ mod tests {
 
     const ID: Uuid = Uuid::from_halves(7, 7);
 
-    /// The brokers 1 and 2, of which 2 is fenced, and a topic whose partition 0 is led by broker 1 and whose partition
-    /// 1 has no leader.
+    /// An image with the live broker 1, the fenced broker 2, and one topic. Broker 1 leads partition 0, and partition 1
+    /// has no leader.
     fn image() -> Image {
         let broker = |id: i32, fenced| {
             MetadataRecord::RegisterBroker(RegisterBrokerRecord {
@@ -257,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn fenced_brokers_and_missing_leaders_are_not_named() {
+    fn fenced_brokers_are_omitted_and_leaderless_partitions_have_an_error() {
         let response = ask(12, None).response;
         assert_eq!(response.brokers.iter().map(|broker| broker.node_id).collect::<Vec<_>>(), [1]);
         assert_eq!(response.controller_id, 1);
@@ -268,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_is_created_and_answered_as_unknown() {
+    fn a_missing_topic_is_auto_created_and_reported_as_unknown() {
         let outcome = ask(9, Some(vec![named("new"), named("new"), named("a/b"), named("orders")]));
         let codes: Vec<i16> = outcome.response.topics.iter().map(|topic| topic.error_code).collect();
         assert_eq!(codes, [3, 17, 0]);
@@ -276,14 +286,14 @@ mod tests {
     }
 
     #[test]
-    fn internal_topics_are_not_created_on_request() {
-        let outcome = ask(9, Some(INTERNAL.iter().map(|name| named(name)).collect()));
+    fn internal_topics_are_not_auto_created() {
+        let outcome = ask(9, Some(INTERNAL_TOPICS.iter().map(|name| named(name)).collect()));
         assert!(outcome.response.topics.iter().all(|topic| topic.error_code == 3), "unknown: {outcome:?}");
         assert_eq!(outcome.to_create, [""; 0]);
     }
 
     #[test]
-    fn a_request_with_ids_gets_no_names() {
+    fn topic_names_are_ignored_if_the_request_has_topic_ids() {
         let by_id = |id| MetadataRequestTopic { topic_id: id, ..Default::default() };
         let topics = ask(12, Some(vec![named("orders"), by_id(ID), by_id(Uuid::from_halves(1, 1))])).response.topics;
         let codes: Vec<i16> = topics.iter().map(|topic| topic.error_code).collect();

@@ -1,7 +1,11 @@
-//! Handlers of requests: one file for each request.
+//! The request handlers of a broker, with one module for each API or family of APIs.
 //!
-//! The `call` of a handler starts the work before it returns, so that the requests of one connection take effect in
-//! their order. The future in its response only waits. Handlers that need nothing but the image respond at once.
+//! A handler starts its work before it returns, so the requests of one connection take effect in the order in which
+//! they arrived. The future in its response only waits for the result. A handler that needs nothing but the metadata
+//! image responds at once.
+//!
+//! The partitions of a broker are divided among shards, each of which is one task. A handler that needs a partition
+//! sends a message to the shard that owns it; see `scatter`.
 
 pub mod absent;
 pub(crate) mod alter_replica_log_dirs;
@@ -45,27 +49,27 @@ pub use HandlerContext as Serving;
 /// (`isolation.level=read_committed`).
 const READ_COMMITTED: i8 = 1;
 
-/// Decodes a request. If that fails, the broker logs it and closes the connection; no other connection is affected.
-pub(crate) fn read<R: Request>(context: &RequestContext, frame: &RequestFrame) -> Option<R> {
-    let read = frame.decode::<R>(context.api_version);
-    if let Err(error) = &read {
-        warn_of_unreadable(context, error);
+/// Decodes a request, and logs a warning if that fails. The caller then closes this connection; others are unaffected.
+pub(crate) fn decode_request<R: Request>(context: &RequestContext, frame: &RequestFrame) -> Option<R> {
+    let decoded = frame.decode::<R>(context.api_version);
+    if let Err(error) = &decoded {
+        log_malformed_request(context, error);
     }
-    read.ok()
+    decoded.ok()
 }
 
 #[cold]
-fn warn_of_unreadable(context: &RequestContext, error: &dyn std::fmt::Display) {
+fn log_malformed_request(context: &RequestContext, error: &dyn std::fmt::Display) {
     tracing::warn!(api = %context.api_key, version = context.api_version, peer = %context.peer, %error, "request cannot be read");
 }
 
-/// What the handlers that ask shards work with. Clones are cheap.
+/// The parts of the broker that a handler needs to send requests to shards. Clones are cheap.
 #[derive(Clone, Debug)]
 pub struct HandlerContext {
     pub env: Env,
     pub config: Arc<Config>,
     pub image: ImageCell,
     pub shards: Shards,
-    /// Whether producers may have transactions.
+    /// Whether this broker supports transactions.
     pub transactions: bool,
 }

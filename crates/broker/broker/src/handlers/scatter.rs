@@ -1,14 +1,15 @@
-//! Requests about many partitions: sends one message to each shard that owns some of them, and waits for all responses.
+//! Scatter and gather for requests about many partitions: sends one message to each shard that owns some of the
+//! partitions, and collects all responses.
 
 use protocol::{ErrorCode, Str};
 use runtime::{Inbox, Post, inbox};
 use smallvec::SmallVec;
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::lookup::Named;
+use super::lookup::ResolvedPartition;
 use crate::shard::{ShardMessage, Shards};
 
-/// Requests about partitions, sorted by the shards that own them.
+/// Per-partition requests, grouped by the shard that owns the partition.
 pub(super) struct ShardRequests<Q>(SmallVec<Vec<Q>, 2>);
 
 impl<Q> ShardRequests<Q> {
@@ -16,15 +17,15 @@ impl<Q> ShardRequests<Q> {
         Self((0..shards.count()).map(|_| Vec::new()).collect())
     }
 
-    /// Adds a request about a partition, and returns the shard that will serve it.
-    pub(super) fn add(&mut self, shards: &Shards, partition: &Named, request: Q) -> usize {
+    /// Adds a request for a partition, and returns the index of the shard that will serve it.
+    pub(super) fn add(&mut self, shards: &Shards, partition: &ResolvedPartition, request: Q) -> usize {
         let shard = shards.owner(&partition.name, partition.id.partition);
         self.add_to(shard, request);
         shard
     }
 
     pub(super) fn add_to(&mut self, shard: usize, request: Q) {
-        // Most requests have one or two for a shard, and a list that grows by itself takes room for four.
+        // Most client requests have one or two partitions per shard, but an empty `Vec` would allocate room for four.
         let requests = &mut self.0[shard];
         if requests.capacity() == 0 {
             requests.reserve_exact(2);
@@ -32,7 +33,7 @@ impl<Q> ShardRequests<Q> {
         requests.push(request);
     }
 
-    /// The requests for each shard that has some, in the order of the shards.
+    /// The index and the requests of each shard that has any, in shard order.
     pub(super) fn by_shard(&mut self) -> impl Iterator<Item = (usize, &mut Vec<Q>)> {
         self.0.iter_mut().enumerate().filter(|(_, requests)| !requests.is_empty())
     }
@@ -53,14 +54,14 @@ impl<Q> ShardRequests<Q> {
         }
     }
 
-    /// Sends one message to each shard that has requests, in the order of the shards.
+    /// Sends one message to each shard that has requests, in shard order.
     pub(super) fn send(self, shards: &Shards, message: impl Fn(Vec<Q>) -> ShardMessage) {
         for (shard, requests) in self.0.into_iter().enumerate().filter(|(_, requests)| !requests.is_empty()) {
             shards.post(shard, message(requests));
         }
     }
 
-    /// Like [`send`](Self::send), for messages whose requests get one response each.
+    /// Like [`send`](Self::send), for messages in which each request gets exactly one response.
     pub(super) fn submit<A>(
         self,
         shards: &Shards,
@@ -74,7 +75,7 @@ impl<Q> ShardRequests<Q> {
     }
 }
 
-/// The responses that are still missing. Each comes with the index that its request named.
+/// The outstanding responses of the shards. Each response carries the index that was given in its request.
 pub(super) struct ShardResponses<A> {
     inbox: Inbox<(usize, A)>,
     outstanding: usize,
@@ -86,7 +87,8 @@ impl<A> ShardResponses<A> {
         self.outstanding == 0
     }
 
-    /// The next response; `None` when all have arrived. An error means that a shard has ended, and the process with it.
+    /// Waits for the next response, or returns `None` once all have arrived. An error means that a shard has stopped,
+    /// which only happens when the process exits.
     pub(super) async fn next(&mut self) -> Result<Option<(usize, A)>, ShardGone> {
         if self.outstanding == 0 {
             return Ok(None);
@@ -98,8 +100,8 @@ impl<A> ShardResponses<A> {
 }
 
 impl<T> ShardResponses<Result<T, ErrorCode>> {
-    /// Waits for all responses, and gives each to its partition.
-    pub(super) async fn fill(mut self, partitions: &mut [PartitionOutcome<T>]) -> Result<(), ShardGone> {
+    /// Waits for all responses, and stores each as the outcome of its partition.
+    pub(super) async fn collect_outcomes(mut self, partitions: &mut [PartitionOutcome<T>]) -> Result<(), ShardGone> {
         while let Some((index, outcome)) = self.next().await? {
             partitions[index].outcome = Some(outcome);
         }
@@ -107,7 +109,7 @@ impl<T> ShardResponses<Result<T, ErrorCode>> {
     }
 }
 
-/// A shard ended before it responded.
+/// A shard stopped before it responded.
 pub(super) struct ShardGone;
 
 /// A partition that a request names, and its outcome once it is known.
@@ -117,7 +119,7 @@ pub(super) struct PartitionOutcome<T, E = ErrorCode> {
     pub outcome: Option<Result<T, E>>,
 }
 
-/// Waits until every partition has its outcome, then sends the response that `respond` makes of them.
+/// Waits until every partition has its outcome, and then sends the response that `respond` builds from the outcomes.
 pub(super) fn respond_when_complete<T: Send + 'static>(
     context: &RequestContext,
     mut partitions: Vec<PartitionOutcome<T>>,
@@ -129,6 +131,6 @@ pub(super) fn respond_when_complete<T: Send + 'static>(
     }
     let context = context.clone();
     ServiceResponse::later(async move {
-        responses.fill(&mut partitions).await.map_or(Reply::Close, |()| respond(&context, &partitions))
+        responses.collect_outcomes(&mut partitions).await.map_or(Reply::Close, |()| respond(&context, &partitions))
     })
 }

@@ -1,4 +1,4 @@
-//! The interface to the share-partitions of a broker.
+//! [`ShareLeader`]: the interface through which the handlers reach this broker's share-partitions.
 
 use std::sync::{Arc, OnceLock};
 
@@ -9,65 +9,71 @@ use runtime::{Env, Post, inbox};
 use tokio::sync::oneshot;
 use transport::server::Feedback;
 
-use super::message::{Answer, Connection, Message, Request};
-use super::state::{Leader, Node};
+use super::message::{Connection, Message, Request, RequestResult};
+use super::state::{BrokerParts, LeaderTask};
 use crate::image::ImageCell;
 use crate::shard::Shards;
 use crate::share_state::StateClient;
 
-/// The task starts with the first request, and ends when this is dropped.
+/// A handle to the share leader's task. The task starts with the first request, and stops when the handle is dropped.
 pub struct ShareLeader {
-    node: Node,
-    post: OnceLock<Post<Message>>,
+    broker: BrokerParts,
+    sender: OnceLock<Post<Message>>,
 }
 
 impl ShareLeader {
     pub fn new(env: &Env, config: &Arc<Config>, image: &ImageCell, shards: &Shards) -> Self {
-        let node = Node {
+        let broker = BrokerParts {
             env: env.clone(),
             config: Arc::clone(config),
             image: image.clone(),
             shards: shards.clone(),
             coordinators: StateClient::new(env.clone(), Arc::clone(config), image.clone()),
         };
-        Self { node, post: OnceLock::new() }
+        Self { broker, sender: OnceLock::new() }
     }
 
-    /// `feedback` is that of the request's connection.
-    pub fn submit(&self, request: Request, feedback: &Feedback) -> oneshot::Receiver<Result<Answer, ErrorCode>> {
-        let post = self.post.get_or_init(|| {
+    /// Passes a request to the task, and returns the receiver of its result. `feedback` belongs to the request's
+    /// connection.
+    pub fn submit(&self, request: Request, feedback: &Feedback) -> oneshot::Receiver<Result<RequestResult, ErrorCode>> {
+        let sender = self.sender.get_or_init(|| {
             // The inbox needs no bound: connections limit their requests in flight.
-            let (post, inbox) = inbox(usize::MAX);
-            self.node.env.spawn_detached("share-partitions", Leader::new(self.node.clone(), post.clone()).run(inbox));
-            post
+            let (sender, inbox) = inbox(usize::MAX);
+            self.broker
+                .env
+                .spawn_detached("share-partitions", LeaderTask::new(self.broker.clone(), sender.clone()).run(inbox));
+            sender
         });
+
+        // Tie a new share session to its connection.
         if let Some(fetch) = &request.fetch
             && request.epoch == OPENING_EPOCH
         {
-            feedback.attach(|| ConnectionGuard { connection: fetch.connection.clone(), post: post.clone() });
+            feedback.attach(|| ConnectionGuard { connection: fetch.connection.clone(), sender: sender.clone() });
         }
-        let (responder, answer) = oneshot::channel();
-        post.post(Message::Request(Box::new(request), responder));
-        answer
+
+        let (responder, result) = oneshot::channel();
+        sender.post(Message::Request(Box::new(request), responder));
+        result
     }
 }
 
 impl Drop for ShareLeader {
     fn drop(&mut self) {
-        if let Some(post) = self.post.get() {
-            post.post(Message::Stop);
+        if let Some(sender) = self.sender.get() {
+            sender.post(Message::Stop);
         }
     }
 }
 
-/// Ends the sessions of a connection when that is closed.
+/// Ends the share sessions of a connection when the connection closes.
 struct ConnectionGuard {
     connection: Connection,
-    post: Post<Message>,
+    sender: Post<Message>,
 }
 
 impl Drop for ConnectionGuard {
     fn drop(&mut self) {
-        self.post.post(Message::Disconnected(self.connection.clone()));
+        self.sender.post(Message::Disconnected(self.connection.clone()));
     }
 }

@@ -1,4 +1,4 @@
-//! What the task of the share-partitions receives, and what it answers.
+//! The messages that the share leader's task receives, and the results that it returns.
 
 use collections::SortedMap;
 use coordinator::share_partition::{Acknowledgements, Acquired, Demand, Member, StoredRange};
@@ -10,6 +10,7 @@ use crate::authorizer::Rights;
 use crate::shard::requests::RequestId;
 use crate::shard::requests::fetch::FetchReply;
 
+/// Identifies a client connection. A share session ends when the connection that opened it closes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Connection {
     listener: Str,
@@ -22,33 +23,37 @@ impl Connection {
     }
 }
 
-/// The partitions that a request names, with their acknowledgements.
-pub type Listed = SortedMap<TopicIdPartition, Result<Acknowledgements, ErrorCode>>;
+/// The partitions that a request lists, each with its acknowledgements, or with an error if those are invalid.
+pub type ListedPartitions = SortedMap<TopicIdPartition, Result<Acknowledgements, ErrorCode>>;
 
-/// A ShareFetch or a ShareAcknowledge.
+/// A ShareFetch or ShareAcknowledge request.
 pub struct Request {
     pub member: Member,
+    /// The share session epoch.
     pub epoch: i32,
     pub rights: Rights,
-    pub listed: Listed,
-    pub fetch: Option<FetchTerms>,
+    pub listed: ListedPartitions,
+    /// `None` for a ShareAcknowledge request.
+    pub fetch: Option<FetchParams>,
 }
 
-/// What only a ShareFetch has.
-pub struct FetchTerms {
+/// The parameters that only a ShareFetch request has.
+pub struct FetchParams {
     pub connection: Connection,
+    /// The partitions to remove from the share session.
     pub forgotten: Vec<TopicIdPartition>,
+    /// How many more records the request may acquire.
     pub demand: Demand,
     pub min_bytes: usize,
     pub max_bytes: usize,
     pub arrival: Monotonic,
     pub deadline: Monotonic,
-    /// The memory for the records that are read.
+    /// The memory reserved for the records that are read.
     pub memory: Reservation,
 }
 
 #[derive(Default)]
-pub struct PartitionAnswer {
+pub struct PartitionResult {
     pub fetch_error: Option<ErrorCode>,
     pub acknowledge_error: Option<ErrorCode>,
     pub records: Chunks,
@@ -56,36 +61,41 @@ pub struct PartitionAnswer {
 }
 
 #[derive(Default)]
-pub struct Answer {
-    pub partitions: SortedMap<TopicIdPartition, PartitionAnswer>,
-    /// Counts the records until the connection does.
+pub struct RequestResult {
+    pub partitions: SortedMap<TopicIdPartition, PartitionResult>,
+    /// Keeps the memory of the records reserved until the connection accounts for the response.
     pub memory: Option<Reservation>,
 }
 
-pub type Responder = oneshot::Sender<Result<Answer, ErrorCode>>;
+pub type Responder = oneshot::Sender<Result<RequestResult, ErrorCode>>;
 
-/// The number of one load of a share-partition. News for an earlier load finds nothing.
+/// Identifies one load of a share-partition. A reloaded share-partition gets a new ID, so late events for the earlier
+/// load are ignored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct LoadId(pub u64);
 
-/// The state with which a share-partition begins.
-pub struct Loaded {
+/// The durable state from which a share-partition starts.
+pub struct LoadedState {
     pub state_epoch: i32,
     pub start: i64,
     pub ranges: Vec<StoredRange>,
 }
 
-pub enum News {
-    Loaded(Result<Loaded, ErrorCode>),
+/// The result of asynchronous work for one share-partition.
+pub enum PartitionEvent {
+    /// The state has been read from the share coordinator.
+    Loaded(Result<LoadedState, ErrorCode>),
+    /// A write to the share coordinator has completed.
     Written(Result<(), ErrorCode>),
-    /// A reply of the shard to the read with this id.
+    /// The shard has answered the read with this ID, or the read's watch has fired.
     Log(RequestId, Box<FetchReply>),
+    /// The log start offset, which is looked up after a read was out of range.
     LogStart(Result<Offset, ErrorCode>),
 }
 
 pub enum Message {
     Request(Box<Request>, Responder),
     Disconnected(Connection),
-    Partition(LoadId, News),
+    Partition(LoadId, PartitionEvent),
     Stop,
 }

@@ -1,19 +1,21 @@
-//! The share-partitions and share sessions of this broker (KIP-932).
+//! The share-partitions and share sessions that this broker leads (KIP-932).
 //!
-//! One task owns them all. It starts with the first ShareFetch, reads logs through the shards as a consumer does, and
-//! keeps each request until its acknowledgements are stored and it has records or its wait is over.
+//! One task owns all of them. It starts with the first request, and reads the logs through the shards, like a consumer.
+//! It holds each request until the request's acknowledgements are stored and, for a ShareFetch, until there are records
+//! or the maximum wait time has passed.
 //!
-//! | file | has |
+//! | File | Contents |
 //! |---|---|
-//! | `handle` | [`ShareLeader`], for the handlers |
-//! | `task` | the loop, and new requests |
-//! | `fetching` | the way of a fetch through its partitions |
-//! | `partitions` | the steps of share-partitions, from their load to their end |
-//! | `stored` | what is asked of share coordinators, and the first start offset |
-//! | `batches` | the batches in what was read |
-//! | `state`, `message` | the fields that these files work with; requests and their outcomes |
+//! | `handle` | [`ShareLeader`], the interface for the request handlers |
+//! | `task` | The task's event loop, and the start and end of requests |
+//! | `fetching` | How a ShareFetch reads its partitions or waits for them |
+//! | `partitions` | The lifecycle of a share-partition, from loading to unloading |
+//! | `stored` | Requests to share coordinators, and the initial start offset |
+//! | `batches` | Splits the records that were read into batches |
+//! | `state` | The task's state |
+//! | `message` | The task's messages and the results of requests |
 //!
-//! The task needs the batch headers, so ShareFetch does not use `sendfile`.
+//! The task must inspect the batch headers, so ShareFetch does not use `sendfile`.
 
 mod batches;
 mod fetching;
@@ -25,4 +27,4 @@ mod stored;
 mod task;
 
 pub use handle::ShareLeader;
-pub use message::{Answer, Connection, FetchTerms, Listed, PartitionAnswer, Request};
+pub use message::{Connection, FetchParams, ListedPartitions, PartitionResult, Request, RequestResult};

@@ -1,4 +1,4 @@
-//! Loads share-partitions, carries out their effects, and drops them.
+//! Loads share-partitions, carries out the effects of their state machines, and unloads them.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,33 +9,37 @@ use coordinator::share_partition::{Acquired, Effect, Event, Limits, SharePartiti
 use protocol::{Chunks, ErrorCode, LeaderEpoch, Offset, Str, TopicIdPartition};
 use runtime::{ShareLimits, ShareStep};
 
-use super::message::{LoadId, Loaded, News};
-use super::state::{Hosted, Identity, Leader, Subject};
+use super::message::{LoadId, LoadedState, PartitionEvent};
+use super::state::{HostedPartition, LeaderTask, PartitionIdentity, WorkItem};
 
-impl Leader {
-    pub fn find(&self, group: &Str, partition: TopicIdPartition) -> Option<LoadId> {
+impl LeaderTask {
+    pub fn find_partition(&self, group: &Str, partition: TopicIdPartition) -> Option<LoadId> {
         self.groups.get(group)?.get(&partition).copied()
     }
 
+    /// Returns a group's share-partition, and starts to load it if necessary. Fails if this broker is not the leader.
     pub fn find_or_load(&mut self, group: &Str, partition: TopicIdPartition) -> Result<LoadId, ErrorCode> {
-        if let Some(id) = self.find(group, partition) {
+        if let Some(id) = self.find_partition(group, partition) {
             return Ok(id);
         }
-        let leader_epoch = self.own_epoch(partition)?;
+
+        let leader_epoch = self.local_leader_epoch(partition)?;
         let topic = self.image.topic(partition.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
-        let shard = self.node.shards.owner(&topic.name, partition.partition);
-        let identity = Identity { group: group.clone(), partition, leader_epoch, shard };
-        let settings = GroupSettings::of(&self.image, &self.node.config, group);
+        let shard = self.broker.shards.owner(&topic.name, partition.partition);
+        let identity = PartitionIdentity { group: group.clone(), partition, leader_epoch, shard };
+        let settings = GroupSettings::of(&self.image, &self.broker.config, group);
         let reset = settings.offset_reset;
-        let node = self.node.clone();
-        self.serial += 1;
-        let id = LoadId(self.serial);
-        let hosted = Hosted {
+        let broker = self.broker.clone();
+
+        self.last_id += 1;
+        let id = LoadId(self.last_id);
+        let hosted = HostedPartition {
             identity: identity.clone(),
             settings,
             machine: None,
             state_epoch: 0,
-            call: self.await_news(id, async move { News::Loaded(node.load(&identity, reset).await) }),
+            coordinator_task: self
+                .spawn_partition_task(id, async move { PartitionEvent::Loaded(broker.load(&identity, reset).await) }),
             deadline: None,
             reading: None,
             watch: None,
@@ -49,42 +53,46 @@ impl Leader {
         Ok(id)
     }
 
-    /// The epoch in which this broker leads a partition.
-    fn own_epoch(&self, partition: TopicIdPartition) -> Result<LeaderEpoch, ErrorCode> {
-        let known = self.image.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        if known.leader == self.node.config.node_id {
-            Ok(known.leader_epoch)
+    /// The partition's leader epoch, or an error if this broker is not its leader.
+    fn local_leader_epoch(&self, partition: TopicIdPartition) -> Result<LeaderEpoch, ErrorCode> {
+        let registration = self.image.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        if registration.leader == self.broker.config.node_id {
+            Ok(registration.leader_epoch)
         } else {
             Err(ErrorCode::NotLeaderOrFollower)
         }
     }
 
-    pub fn loaded(&mut self, id: LoadId, Loaded { state_epoch, start, ranges }: Loaded) {
+    /// Creates the state machine from the loaded state, and lets the waiting fetches continue.
+    pub fn finish_load(&mut self, id: LoadId, LoadedState { state_epoch, start, ranges }: LoadedState) {
         let Some(hosted) = self.partitions.get_mut(&id) else { return };
-        hosted.machine = Some(SharePartition::load(limits(&hosted.settings), start, &ranges));
+        hosted.machine = Some(SharePartition::load(to_limits(&hosted.settings), start, &ranges));
         hosted.state_epoch = state_epoch;
         let leader_epoch = hosted.identity.leader_epoch;
-        hosted.report(&self.node.env, || ShareStep::Loaded { leader_epoch, state_epoch, start: Offset(start) });
-        self.changed.push_back(Subject::Partition(id));
+        hosted.report(&self.broker.env, || ShareStep::Loaded { leader_epoch, state_epoch, start: Offset(start) });
+        self.work_queue.push_back(WorkItem::Partition(id));
     }
 
-    /// Takes the newest image. It is called before each step, so nothing is decided by an older one.
-    pub fn follow_image(&mut self) {
-        let image = self.node.image.load();
+    /// Switches to the newest metadata image. Applies changed group settings, and unloads the share-partitions whose
+    /// leadership has changed. This runs before each message, so no decision is based on an older image.
+    pub fn apply_latest_image(&mut self) {
+        let image = self.broker.image.load();
         if Arc::ptr_eq(&image, &self.image) {
             return;
         }
         self.image = image;
+
         let is_enabled = config::share::is_enabled(&self.image);
         if !is_enabled {
             self.sessions.clear();
         }
+
         for (group, partitions) in self.groups.clone() {
-            let settings = GroupSettings::of(&self.image, &self.node.config, &group);
+            let settings = GroupSettings::of(&self.image, &self.broker.config, &group);
             for (partition, id) in partitions {
-                match self.own_epoch(partition) {
+                match self.local_leader_epoch(partition) {
                     Ok(epoch) if is_enabled && epoch == self.partitions[&id].identity.leader_epoch => {
-                        self.configure(id, settings);
+                        self.apply_settings(id, settings);
                     }
                     Ok(_) => self.drop_partition(id, ErrorCode::NotLeaderOrFollower),
                     Err(error) => self.drop_partition(id, error),
@@ -93,37 +101,42 @@ impl Leader {
         }
     }
 
-    fn configure(&mut self, id: LoadId, settings: GroupSettings) {
+    fn apply_settings(&mut self, id: LoadId, settings: GroupSettings) {
         if let Some(hosted) = self.partitions.get_mut(&id)
             && hosted.settings != settings
         {
             hosted.settings = settings;
-            // The isolation level decides what is readable.
+            // The isolation level may have changed, and it determines how far the log is readable.
             hosted.readable_end = None;
-            self.step(id, Event::Configured(limits(&settings)));
+            self.step_partition(id, Event::Configured(to_limits(&settings)));
         }
     }
 
-    pub fn step(&mut self, id: LoadId, event: Event<'_>) {
-        self.step_with(id, event, Vec::new());
+    pub fn step_partition(&mut self, id: LoadId, event: Event<'_>) {
+        self.step_partition_with_batches(id, event, Vec::new());
     }
 
-    /// `offered` has the bytes of the batches of an [`Event::Offer`].
-    pub fn step_with(&mut self, id: LoadId, event: Event<'_>, mut offered: Vec<Chunks>) {
-        self.changed.push_back(Subject::Partition(id));
+    /// Passes an event to a share-partition's state machine, and carries out the effects. For an [`Event::Offer`],
+    /// `offered` has the bytes of each batch.
+    pub fn step_partition_with_batches(&mut self, id: LoadId, event: Event<'_>, mut offered: Vec<Chunks>) {
+        self.work_queue.push_back(WorkItem::Partition(id));
         let Some(hosted) = self.partitions.get_mut(&id) else { return };
         let Some(machine) = &mut hosted.machine else { return };
+
         let mut effects = Vec::new();
         let is_last = matches!(event, Event::Dropped(_));
         machine.step(self.now, event, &mut effects);
+
+        // Replace the share-partition's timer. One that is being unloaded gets no new timer.
         if let Some(deadline) = hosted.deadline.take() {
-            self.deadlines.remove(&(deadline, Subject::Partition(id)));
+            self.deadlines.remove(&(deadline, WorkItem::Partition(id)));
         }
         if !is_last {
             machine.check_invariants();
             hosted.deadline = machine.deadline();
-            self.deadlines.extend(hosted.deadline.map(|deadline| (deadline, Subject::Partition(id))));
+            self.deadlines.extend(hosted.deadline.map(|deadline| (deadline, WorkItem::Partition(id))));
         }
+
         let partition = hosted.identity.partition;
         for effect in effects {
             match effect {
@@ -134,96 +147,107 @@ impl Leader {
                     }
                     self.deliver(id, token, acquired, records);
                 }
-                Effect::Answer { token, error } => self.answer(token, partition, error),
-                Effect::Write(write) => self.write(id, write),
+                Effect::Answer { token, error } => self.complete_acknowledgement(token, partition, error),
+                Effect::Write(write) => self.start_write(id, write),
             }
         }
     }
 
+    /// Adds acquired records to the result of a fetch, and subtracts them from what the fetch may still acquire.
     fn deliver(&mut self, id: LoadId, token: Token, acquired: Vec<Acquired>, records: Chunks) {
         let hosted = &self.partitions[&id];
         let fetch = self.fetches.get_mut(&token).expect("records are offered to a fetch");
         let GroupSettings { lock_duration, delivery_limit, record_locks_max, reads_committed, .. } = hosted.settings;
         for entry in &acquired {
-            fetch.terms.demand.records -= entry.offsets.end - entry.offsets.start;
-            hosted.report(&self.node.env, || ShareStep::Acquired {
-                member: fetch.terms.demand.member.clone(),
-                offsets: typed(&entry.offsets),
+            fetch.params.demand.records -= entry.offsets.end - entry.offsets.start;
+            hosted.report(&self.broker.env, || ShareStep::Acquired {
+                member: fetch.params.demand.member.clone(),
+                offsets: to_offsets(&entry.offsets),
                 delivery_count: entry.deliveries,
                 limits: ShareLimits::new(lock_duration, delivery_limit, record_locks_max, reads_committed),
             });
         }
+
         fetch.bytes += records.len();
         let pending = self.requests.get_mut(&token).expect("a fetch has no response yet");
-        let answer = pending.answer.partitions.entry(hosted.identity.partition).or_default();
-        assert!(answer.acquired.is_empty(), "a fetch acquires twice in {:?}", hosted.identity);
-        answer.acquired = acquired;
-        answer.records = records;
+        let result = pending.result.partitions.entry(hosted.identity.partition).or_default();
+        assert!(result.acquired.is_empty(), "a fetch acquires twice in {:?}", hosted.identity);
+        result.acquired = acquired;
+        result.records = records;
     }
 
-    /// Gives a request the outcome of its acknowledgements for a partition.
-    pub fn answer(&mut self, token: Token, partition: TopicIdPartition, error: ErrorCode) {
+    /// Stores the result of a request's acknowledgements for one partition.
+    pub fn complete_acknowledgement(&mut self, token: Token, partition: TopicIdPartition, error: ErrorCode) {
         let pending = self.requests.get_mut(&token).expect("a request waits for its acknowledgements");
-        pending.answer.partitions.entry(partition).or_default().acknowledge_error = Some(error);
-        pending.unanswered -= 1;
-        self.changed.push_back(Subject::Request(token));
+        pending.result.partitions.entry(partition).or_default().acknowledge_error = Some(error);
+        pending.outstanding_acks -= 1;
+        self.work_queue.push_back(WorkItem::Request(token));
     }
 
-    fn write(&mut self, id: LoadId, write: Write) {
+    /// Starts a write to the share coordinator.
+    fn start_write(&mut self, id: LoadId, write: Write) {
         let hosted = &self.partitions[&id];
-        let offsets = write.ranges.iter().map(|range| typed(&range.offsets));
-        hosted.report(&self.node.env, || ShareStep::WriteBegan { offsets: offsets.collect() });
-        let node = self.node.clone();
+        let offsets = write.ranges.iter().map(|range| to_offsets(&range.offsets));
+        hosted.report(&self.broker.env, || ShareStep::WriteBegan { offsets: offsets.collect() });
+
+        let broker = self.broker.clone();
         let identity = hosted.identity.clone();
         let state_epoch = hosted.state_epoch;
-        let call = self.await_news(id, async move { News::Written(node.store(&identity, state_epoch, write).await) });
-        self.hosted(id).call = call;
+        let coordinator_task = self.spawn_partition_task(id, async move {
+            PartitionEvent::Written(broker.store(&identity, state_epoch, write).await)
+        });
+        self.hosted_mut(id).coordinator_task = coordinator_task;
     }
 
-    pub fn written(&mut self, id: LoadId, outcome: Result<(), ErrorCode>) {
-        self.partitions[&id].report(&self.node.env, || ShareStep::WriteEnded { is_stored: outcome.is_ok() });
+    pub fn finish_write(&mut self, id: LoadId, outcome: Result<(), ErrorCode>) {
+        self.partitions[&id].report(&self.broker.env, || ShareStep::WriteEnded { is_stored: outcome.is_ok() });
         match outcome {
-            Ok(()) | Err(ErrorCode::CoordinatorNotAvailable) => self.step(id, Event::Written(outcome)),
-            // Another leader has the state, or an administrator has changed or deleted it.
+            Ok(()) | Err(ErrorCode::CoordinatorNotAvailable) => self.step_partition(id, Event::Written(outcome)),
+            // The cached state is invalid: another leader has taken over, or an administrator has changed or deleted
+            // the state.
             Err(error) => self.drop_partition(id, error),
         }
     }
 
-    /// Forgets a share-partition. The requests that wait for it get the error, and the next fetch loads it again.
+    /// Unloads a share-partition. The requests that wait for it get `error`, and the next fetch loads it again.
     pub fn drop_partition(&mut self, id: LoadId, error: ErrorCode) {
-        // Members name no leader epoch, so errors about one mean nothing to them.
-        let is_of_epoch = matches!(error, ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch);
-        let error = if is_of_epoch { ErrorCode::NotLeaderOrFollower } else { error };
-        self.step(id, Event::Dropped(error));
+        // Members do not send a leader epoch, so they cannot act on errors about one.
+        let is_epoch_error = matches!(error, ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch);
+        let error = if is_epoch_error { ErrorCode::NotLeaderOrFollower } else { error };
+
+        self.step_partition(id, Event::Dropped(error));
         let Some(mut hosted) = self.partitions.remove(&id) else { return };
-        hosted.report(&self.node.env, || ShareStep::Dropped);
-        hosted.call.abort();
-        hosted.unwatch(&self.node.shards);
-        let Identity { group, partition, .. } = hosted.identity;
+        hosted.report(&self.broker.env, || ShareStep::Dropped);
+        hosted.coordinator_task.abort();
+        hosted.unwatch(&self.broker.shards);
+
+        let PartitionIdentity { group, partition, .. } = hosted.identity;
         if let Some(partitions) = self.groups.get_mut(&group) {
             partitions.remove(&partition);
             if partitions.is_empty() {
                 self.groups.remove(&group);
             }
         }
+
+        // Remove it from the fetches. One that has already acquired records here keeps them, and gets no error.
         for (token, fetch) in &mut self.fetches {
             if fetch.partitions.remove(&id) {
                 fetch.reading.take_if(|reading| *reading == id);
                 let pending = self.requests.get_mut(token).expect("a fetch has no response yet");
-                let answer = pending.answer.partitions.entry(partition).or_default();
-                if answer.acquired.is_empty() {
-                    answer.fetch_error = Some(error);
+                let result = pending.result.partitions.entry(partition).or_default();
+                if result.acquired.is_empty() {
+                    result.fetch_error = Some(error);
                 }
-                self.changed.push_back(Subject::Request(*token));
+                self.work_queue.push_back(WorkItem::Request(*token));
             }
         }
     }
 }
 
-const fn limits(settings: &GroupSettings) -> Limits {
+const fn to_limits(settings: &GroupSettings) -> Limits {
     Limits::new(settings.lock_duration, settings.delivery_limit, settings.record_locks_max, settings.may_renew)
 }
 
-const fn typed(offsets: &Range<i64>) -> Range<Offset> {
+const fn to_offsets(offsets: &Range<i64>) -> Range<Offset> {
     Offset(offsets.start)..Offset(offsets.end)
 }

@@ -1,4 +1,4 @@
-//! The fields of the task that owns the share-partitions.
+//! The state of the share leader's task.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,15 +11,15 @@ use metadata::Image;
 use protocol::{LeaderEpoch, Monotonic, Now, Str, TopicIdPartition};
 use runtime::{Env, Fact, Post, ShareStep, TaskHandle};
 
-use super::message::{Answer, Connection, FetchTerms, LoadId, Message, News, Responder};
+use super::message::{Connection, FetchParams, LoadId, Message, PartitionEvent, RequestResult, Responder};
 use crate::image::ImageCell;
 use crate::shard::requests::RequestId;
 use crate::shard::{ShardMessage, Shards};
 use crate::share_state::StateClient;
 
-/// The other parts of the broker.
+/// The other parts of the broker that the task uses.
 #[derive(Clone)]
-pub struct Node {
+pub struct BrokerParts {
     pub env: Env,
     pub config: Arc<Config>,
     pub image: ImageCell,
@@ -27,120 +27,132 @@ pub struct Node {
     pub coordinators: StateClient,
 }
 
-pub struct Leader {
-    pub node: Node,
-    pub post: Post<Message>,
+/// The task that owns all share-partitions and share sessions of this broker.
+pub struct LeaderTask {
+    pub broker: BrokerParts,
+    /// Sends to the task's own inbox.
+    pub sender: Post<Message>,
     pub now: Now,
-    /// Invariant: by this image the broker leads each of `partitions`, in the epoch of its load.
+    /// Invariant: according to this image, the broker leads every entry of `partitions`, in the leader epoch in which
+    /// the entry was loaded.
     pub image: Arc<Image>,
     pub sessions: Sessions<Connection>,
-    pub partitions: SortedMap<LoadId, Hosted>,
+    pub partitions: SortedMap<LoadId, HostedPartition>,
+    /// An index of `partitions` by group and topic partition.
     pub groups: SortedMap<Str, SortedMap<TopicIdPartition, LoadId>>,
-    /// The requests without a response.
-    pub requests: SortedMap<Token, Pending>,
-    /// Those of them that still look for records.
-    pub fetches: SortedMap<Token, Fetch>,
-    pub fetch_of: SortedMap<Member, Token>,
-    pub deadlines: SortedSet<(Monotonic, Subject)>,
-    /// What has changed, and is looked at before the next message.
-    pub changed: VecDeque<Subject>,
-    /// The last number of a request or a load.
-    pub serial: u64,
+    /// The requests that have not been answered yet.
+    pub requests: SortedMap<Token, PendingRequest>,
+    /// The subset of `requests` that is still looking for records.
+    pub fetches: SortedMap<Token, PendingFetch>,
+    /// The entry of `fetches` for each member. A member has at most one.
+    pub fetch_by_member: SortedMap<Member, Token>,
+    pub deadlines: SortedSet<(Monotonic, WorkItem)>,
+    /// The share-partitions and requests that have changed. They are processed before the next message.
+    pub work_queue: VecDeque<WorkItem>,
+    /// The last number that was used as a request token or a [`LoadId`].
+    pub last_id: u64,
 }
 
+/// A share-partition or a request that has a deadline or needs processing.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Subject {
+pub enum WorkItem {
     Partition(LoadId),
     Request(Token),
 }
 
-impl Leader {
-    pub fn new(node: Node, post: Post<Message>) -> Self {
+impl LeaderTask {
+    pub fn new(broker: BrokerParts, sender: Post<Message>) -> Self {
         Self {
-            post,
-            now: node.env.now(),
-            image: node.image.load(),
-            sessions: Sessions::new(config::share::sessions_max(&node.config)),
-            node,
+            sender,
+            now: broker.env.now(),
+            image: broker.image.load(),
+            sessions: Sessions::new(config::share::sessions_max(&broker.config)),
+            broker,
             partitions: SortedMap::new(),
             groups: SortedMap::new(),
             requests: SortedMap::new(),
             fetches: SortedMap::new(),
-            fetch_of: SortedMap::new(),
+            fetch_by_member: SortedMap::new(),
             deadlines: SortedSet::new(),
-            changed: VecDeque::new(),
-            serial: 0,
+            work_queue: VecDeque::new(),
+            last_id: 0,
         }
     }
 
-    pub fn hosted(&mut self, id: LoadId) -> &mut Hosted {
+    pub fn hosted_mut(&mut self, id: LoadId) -> &mut HostedPartition {
         self.partitions.get_mut(&id).expect("the share-partition is hosted")
     }
 
-    /// Waits for news of a share-partition in another task.
-    pub fn await_news(&self, id: LoadId, news: impl Future<Output = News> + Send + 'static) -> TaskHandle {
-        let post = self.post.clone();
-        self.node.env.spawn_detached("share-state", async move { post.post(Message::Partition(id, news.await)) })
+    /// Runs a future in a separate task, and delivers its result as an event for the share-partition.
+    pub fn spawn_partition_task(
+        &self,
+        id: LoadId,
+        event: impl Future<Output = PartitionEvent> + Send + 'static,
+    ) -> TaskHandle {
+        let sender = self.sender.clone();
+        self.broker.env.spawn_detached("share-state", async move { sender.post(Message::Partition(id, event.await)) })
     }
 }
 
-/// What does not change while a share-partition is hosted.
+/// The properties of a share-partition that stay the same while it is loaded.
 #[derive(Clone, Debug)]
-pub struct Identity {
+pub struct PartitionIdentity {
     pub group: Str,
     pub partition: TopicIdPartition,
     pub leader_epoch: LeaderEpoch,
-    /// The shard that has the log.
+    /// The shard that owns the partition's log.
     pub shard: usize,
 }
 
-impl std::fmt::Display for Identity {
+impl std::fmt::Display for PartitionIdentity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&coordinator::share_key(&self.group, self.partition.topic_id, self.partition.partition))
     }
 }
 
-/// A share-partition, with the fetches that wait for it.
-pub struct Hosted {
-    pub identity: Identity,
+/// A share-partition on this broker, with the fetches that wait for it.
+pub struct HostedPartition {
+    pub identity: PartitionIdentity,
     pub settings: GroupSettings,
-    /// `None` while it loads.
+    /// The state machine, or `None` while the state is loading.
     pub machine: Option<SharePartition>,
     pub state_epoch: i32,
-    /// The task of its latest request to the share coordinator.
-    pub call: TaskHandle,
-    /// Its entry in [`Leader::deadlines`].
+    /// The task that runs the latest request to the share coordinator.
+    pub coordinator_task: TaskHandle,
+    /// The share-partition's entry in [`LeaderTask::deadlines`].
     pub deadline: Option<Monotonic>,
-    /// One fetch reads at a time, since the next one begins where that has stopped.
-    pub reading: Option<Reading>,
-    /// The latest read, while the shard may have a watch for it.
+    /// The read in progress. Only one fetch reads at a time, because the next one starts where that one stops.
+    pub reading: Option<ReadInFlight>,
+    /// The ID of the latest read, as long as the shard may have a watch for it. A watch reports new records.
     pub watch: Option<RequestId>,
-    /// The log has nothing to read from this offset on, until the watch reports a change.
+    /// Nothing is readable at or above this offset until the watch reports a change.
     pub readable_end: Option<i64>,
-    /// The average of the latest read.
+    /// The average number of bytes per offset in the latest read. It is used to size the next read.
     pub bytes_per_offset: Option<usize>,
-    /// The fetches that wait for something to read, the oldest first.
+    /// The fetches that wait for something to read, oldest first.
     pub waiting: SortedSet<Token>,
-    /// The fetches that found less than their `MinBytes`.
+    /// The fetches that found records here, but fewer bytes than their `MinBytes`.
     pub waiting_for_more: SortedSet<Token>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Reading {
+pub struct ReadInFlight {
     pub token: Token,
     pub from: i64,
     pub reads_committed: bool,
 }
 
-impl Hosted {
-    /// Where a read could find records now.
-    pub fn next_read(&self) -> Option<i64> {
+impl HostedPartition {
+    /// The offset at which a new read could find records to acquire. `None` if there is none, or if the share-partition
+    /// is loading or already being read.
+    pub fn next_read_offset(&self) -> Option<i64> {
         if self.reading.is_some() {
             return None;
         }
         self.machine.as_ref()?.view().next.filter(|next| self.readable_end.is_none_or(|end| *next < end))
     }
 
+    /// Removes the watch from the shard. Without a watch, the end of the log is no longer known.
     pub fn unwatch(&mut self, shards: &Shards) {
         self.readable_end = None;
         if let Some(request) = self.watch.take() {
@@ -148,6 +160,7 @@ impl Hosted {
         }
     }
 
+    /// Reports a step of a loaded share-partition to the simulator's checks, if any are observing this broker.
     pub fn report(&self, env: &Env, step: impl FnOnce() -> ShareStep) {
         if env.observed() && self.machine.is_some() {
             let TopicIdPartition { topic_id, partition } = self.identity.partition;
@@ -156,32 +169,35 @@ impl Hosted {
     }
 }
 
-pub struct Pending {
+/// A request that has not been answered yet.
+pub struct PendingRequest {
     pub member: Member,
-    pub answer: Answer,
-    /// How many partitions have not answered their acknowledgements.
-    pub unanswered: usize,
+    pub result: RequestResult,
+    /// The number of partitions whose acknowledgements have no result yet.
+    pub outstanding_acks: usize,
     pub responder: Responder,
 }
 
-/// A request that looks for records. It reads one partition at a time, so it reads no more than it can take.
-pub struct Fetch {
-    pub terms: FetchTerms,
-    /// Its share-partitions, without those that have failed.
+/// A ShareFetch that is looking for records. It reads one partition at a time, so that it never reads more than it can
+/// acquire.
+pub struct PendingFetch {
+    pub params: FetchParams,
+    /// The share-partitions of the fetch, except those that have failed.
     pub partitions: SortedSet<LoadId>,
-    /// Those at which it looks next.
-    pub due: VecDeque<LoadId>,
+    /// The share-partitions that it tries next.
+    pub to_read: VecDeque<LoadId>,
+    /// The share-partition that it is reading.
     pub reading: Option<LoadId>,
-    /// The bytes that it has found and left, because they were less than `MinBytes` together.
-    pub left: SortedMap<LoadId, usize>,
-    /// The size of the records that it has got.
+    /// The bytes that it found in each share-partition but did not acquire, because their sum was below `MinBytes`.
+    pub below_min_bytes: SortedMap<LoadId, usize>,
+    /// The total size of the records that it has acquired.
     pub bytes: usize,
 }
 
-impl Fetch {
-    /// From now on any number of bytes is enough.
-    pub fn take_any_size(&mut self) {
-        self.terms.min_bytes = 0;
-        self.due.extend(std::mem::take(&mut self.left).into_keys());
+impl PendingFetch {
+    /// Stops requiring `MinBytes`, and schedules the share-partitions that had too few bytes to be read again.
+    pub fn waive_min_bytes(&mut self) {
+        self.params.min_bytes = 0;
+        self.to_read.extend(std::mem::take(&mut self.below_min_bytes).into_keys());
     }
 }

@@ -1,4 +1,4 @@
-//! The loop of the task that owns the share-partitions, and the beginning and end of requests.
+//! The event loop of the share leader's task, and the start and end of requests.
 
 use collections::{Entry, SortedMap};
 use std::collections::VecDeque;
@@ -9,18 +9,19 @@ use protocol::{ErrorCode, Monotonic, TopicIdPartition};
 use runtime::{Alarm, Elapsed, Inbox, ShareStep, Turn};
 use security::acl::{Operation, Resource};
 
-use super::message::{Answer, FetchTerms, LoadId, Message, News, Request, Responder};
-use super::state::{Fetch, Leader, Pending, Subject};
+use super::message::{FetchParams, LoadId, Message, PartitionEvent, Request, RequestResult, Responder};
+use super::state::{LeaderTask, PendingFetch, PendingRequest, WorkItem};
 use crate::authorizer::Rights;
 
-const FETCH_WAIT: Timer =
+const FETCH_WAIT_TIMER: Timer =
     Timer::of(TimerKind::Repeat, "fetch.max.wait.ms", "a ShareFetch to reach its maximum wait time");
 
-impl Leader {
+impl LeaderTask {
     pub async fn run(mut self, mut inbox: Inbox<Message>) {
-        let env = self.node.env.clone();
+        let env = self.broker.env.clone();
         let mut alarm = Alarm::new(&env);
         let mut turn = Turn::begin(&env);
+
         loop {
             let deadline = self.deadlines.first().map_or(Monotonic::NEVER, |(deadline, _)| *deadline);
             let was_idle = inbox.waiting() == 0;
@@ -28,131 +29,150 @@ impl Leader {
             if was_idle {
                 turn = Turn::begin(&env);
             }
+
             self.now = env.now();
-            self.follow_image();
+            self.apply_latest_image();
             match received {
-                Ok(Some(Message::Request(request, responder))) => self.begin(*request, responder),
+                Ok(Some(Message::Request(request, responder))) => self.begin_request(*request, responder),
                 Ok(Some(Message::Disconnected(connection))) => {
                     for member in self.sessions.disconnect(&connection) {
-                        self.session_ended(&member);
+                        self.handle_session_end(&member);
                     }
                 }
-                Ok(Some(Message::Partition(id, news))) => self.take_news(id, news),
+                Ok(Some(Message::Partition(id, event))) => self.handle_partition_event(id, event),
                 Ok(Some(Message::Stop) | None) => return,
                 Err(Elapsed) => {}
             }
-            self.pass_deadlines();
-            self.settle();
+
+            self.expire_deadlines();
+            self.drain_work_queue();
             turn.proceed(&env).await;
         }
     }
 
-    fn take_news(&mut self, id: LoadId, news: News) {
+    fn handle_partition_event(&mut self, id: LoadId, event: PartitionEvent) {
+        // The share-partition may have been unloaded in the meantime.
         if !self.partitions.contains_key(&id) {
             return;
         }
-        match news {
-            News::Loaded(Ok(loaded)) => self.loaded(id, loaded),
-            News::Written(outcome) => self.written(id, outcome),
-            News::Log(request, reply) => self.log_replied(id, request, *reply),
-            News::LogStart(Ok(start)) => self.log_start_found(id, start),
-            News::Loaded(Err(error)) | News::LogStart(Err(error)) => self.drop_partition(id, error),
+
+        match event {
+            PartitionEvent::Loaded(Ok(loaded)) => self.finish_load(id, loaded),
+            PartitionEvent::Written(outcome) => self.finish_write(id, outcome),
+            PartitionEvent::Log(request, reply) => self.handle_log_reply(id, request, *reply),
+            PartitionEvent::LogStart(Ok(start)) => self.handle_log_start(id, start),
+            PartitionEvent::Loaded(Err(error)) | PartitionEvent::LogStart(Err(error)) => self.drop_partition(id, error),
         }
     }
 
-    fn pass_deadlines(&mut self) {
-        while let Some(&(deadline, subject)) = self.deadlines.first()
+    fn expire_deadlines(&mut self) {
+        while let Some(&(deadline, item)) = self.deadlines.first()
             && deadline <= self.now.mono
         {
             self.deadlines.pop_first();
-            match subject {
-                Subject::Partition(id) => self.step(id, Event::Tick),
-                Subject::Request(token) => {
-                    FETCH_WAIT.ran_out(self.now.mono.since(self.fetches[&token].terms.arrival));
-                    self.changed.push_back(subject);
+            match item {
+                WorkItem::Partition(id) => self.step_partition(id, Event::Tick),
+                WorkItem::Request(token) => {
+                    FETCH_WAIT_TIMER.ran_out(self.now.mono.since(self.fetches[&token].params.arrival));
+                    self.work_queue.push_back(item);
                 }
             }
         }
     }
 
-    fn settle(&mut self) {
-        while let Some(subject) = self.changed.pop_front() {
-            match subject {
-                Subject::Partition(id) if self.is_unused(id) => self.drop_partition(id, ErrorCode::NotLeaderOrFollower),
-                Subject::Partition(id) => self.wake(id),
-                Subject::Request(token) => {
+    /// Processes the work queue until it is empty, and responds to each request that has nothing left to wait for.
+    fn drain_work_queue(&mut self) {
+        while let Some(item) = self.work_queue.pop_front() {
+            match item {
+                WorkItem::Partition(id) if self.is_unused(id) => {
+                    self.drop_partition(id, ErrorCode::NotLeaderOrFollower);
+                }
+                WorkItem::Partition(id) => self.wake_waiting_fetches(id),
+                WorkItem::Request(token) => {
                     self.advance_fetch(token);
                     if let Entry::Occupied(entry) = self.requests.entry(token)
-                        && entry.get().unanswered == 0
+                        && entry.get().outstanding_acks == 0
                         && !self.fetches.contains_key(&token)
                     {
                         let pending = entry.remove();
                         // The client may have disconnected.
-                        drop(pending.responder.send(Ok(pending.answer)));
+                        drop(pending.responder.send(Ok(pending.result)));
                     }
                 }
             }
         }
     }
 
-    /// An administrator may change the offsets of a group without members, so its state is not kept.
+    /// Whether a share-partition should be unloaded: its group has no session here, and no write is in progress. An
+    /// administrator may change the offsets of a group without members, so cached state could become stale.
     fn is_unused(&self, id: LoadId) -> bool {
         let Some(hosted) = self.partitions.get(&id) else { return false };
         !self.sessions.has_group(&hosted.identity.group)
             && hosted.machine.as_ref().is_none_or(|machine| !machine.view().is_writing)
     }
 
-    fn begin(&mut self, request: Request, responder: Responder) {
+    /// Starts a request: updates its share session, applies its acknowledgements, and then starts its fetch.
+    fn begin_request(&mut self, request: Request, responder: Responder) {
         let partitions = match self.enter_session(&request) {
             Ok(partitions) => partitions,
             Err(error) => return drop(responder.send(Err(error))),
         };
+
         let Request { member, epoch, rights, listed, fetch } = request;
-        self.end_fetch_of(&member);
-        self.serial += 1;
-        let token = self.serial;
-        let pending =
-            Pending { member: member.clone(), answer: Answer::default(), unanswered: listed.len(), responder };
+        self.end_member_fetch(&member);
+        self.last_id += 1;
+        let token = self.last_id;
+        let pending = PendingRequest {
+            member: member.clone(),
+            result: RequestResult::default(),
+            outstanding_acks: listed.len(),
+            responder,
+        };
         self.requests.insert(token, pending);
+
         for (partition, acknowledgements) in listed {
-            let begun = match acknowledgements {
+            let is_pending = match acknowledgements {
                 Ok(none) if none.is_empty() && fetch.is_some() => Ok(false),
                 Ok(acknowledgements) => self.acknowledge(token, &member, &rights, partition, &acknowledgements),
                 Err(error) => Err(error),
             };
-            if begun != Ok(true) {
-                self.answer(token, partition, begun.err().unwrap_or(ErrorCode::None));
+            if is_pending != Ok(true) {
+                self.complete_acknowledgement(token, partition, is_pending.err().unwrap_or(ErrorCode::None));
             }
         }
+
         if epoch == CLOSING_EPOCH {
-            self.session_ended(&member);
-        } else if let Some(terms) = fetch.filter(|terms| terms.demand.records > 0 && terms.max_bytes > 0) {
-            self.begin_fetch(token, member, &rights, terms, partitions);
+            self.handle_session_end(&member);
+        } else if let Some(params) = fetch.filter(|params| params.demand.records > 0 && params.max_bytes > 0) {
+            self.begin_fetch(token, member, &rights, params, partitions);
         }
-        self.changed.push_back(Subject::Request(token));
+        self.work_queue.push_back(WorkItem::Request(token));
     }
 
-    /// Returns the partitions that the request fetches.
+    /// Opens or advances the request's share session, and returns the partitions to fetch.
     fn enter_session(&mut self, request: &Request) -> Result<Vec<TopicIdPartition>, ErrorCode> {
         let Request { member, epoch, listed, fetch, .. } = request;
         match fetch {
-            Some(terms) if *epoch == OPENING_EPOCH => {
+            Some(params) if *epoch == OPENING_EPOCH => {
+                // A request that opens a session must not acknowledge anything.
                 if !listed.values().all(|it| it.as_ref().is_ok_and(Acknowledgements::is_empty)) {
                     return Err(ErrorCode::InvalidRequest);
                 }
-                self.sessions.open(member, terms.connection.clone())?;
+                self.sessions.open(member, params.connection.clone())?;
             }
             _ => self.sessions.advance(member, *epoch)?,
         }
+
         match fetch {
-            Some(terms) => self.sessions.fetch(member, listed.keys().copied(), &terms.forgotten),
+            Some(params) => self.sessions.fetch(member, listed.keys().copied(), &params.forgotten),
             None => Ok(Vec::new()),
         }
     }
 
-    fn may_read(&self, rights: &Rights, partition: TopicIdPartition) -> Result<(), ErrorCode> {
+    /// Checks that a partition exists and that the sender has Read on its topic.
+    fn check_readable(&self, rights: &Rights, partition: TopicIdPartition) -> Result<(), ErrorCode> {
         let topic = self.image.topic(partition.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
-        rights.need(Operation::Read, Resource::Topic, &topic.name)?;
+        rights.authorize(Operation::Read, Resource::Topic, &topic.name)?;
         if topic.partitions.contains_key(&partition.partition) {
             Ok(())
         } else {
@@ -160,7 +180,8 @@ impl Leader {
         }
     }
 
-    /// Returns whether the share-partition gives the answer.
+    /// Passes acknowledgements to their share-partition. Returns `true` if the share-partition will deliver the result,
+    /// and `false` if there is nothing to acknowledge.
     fn acknowledge(
         &mut self,
         token: Token,
@@ -169,16 +190,18 @@ impl Leader {
         partition: TopicIdPartition,
         acknowledgements: &Acknowledgements,
     ) -> Result<bool, ErrorCode> {
-        self.may_read(rights, partition)?;
+        self.check_readable(rights, partition)?;
         if acknowledgements.is_empty() {
             return Ok(false);
         }
-        // Kafka has this error also at a broker that has lost the leadership.
-        let id = self.find(&member.group, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+
+        // Kafka also returns this error on a broker that has lost the leadership.
+        let id = self.find_partition(&member.group, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         if self.partitions[&id].machine.is_none() {
             return Err(ErrorCode::InvalidRecordState);
         }
-        self.step(id, Event::Acknowledge { token, member: &member.id, acknowledgements });
+
+        self.step_partition(id, Event::Acknowledge { token, member: &member.id, acknowledgements });
         Ok(true)
     }
 
@@ -187,37 +210,42 @@ impl Leader {
         token: Token,
         member: Member,
         rights: &Rights,
-        terms: FetchTerms,
+        params: FetchParams,
         partitions: Vec<TopicIdPartition>,
     ) {
-        let mut due = VecDeque::new();
+        let mut to_read = VecDeque::new();
         for partition in partitions {
-            match self.may_read(rights, partition).and_then(|()| self.find_or_load(&member.group, partition)) {
-                Ok(id) => due.push_back(id),
+            match self.check_readable(rights, partition).and_then(|()| self.find_or_load(&member.group, partition)) {
+                Ok(id) => to_read.push_back(id),
                 Err(error) => {
                     let pending = self.requests.get_mut(&token).expect("the request has just begun");
-                    pending.answer.partitions.entry(partition).or_default().fetch_error = Some(error);
+                    pending.result.partitions.entry(partition).or_default().fetch_error = Some(error);
                 }
             }
         }
-        self.deadlines.insert((terms.deadline, Subject::Request(token)));
-        let partitions = due.iter().copied().collect();
-        self.fetches.insert(token, Fetch { terms, partitions, due, reading: None, left: SortedMap::new(), bytes: 0 });
-        self.fetch_of.insert(member, token);
+
+        self.deadlines.insert((params.deadline, WorkItem::Request(token)));
+        let partitions = to_read.iter().copied().collect();
+        self.fetches.insert(
+            token,
+            PendingFetch { params, partitions, to_read, reading: None, below_min_bytes: SortedMap::new(), bytes: 0 },
+        );
+        self.fetch_by_member.insert(member, token);
     }
 
-    /// A fetch stops waiting with the next request of its session, or with the session's end.
-    fn end_fetch_of(&mut self, member: &Member) {
-        if let Some(token) = self.fetch_of.get(member) {
+    /// Ends a member's waiting fetch. This happens when its session gets the next request or ends.
+    fn end_member_fetch(&mut self, member: &Member) {
+        if let Some(token) = self.fetch_by_member.get(member) {
             self.end_fetch(*token);
         }
     }
 
-    fn session_ended(&mut self, member: &Member) {
-        self.end_fetch_of(member);
+    /// Ends a member's fetch, and lets the group's share-partitions release the records that the member has acquired.
+    fn handle_session_end(&mut self, member: &Member) {
+        self.end_member_fetch(member);
         for id in self.groups.get(&member.group).cloned().unwrap_or_default().into_values() {
-            self.partitions[&id].report(&self.node.env, || ShareStep::SessionEnded { member: member.id.clone() });
-            self.step(id, Event::SessionEnded { member: &member.id });
+            self.partitions[&id].report(&self.broker.env, || ShareStep::SessionEnded { member: member.id.clone() });
+            self.step_partition(id, Event::SessionEnded { member: &member.id });
         }
     }
 }

@@ -1,5 +1,6 @@
-//! IncrementalAlterConfigs and AlterConfigs at a broker. The broker checks the form of the request and the values for
-//! brokers, forwards the rest to the controller, and returns the outcomes in the order of the request.
+//! IncrementalAlterConfigs and AlterConfigs on a broker. The broker validates the structure of the request and the
+//! values of broker properties, and forwards the valid resources to the controller. The response lists the results in
+//! the order of the request.
 
 use collections::{SortedMap, SortedSet};
 use config::secure::{NodeSecurity, Protocol, is_of_stores, without_prefix};
@@ -17,33 +18,34 @@ use protocol::messages::{
 use protocol::{ErrorCode, Request, Str};
 use transport::server::{RequestContext, ServiceResponse};
 
-use super::{ApiError, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, own_id};
+use super::{ApiError, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_is_this_broker};
 use crate::controller_link;
 
 /// The type and the name of a resource.
 type ResourceId = (i8, Str);
-/// The outcome for a resource: an error code and a message.
+/// The result for one resource: an error code and a message.
 type Outcome = (i16, Option<Str>);
 
-/// One change of a key.
+/// A change to one property.
 struct Change<'a> {
     name: &'a Str,
+    /// `None` if the request has an unknown operation code.
     operation: Option<Operation>,
     value: Option<&'a Str>,
 }
 
-/// The common parts of both requests.
+/// What IncrementalAlterConfigs and AlterConfigs have in common, so that one handler can serve both.
 pub trait Alter: Request + Clone {
     /// A resource with its changes.
     type Resource;
-    /// Whether the request can name the log levels of a broker.
+    /// Whether the request accepts the resource type for a broker's loggers.
     const KNOWS_LOGGERS: bool;
     /// Takes the resources out of the request.
     fn take(&mut self) -> Vec<Self::Resource>;
     /// Puts resources into the request.
     fn put(&mut self, resources: Vec<Self::Resource>);
     fn id(resource: &Self::Resource) -> ResourceId;
-    /// Checks what a broker can check of the changes.
+    /// Validates a resource's changes, as far as a broker can without the controller.
     fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), ApiError> {
         Self::judge(values.config, resource)
     }
@@ -52,14 +54,14 @@ pub trait Alter: Request + Clone {
     fn judge(config: &config::Config, resource: &Self::Resource) -> Result<(), ApiError> {
         Self::check(&BrokerValues::new(&metadata::Image::new(), config), resource)
     }
-    /// The values of a resource after the request, as far as it sets and deletes them.
+    /// The values that a resource would have after the request. APPEND and SUBTRACT are not evaluated.
     fn changed(_resource: &Self::Resource, before: Configs) -> Configs {
         before
     }
 
-    /// The response with an outcome for each resource.
+    /// Builds the response from the result for each resource.
     fn respond(outcomes: Vec<(ResourceId, Outcome)>) -> Self::Response;
-    /// The outcomes in a response.
+    /// Extracts the result for each resource from the controller's response.
     fn outcomes(response: Self::Response) -> Vec<(ResourceId, Outcome)>;
 }
 
@@ -139,18 +141,19 @@ alter!(AlterConfigsRequest, alter_configs_request, AlterConfigsResponse, alter_c
     Operation::Set
 ));
 
-/// Starts one of the two requests.
+/// Starts an IncrementalAlterConfigs or AlterConfigs request.
 pub fn call<R: Alter>(
     values: &BrokerValues<'_>,
     link: &controller_link::Handle,
     context: &RequestContext,
     request: R,
 ) -> ServiceResponse {
-    call_with(values, link, context, request, None)
+    call_with_security(values, link, context, request, None)
 }
 
-/// The same at a node whose stores may change.
-pub(crate) fn call_with<R: Alter>(
+/// Like [`call`]. With `security`, it also checks that the key stores and trust stores of the new configuration can be
+/// loaded.
+pub(crate) fn call_with_security<R: Alter>(
     values: &BrokerValues<'_>,
     link: &controller_link::Handle,
     context: &RequestContext,
@@ -159,8 +162,10 @@ pub(crate) fn call_with<R: Alter>(
 ) -> ServiceResponse {
     let resources = request.take();
     let ids: Vec<ResourceId> = resources.iter().map(R::id).collect();
-    let mut outcomes = twice(&ids);
-    let mut rest = Vec::new();
+
+    // Validate each resource. Invalid ones get their result here.
+    let mut outcomes = refuse_duplicate_resources(&ids);
+    let mut to_forward = Vec::new();
     for (id, resource) in ids.iter().zip(resources) {
         if outcomes.contains_key(id) {
             continue;
@@ -176,34 +181,37 @@ pub(crate) fn call_with<R: Alter>(
             _ => R::check(values, &resource),
         };
         match checked {
-            Ok(()) => rest.push(resource),
-            Err(refusal) => drop(outcomes.insert(id.clone(), outcome(refusal))),
+            Ok(()) => to_forward.push(resource),
+            Err(refusal) => drop(outcomes.insert(id.clone(), error_outcome(refusal))),
         }
     }
+
     let respond = move |outcomes: SortedMap<ResourceId, Outcome>| {
-        let of = |id: ResourceId| {
+        let with_outcome = |id: ResourceId| {
             let outcome = outcomes.get(&id).cloned();
             (id, outcome.unwrap_or((ErrorCode::UnknownServerError.code(), None)))
         };
-        R::respond(ids.into_iter().map(of).collect())
+        R::respond(ids.into_iter().map(with_outcome).collect())
     };
-    if rest.is_empty() {
+    if to_forward.is_empty() {
         return context.respond(&respond(outcomes));
     }
-    let sent: Vec<ResourceId> = rest.iter().map(R::id).collect();
-    request.put(rest);
-    let requested = link.forward_instead(context, &request);
+
+    // Forward the valid resources to the controller.
+    let forwarded_ids: Vec<ResourceId> = to_forward.iter().map(R::id).collect();
+    request.put(to_forward);
+    let controller_response = link.forward_instead(context, &request);
     let context = context.clone();
     ServiceResponse::later(async move {
-        match requested.await {
+        match controller_response.await {
             Ok(response) => outcomes.extend(R::outcomes(response)),
-            Err(code) => outcomes.extend(sent.into_iter().map(|id| (id, (code.code(), None)))),
+            Err(code) => outcomes.extend(forwarded_ids.into_iter().map(|id| (id, (code.code(), None)))),
         }
         context.reply(&respond(outcomes))
     })
 }
 
-/// Whether each listener could take the stores that it has with these values.
+/// Checks that each TLS listener with properties of its own in `set` could load its stores with those values.
 fn check_stores(security: &NodeSecurity, set: &Configs) -> Result<(), ApiError> {
     let has_own =
         |listener: &&str| set.keys().any(|name| listener_of(name).is_some_and(|it| it.eq_ignore_ascii_case(listener)));
@@ -215,25 +223,26 @@ fn check_stores(security: &NodeSecurity, set: &Configs) -> Result<(), ApiError> 
     checked.map_err(|mistake| (ErrorCode::InvalidRequest, mistake.to_string()))
 }
 
+/// The listener in a property name of the form `listener.name.LISTENER.property`.
 fn listener_of(name: &str) -> Option<&str> {
     Some(name.strip_prefix("listener.name.")?.split_once('.')?.0)
 }
 
-/// Refuses all resources that the request names more than once.
-fn twice(ids: &[ResourceId]) -> SortedMap<ResourceId, Outcome> {
-    let mut times: SortedMap<&ResourceId, usize> = SortedMap::new();
+/// Returns an error for each resource that the request names more than once.
+fn refuse_duplicate_resources(ids: &[ResourceId]) -> SortedMap<ResourceId, Outcome> {
+    let mut counts: SortedMap<&ResourceId, usize> = SortedMap::new();
     for id in ids.iter() {
-        *times.entry(id).or_insert(0) += 1;
+        *counts.entry(id).or_insert(0) += 1;
     }
-    let refusal = || outcome((ErrorCode::InvalidRequest, "a resource may be named once".to_owned()));
-    times.into_iter().filter(|(_, times)| *times > 1).map(|(id, _)| (id.clone(), refusal())).collect()
+    let refusal = || error_outcome((ErrorCode::InvalidRequest, "a resource may be named once".to_owned()));
+    counts.into_iter().filter(|(_, counts)| *counts > 1).map(|(id, _)| (id.clone(), refusal())).collect()
 }
 
-fn outcome((code, why): ApiError) -> Outcome {
+fn error_outcome((code, why): ApiError) -> Outcome {
     (code.code(), Some(Str::from(why)))
 }
 
-/// Checks what a broker can check of the changes of a resource.
+/// Validates the changes of one resource, as far as a broker can without the controller.
 fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]) -> Result<(), ApiError> {
     let invalid = |why: String| Err((ErrorCode::InvalidRequest, why));
     let mut seen = SortedSet::new();
@@ -245,6 +254,7 @@ fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]
             return invalid(format!("the value of {} cannot be null", change.name));
         }
     }
+
     match kind {
         TOPIC | CLIENT_METRICS => Ok(()),
         GROUP => {
@@ -255,7 +265,7 @@ fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]
         BROKER_LOGGER => invalid("log levels are set at the start of the broker".to_owned()),
         BROKER => {
             if !name.is_empty() {
-                own_id(name, values.config)?;
+                check_is_this_broker(name, values.config)?;
             }
             changes.iter().try_for_each(|change| check_broker_key(values, name.is_empty(), change))
         }
@@ -263,8 +273,11 @@ fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]
     }
 }
 
-/// Invalid values for brokers get INVALID_REQUEST, not INVALID_CONFIG (KAFKA-13609). Unknown keys are accepted.
-fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_>) -> Result<(), ApiError> {
+/// Validates a change to a broker property. `is_cluster_wide` is set if the change applies to all brokers.
+///
+/// As in Kafka, an invalid value gets INVALID_REQUEST instead of INVALID_CONFIG (KAFKA-13609), and unknown properties
+/// are accepted.
+fn check_broker_key(values: &BrokerValues<'_>, is_cluster_wide: bool, change: &Change<'_>) -> Result<(), ApiError> {
     let invalid = |why: String| Err((ErrorCode::InvalidRequest, why));
     let Some(operation) = change.operation else { return invalid("unknown operation on a key".to_owned()) };
     let name = change.name;
@@ -274,10 +287,12 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
             format!("{name} is not a list, so it does not support APPEND or SUBTRACT"),
         ));
     }
+
+    // Of the security properties, only the stores of a TLS listener on one broker can be changed dynamically.
     let is_security = ["ssl.", "sasl."].iter().any(|start| without_prefix(name).starts_with(start));
     if is_security && operation != Operation::Delete && !Protocol::is_all_plain(values.config) {
         let has_tls = listener_of(name).and_then(|it| Protocol::of(values.config, it)).is_some_and(Protocol::has_tls);
-        return match (is_of_stores(name), has_tls && !for_all) {
+        return match (is_of_stores(name), has_tls && !is_cluster_wide) {
             (true, true) => Ok(()),
             (true, false) => {
                 invalid(format!("{name} needs a broker's id, and `listener.name.NAME.` of a listener with TLS"))
@@ -285,24 +300,29 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
             (false, _) => invalid(format!("{name} cannot be changed while a broker runs")),
         };
     }
-    // A listener's own property has the name of the common one at its end.
+
+    // Secrets must not be stored in the metadata. A listener's property is a secret if its name ends with the name of a
+    // password property.
     let is_password = |name: &str| broker_config(name).is_some_and(|known| known.kind == ConfigType::Password);
-    let mut ends = name.match_indices('.').map(|(at, _)| &name[at + 1..]);
-    let is_secret = is_password(name) || (name.starts_with("listener.name.") && ends.any(is_password));
+    let mut suffixes = name.match_indices('.').map(|(at, _)| &name[at + 1..]);
+    let is_secret = is_password(name) || (name.starts_with("listener.name.") && suffixes.any(is_password));
     if is_secret && change.value.is_some() && operation != Operation::Delete {
         return invalid(format!("{name} is a secret, which is not kept here"));
     }
+
     let (Some(known), Some(value)) = (broker_config(name), change.value) else { return Ok(()) };
     match known.update {
         _ if operation == Operation::Delete => Ok(()),
         UpdateMode::ReadOnly => invalid(format!("{name} cannot be changed while a broker runs")),
-        UpdateMode::PerBroker if for_all => invalid(format!("{name} is a per-broker property: specify a broker id")),
+        UpdateMode::PerBroker if is_cluster_wide => {
+            invalid(format!("{name} is a per-broker property: specify a broker id"))
+        }
         _ => {
             let refuse = |why: &dyn std::fmt::Display| invalid(format!("invalid value {value} for {name}: {why}"));
             if let Err(why) = known.validate(value) {
                 return refuse(&why);
             }
-            check_while_running(known, trimmed(value), values).or_else(|why| refuse(&why))
+            check_dynamic_update(known, trimmed(value), values).or_else(|why| refuse(&why))
         }
     }
 }
@@ -323,7 +343,7 @@ enum UpdateError {
 }
 
 /// Checks the additional conditions for a value that is set while the broker runs.
-fn check_while_running(known: &BrokerConfig, value: &str, values: &BrokerValues<'_>) -> Result<(), UpdateError> {
+fn check_dynamic_update(known: &BrokerConfig, value: &str, values: &BrokerValues<'_>) -> Result<(), UpdateError> {
     let number = |text: &str| trimmed(text).parse::<i64>().ok();
     match known.name {
         "listeners" | "listener.security.protocol.map" => Err(UpdateError::Listeners),
@@ -333,7 +353,7 @@ fn check_while_running(known: &BrokerConfig, value: &str, values: &BrokerValues<
         "max.connections" | "max.connection.creation.rate" if number(value) == Some(0) => {
             Err(UpdateError::NoConnections)
         }
-        name if POOLS.contains(&name) => match (values.value(name).and_then(number), number(value)) {
+        name if THREAD_POOL_PROPERTIES.contains(&name) => match (values.value(name).and_then(number), number(value)) {
             (Some(present), Some(wanted)) if !(present / 2..=present.saturating_mul(2)).contains(&wanted) => {
                 Err(UpdateError::StepTooLarge { present })
             }
@@ -343,9 +363,9 @@ fn check_while_running(known: &BrokerConfig, value: &str, values: &BrokerValues<
     }
 }
 
-/// Numbers of threads. No node of this version acts on them, but they are checked as in Kafka, so that a script finds
-/// the same mistakes.
-const POOLS: &[&str] = &[
+/// The sizes of thread pools. Even those that this broker ignores are validated as in Kafka, so that a script gets the
+/// same errors from both.
+const THREAD_POOL_PROPERTIES: &[&str] = &[
     "background.threads",
     "log.cleaner.threads",
     "num.io.threads",
@@ -379,7 +399,7 @@ mod tests {
         Edit { name: name.into(), operation, value: value.map(Str::from) }
     }
 
-    fn code(kind: i8, name: &str, edits: &[Edit]) -> ErrorCode {
+    fn error_code_for(kind: i8, name: &str, edits: &[Edit]) -> ErrorCode {
         let changes: Vec<_> = edits
             .iter()
             .map(|edit| Change { name: &edit.name, operation: Some(edit.operation), value: edit.value.as_ref() })
@@ -391,13 +411,14 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_checks_its_bounds_for_groups() {
-        let set = |value| code(GROUP, "g", &[edit("consumer.session.timeout.ms", Operation::Set, Some(value))]);
+    fn group_config_outside_the_broker_bounds_is_an_invalid_config() {
+        let set =
+            |value| error_code_for(GROUP, "g", &[edit("consumer.session.timeout.ms", Operation::Set, Some(value))]);
         assert_eq!((set("10000"), set("50000")), (ErrorCode::InvalidConfig, ErrorCode::None));
     }
 
     #[test]
-    fn a_broker_checks_the_values_for_itself() {
+    fn broker_config_changes_are_accepted_only_if_valid_and_dynamic() {
         use Operation::{Append, Delete, Set};
         let invalid = ErrorCode::InvalidRequest;
         let none = ErrorCode::None;
@@ -428,7 +449,7 @@ mod tests {
             (ErrorCode::InvalidConfig, "1", "no.such.key", Append, Some("5")),
         ] {
             assert_eq!(
-                code(BROKER, name, &[edit(key, operation, value)]),
+                error_code_for(BROKER, name, &[edit(key, operation, value)]),
                 expected,
                 "{name} {key} {operation:?} {value:?}"
             );
@@ -437,10 +458,10 @@ mod tests {
 
     #[test]
     fn duplicate_keys_and_unknown_types_are_invalid_requests() {
-        let twice = [edit("a", Operation::Set, Some("1")), edit("a", Operation::Delete, None)];
-        assert_eq!(code(TOPIC, "t", &twice), ErrorCode::InvalidRequest);
-        assert_eq!(code(3, "t", &[]), ErrorCode::InvalidRequest);
-        assert_eq!(code(BROKER_LOGGER, "1", &[]), ErrorCode::InvalidRequest);
-        assert_eq!(code(TOPIC, "t", &[edit("a", Operation::Set, Some("1"))]), ErrorCode::None);
+        let duplicate_keys = [edit("a", Operation::Set, Some("1")), edit("a", Operation::Delete, None)];
+        assert_eq!(error_code_for(TOPIC, "t", &duplicate_keys), ErrorCode::InvalidRequest);
+        assert_eq!(error_code_for(3, "t", &[]), ErrorCode::InvalidRequest);
+        assert_eq!(error_code_for(BROKER_LOGGER, "1", &[]), ErrorCode::InvalidRequest);
+        assert_eq!(error_code_for(TOPIC, "t", &[edit("a", Operation::Set, Some("1"))]), ErrorCode::None);
     }
 }

@@ -1,4 +1,5 @@
-//! DescribeConfigs and ListConfigResources: the values that are set, the value in force, and its source.
+//! DescribeConfigs and ListConfigResources. For each property, DescribeConfigs returns the effective value, its source,
+//! and its synonyms, which are the values at all levels in order of precedence.
 
 use collections::{SortedMap, SortedSet};
 use config::Config;
@@ -19,31 +20,36 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, Str};
 
-use super::{ApiError, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, own_id, type_code};
+use super::{ApiError, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_is_this_broker, type_code};
 use crate::handlers::metadata::is_topic_name;
 
-/// The message for configurations of client metrics.
-const NOT_HERE: &str = "configurations of client metrics are not served here";
+/// The error message for client metrics resources.
+const CLIENT_METRICS_UNSUPPORTED: &str = "configurations of client metrics are not served here";
 
-/// The most keys and synonyms in a response. 10,000 topics have fewer keys.
-const VALUES_MAX: usize = 500_000;
+/// Once a response has this many properties and synonyms, further resources get an error. The properties of 10,000
+/// topics stay below the limit.
+const MAX_RESPONSE_VALUES: usize = 500_000;
 
-/// Responds from the image and the configuration file of this broker.
+/// Builds the DescribeConfigs response from the metadata image and this broker's configuration file.
 pub fn handle(image: &Image, config: &Config, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
-    let describe = Describe { image, config, request };
+    let describer = ConfigDescriber { image, config, request };
     let known = |requested: &DescribeConfigsResource| {
         matches!(requested.resource_type, TOPIC | BROKER | BROKER_LOGGER | CLIENT_METRICS | GROUP)
     };
     // One resource of an unknown type makes the whole request invalid.
     let has_unknown = !request.resources.iter().all(known);
+
     let mut values = 0;
     let result = |requested: &DescribeConfigsResource| {
         let described = if has_unknown {
             Err((ErrorCode::InvalidRequest, "a resource has an unknown type".to_owned()))
-        } else if values >= VALUES_MAX {
-            Err((ErrorCode::InvalidRequest, format!("the response has {VALUES_MAX} values: ask for fewer resources")))
+        } else if values >= MAX_RESPONSE_VALUES {
+            Err((
+                ErrorCode::InvalidRequest,
+                format!("the response has {MAX_RESPONSE_VALUES} values: ask for fewer resources"),
+            ))
         } else {
-            describe.resource(requested)
+            describer.describe_resource(requested)
         };
         let (code, why, configs) = match described {
             Ok(configs) => (ErrorCode::None, None, configs),
@@ -59,53 +65,63 @@ pub fn handle(image: &Image, config: &Config, request: &DescribeConfigsRequest) 
             ..Default::default()
         }
     };
+
     DescribeConfigsResponse { results: request.resources.iter().map(result).collect(), ..Default::default() }
 }
 
-struct Describe<'a> {
+struct ConfigDescriber<'a> {
     image: &'a Image,
     config: &'a Config,
     request: &'a DescribeConfigsRequest,
 }
 
-impl Describe<'_> {
-    fn resource(&self, requested: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
+impl ConfigDescriber<'_> {
+    fn describe_resource(
+        &self,
+        requested: &DescribeConfigsResource,
+    ) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
         let keys: SortedSet<&str> = requested.configuration_keys.iter().flatten().map(Str::as_str).collect();
         let wanted = |name: &str| keys.is_empty() || keys.contains(name);
         let name = &requested.resource_name;
         match requested.resource_type {
-            TOPIC => self.topic(name, &wanted),
-            BROKER if name.is_empty() => Ok(self.cluster(&wanted)),
-            BROKER => own_id(name, self.config).map(|()| self.broker(&wanted)),
+            TOPIC => self.describe_topic(name, &wanted),
+            BROKER if name.is_empty() => Ok(self.describe_cluster_defaults(&wanted)),
+            BROKER => check_is_this_broker(name, self.config).map(|()| self.describe_broker(&wanted)),
             BROKER_LOGGER if name.is_empty() => {
                 Err((ErrorCode::InvalidRequest, "loggers belong to a broker: name its id".to_owned()))
             }
             // Log levels are set at the start of the process and cannot be changed by request.
-            BROKER_LOGGER => own_id(name, self.config).map(|()| Vec::new()),
+            BROKER_LOGGER => check_is_this_broker(name, self.config).map(|()| Vec::new()),
             GROUP if name.is_empty() => {
                 Err((ErrorCode::InvalidRequest, "group configurations need a group id".to_owned()))
             }
-            GROUP => Ok(self.group(name, &wanted)),
-            _ => Err((ErrorCode::InvalidRequest, NOT_HERE.to_owned())),
+            GROUP => Ok(self.describe_group(name, &wanted)),
+            _ => Err((ErrorCode::InvalidRequest, CLIENT_METRICS_UNSUPPORTED.to_owned())),
         }
     }
 
-    fn topic(&self, name: &Str, wanted: &dyn Fn(&str) -> bool) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
+    fn describe_topic(
+        &self,
+        name: &Str,
+        wanted: &dyn Fn(&str) -> bool,
+    ) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
         if !is_topic_name(name) {
             return Err((ErrorCode::InvalidTopicException, format!("'{name}' is not a valid name of a topic")));
         }
         if self.image.topic_named(name).is_none() {
             return Err((ErrorCode::UnknownTopicOrPartition, format!("no topic has the name '{name}'")));
         }
+
+        // Internal properties are only shown if they are set on the topic.
         let none = Configs::new();
         let own = self.image.configs(&ConfigResource::topic(name.clone())).map_or(&none, AsRef::as_ref);
         let shown = |config: &&TopicConfig| !config.is_internal() || own.contains_key(config.name);
         let values = BrokerValues::new(self.image, self.config);
         let shown = TOPIC_CONFIGS.iter().filter(shown).filter(|config| wanted(config.name));
-        Ok(shown.map(|config| self.topic_key(config, own, &values)).collect())
+        Ok(shown.map(|config| self.describe_topic_property(config, own, &values)).collect())
     }
 
-    fn topic_key(
+    fn describe_topic_property(
         &self,
         config: &'static TopicConfig,
         own: &Configs,
@@ -118,11 +134,11 @@ impl Describe<'_> {
         }
         let inherited = Inherited { broker: values.own, cluster: values.cluster, file: &self.config.topic_defaults };
         let value = effective(config.name, own, inherited).map(|(value, _)| printed(kind, value));
-        self.result(config.name, value, &synonyms, kind, topic_doc(config.name), false)
+        self.build_entry(config.name, value, &synonyms, kind, topic_doc(config.name), false)
     }
 
-    /// The values for a group, which need not exist.
-    fn group(&self, name: &Str, wanted: &dyn Fn(&str) -> bool) -> Vec<DescribeConfigsResourceResult> {
+    /// Describes the properties of a group. The group does not have to exist.
+    fn describe_group(&self, name: &Str, wanted: &dyn Fn(&str) -> bool) -> Vec<DescribeConfigsResourceResult> {
         let own = self.image.configs(&ConfigResource::group(name.clone()));
         let values = BrokerValues::new(self.image, self.config);
         let shown = group_configs().into_iter().filter(|config| wanted(config.name));
@@ -135,32 +151,35 @@ impl Describe<'_> {
                 synonyms.insert(0, Synonym { name: config.name, value, source: Source::Group });
             }
             let value = synonyms.first().map(|synonym| synonym.value.clone());
-            self.result(config.name, value, &synonyms, config.kind, None, false)
+            self.build_entry(config.name, value, &synonyms, config.kind, None, false)
         });
         described.collect()
     }
 
-    fn broker(&self, wanted: &dyn Fn(&str) -> bool) -> Vec<DescribeConfigsResourceResult> {
+    fn describe_broker(&self, wanted: &dyn Fn(&str) -> bool) -> Vec<DescribeConfigsResourceResult> {
         let values = BrokerValues::new(self.image, self.config);
         let shown = broker_configs().iter().filter(|config| !config.internal && wanted(config.name));
         shown
             .map(|config| {
                 let value = values.value(config.name).map(|value| printed(config.kind, value));
-                self.broker_key(config, value, &values.synonyms(config.name))
+                self.describe_broker_property(config, value, &values.synonyms(config.name))
             })
-            .chain(self.of_listeners(&values).filter(|it| wanted(&it.name)))
+            .chain(self.describe_listener_properties(&values).filter(|it| wanted(&it.name)))
             .collect()
     }
 
-    /// The properties that have the prefix of a listener.
-    fn of_listeners<'a>(&'a self, values: &'a BrokerValues<'_>) -> impl Iterator<Item = DescribeConfigsResourceResult> {
+    /// Describes the properties with a listener prefix. A dynamic value overrides the one in the configuration file.
+    fn describe_listener_properties<'a>(
+        &'a self,
+        values: &'a BrokerValues<'_>,
+    ) -> impl Iterator<Item = DescribeConfigsResourceResult> {
         let given = self.config.given.iter().map(|(name, value)| (name.as_str(), (value.as_str(), Source::File)));
         let set = values.own.into_iter().flatten().map(|(name, value)| (&**name, (&**value, Source::DynamicBroker)));
         let all: SortedMap<_, _> = given.chain(set).filter(|(name, _)| without_prefix(name) != *name).collect();
         all.into_iter().filter_map(|(name, (value, source))| {
             let common = broker_config(without_prefix(name))?;
             let own = Synonym { name: common.name, value: value.to_owned(), source };
-            let mut key = self.broker_key(common, Some(value.to_owned()), &[own]);
+            let mut key = self.describe_broker_property(common, Some(value.to_owned()), &[own]);
             key.name = name.into();
             for own in &mut key.synonyms {
                 own.name = name.into();
@@ -169,17 +188,17 @@ impl Describe<'_> {
         })
     }
 
-    /// Only the dynamic values that apply to all brokers.
-    fn cluster(&self, wanted: &dyn Fn(&str) -> bool) -> Vec<DescribeConfigsResourceResult> {
+    /// Describes the cluster-wide defaults, which are only the dynamic values that were set for all brokers.
+    fn describe_cluster_defaults(&self, wanted: &dyn Fn(&str) -> bool) -> Vec<DescribeConfigsResourceResult> {
         let values = BrokerValues::new(self.image, self.config);
         let set = values.cluster.into_iter().flatten().filter(|(name, _)| wanted(name));
         set.map(|(name, value)| match broker_config(name) {
             Some(config) => {
                 let mut synonyms = values.synonyms(config.name);
                 synonyms.retain(|synonym| synonym.source == Source::DynamicCluster);
-                self.broker_key(config, Some(value.to_string()), &synonyms)
+                self.describe_broker_property(config, Some(value.to_string()), &synonyms)
             }
-            // The type of an unknown key is unknown, so its value may be a secret.
+            // An unknown property has no known type and could be a secret, so its value is hidden.
             None => DescribeConfigsResourceResult {
                 name: name.clone(),
                 value: None,
@@ -192,7 +211,7 @@ impl Describe<'_> {
         .collect()
     }
 
-    fn broker_key(
+    fn describe_broker_property(
         &self,
         config: &BrokerConfig,
         value: Option<String>,
@@ -200,10 +219,11 @@ impl Describe<'_> {
     ) -> DescribeConfigsResourceResult {
         let topic = TOPIC_CONFIGS.iter().find(|topic| topic.broker_name == Some(config.name));
         let doc = topic.and_then(|topic| topic_doc(topic.name));
-        self.result(config.name, value, synonyms, config.kind, doc, config.update == UpdateMode::ReadOnly)
+        self.build_entry(config.name, value, synonyms, config.kind, doc, config.update == UpdateMode::ReadOnly)
     }
 
-    fn result(
+    /// Builds the response entry for one property. The first synonym determines its source, and passwords are hidden.
+    fn build_entry(
         &self,
         name: &'static str,
         value: Option<String>,
@@ -221,6 +241,7 @@ impl Describe<'_> {
             source: it.source as i8,
             ..Default::default()
         };
+
         DescribeConfigsResourceResult {
             name: Str::from_static(name),
             value: shown(value.as_ref()),
@@ -235,8 +256,8 @@ impl Describe<'_> {
     }
 }
 
-/// The response to ListConfigResources: all resources of the requested types that have a configuration. Version 0 asks
-/// for client metrics.
+/// Builds the ListConfigResources response: all resources of the requested types that have a configuration. Version 0
+/// can only list client metrics.
 pub fn list(
     image: &Image,
     listener: &str,
@@ -249,6 +270,7 @@ pub fn list(
     if !requested.iter().all(|kind| offered.contains(kind)) {
         return ListConfigResourcesResponse { error_code: ErrorCode::UnsupportedVersion.code(), ..Default::default() };
     }
+
     let mut config_resources = Vec::new();
     let mut add = |kind: i8, names: &mut dyn Iterator<Item = Str>| {
         if requested.contains(&kind) {
@@ -267,6 +289,7 @@ pub fn list(
         let set = image.all_configs().keys().filter(move |resource| resource.kind as i8 == kind);
         set.map(|resource| resource.name.clone())
     };
+
     add(GROUP, &mut set(GROUP));
     add(CLIENT_METRICS, &mut set(CLIENT_METRICS));
     add(BROKER_LOGGER, &mut brokers());

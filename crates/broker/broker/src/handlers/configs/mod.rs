@@ -1,6 +1,6 @@
-//! Configurations of topics, brokers and groups: [`describe`] reads them, and [`alter`] changes them.
+//! The configurations of topics, brokers and groups: [`describe`] reads them, and [`alter`] changes them.
 //!
-//! Deliberately absent: log levels, and configurations of client metrics.
+//! Log levels and client metrics configurations are deliberately not supported.
 
 pub mod alter;
 pub mod describe;
@@ -13,7 +13,7 @@ use protocol::{ErrorCode, NodeId};
 
 use crate::image::Subscriber;
 
-/// Why something is refused: an error code and a message.
+/// An error code with its message.
 type ApiError = (ErrorCode, String);
 
 /// `ConfigResource.Type` of a topic.
@@ -27,9 +27,10 @@ const CLIENT_METRICS: i8 = 16;
 /// `ConfigResource.Type` of a group.
 const GROUP: i8 = 32;
 
-/// Whether a broker applies a new value of this key while it runs. It does so for every property that it acts on and
-/// that Kafka can change for the whole cluster.
-fn counts_at_once(name: &str) -> bool {
+/// Whether a running broker applies a new value of this property. It does so for every supported property that Kafka
+/// can update cluster-wide, for key stores and trust stores, for cordoned log directories, and for the throttles of
+/// replication and of moves between log directories.
+fn is_applied_dynamically(name: &str) -> bool {
     let is_dynamic = broker_config(secure::without_prefix(name)).is_some_and(|it| it.update == UpdateMode::ClusterWide);
     (Config::acts_on(name) || secure::acts_on(name)) && is_dynamic
         || secure::is_of_stores(name)
@@ -37,15 +38,15 @@ fn counts_at_once(name: &str) -> bool {
         || name.ends_with(".replication.throttled.rate")
 }
 
-/// Logs a warning for each new value for this broker that it does not apply while it runs. The reader of a
-/// configuration file does the same.
+/// Returns a metadata subscriber that logs a warning whenever a property is set for this broker that a running broker
+/// does not apply. The parser of the configuration file warns in the same way.
 pub(crate) fn names_idle_values(node: NodeId) -> Subscriber {
     let resources = [ConfigResource::cluster(), ConfigResource::broker(node)];
     Box::new(move |changed| {
         for change in changed.delta.changes.iter().map(|it| &it.change) {
             if let Change::Config { resource, name, value: Some(_) } = change
                 && resources.contains(resource)
-                && !counts_at_once(name)
+                && !is_applied_dynamically(name)
             {
                 tracing::warn!(%node, %name, "a value was set that this version does not act on while it runs");
             }
@@ -53,7 +54,7 @@ pub(crate) fn names_idle_values(node: NodeId) -> Subscriber {
     })
 }
 
-/// The number that Kafka uses for a `ConfigType`.
+/// The wire code of a `ConfigType`.
 const fn type_code(kind: ConfigType) -> i8 {
     match kind {
         ConfigType::Boolean => 1,
@@ -68,8 +69,8 @@ const fn type_code(kind: ConfigType) -> i8 {
     }
 }
 
-/// Checks that a resource names this broker.
-fn own_id(name: &str, config: &Config) -> Result<(), ApiError> {
+/// Checks that the name of a broker resource is the ID of this broker.
+fn check_is_this_broker(name: &str, config: &Config) -> Result<(), ApiError> {
     let invalid = |why| Err((ErrorCode::InvalidRequest, why));
     match name.parse::<i32>() {
         Err(_) => invalid(format!("'{name}' is not the id of a broker")),
@@ -86,12 +87,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dynamic_properties_apply_while_a_broker_runs() {
+    fn only_supported_dynamic_properties_are_applied_while_running() {
         for name in ["log.retention.ms", "log.cleaner.threads", "max.connections", "producer.id.expiration.ms"] {
-            assert!(counts_at_once(name), "{name}");
+            assert!(is_applied_dynamically(name), "{name}");
         }
         for name in ["num.io.threads", "log.preallocate", "compression.gzip.level", "no.such.key"] {
-            assert!(!counts_at_once(name), "{name}");
+            assert!(!is_applied_dynamically(name), "{name}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! What a fetch request holds in other parts of the broker. It is released when the request ends, for whatever reason.
+//! Guards for the state that a Fetch request holds in other parts of the broker. Dropping a guard releases that state,
+//! so nothing leaks however the request ends.
 
 use replication::Held;
 use smallvec::SmallVec;
@@ -8,7 +9,7 @@ use crate::shard::requests::RequestId;
 use crate::shard::requests::fetch::FetchTicket;
 use crate::shard::{Sessions, ShardMessage, Shards};
 
-/// Some shards, in rising order.
+/// A set of shard indexes in ascending order.
 #[derive(Default)]
 pub(super) struct ShardSet(SmallVec<usize, 2>);
 
@@ -28,59 +29,64 @@ impl ShardSet {
     }
 }
 
-/// The watches of a request.
+/// Tracks where a request has watches, and removes them when dropped. A watch makes a partition notify the waiting
+/// request of new records or a change of state.
 pub(super) struct Watches {
-    all: Shards,
+    shards: Shards,
     pub request: RequestId,
-    pub shards: ShardSet,
-    /// The number of first reads without a response. The shards that were asked for them may still place a watch.
-    pub unread: usize,
-    pub requested: ShardSet,
+    /// The shards that have reported a watch for this request.
+    pub watched_shards: ShardSet,
+    /// The number of first reads that have not been answered yet. Each of them may still place a watch.
+    pub pending_first_reads: usize,
+    /// The shards that were sent a first read which can place a watch.
+    pub asked_shards: ShardSet,
 }
 
 impl Watches {
     pub(super) fn new(broker: &HandlerContext) -> Self {
         Self {
             request: broker.shards.request_id(),
-            all: broker.shards.clone(),
-            shards: ShardSet::default(),
-            unread: 0,
-            requested: ShardSet::default(),
+            shards: broker.shards.clone(),
+            watched_shards: ShardSet::default(),
+            pending_first_reads: 0,
+            asked_shards: ShardSet::default(),
         }
     }
 }
 
 impl Drop for Watches {
     fn drop(&mut self) {
-        if self.unread > 0 {
-            for shard in &self.requested.0 {
-                self.shards.insert(*shard);
+        // An unanswered read may place a watch on any shard that was asked.
+        if self.pending_first_reads > 0 {
+            for shard in &self.asked_shards.0 {
+                self.watched_shards.insert(*shard);
             }
         }
-        for shard in &self.shards.0 {
-            self.all.post(*shard, ShardMessage::Unwatch(self.request));
+
+        for shard in &self.watched_shards.0 {
+            self.shards.post(*shard, ShardMessage::Unwatch(self.request));
         }
     }
 }
 
-/// The place of a request at the shard that keeps it.
-pub(super) struct KeptHold {
+/// Withdraws a request from its keeper shard when dropped, for example because the client has disconnected.
+pub(super) struct KeptFetchGuard {
     shards: Shards,
     ticket: Option<FetchTicket>,
 }
 
-impl KeptHold {
+impl KeptFetchGuard {
     pub(super) const fn new(shards: Shards, ticket: FetchTicket) -> Self {
         Self { shards, ticket: Some(ticket) }
     }
 
-    /// The shard has given the request back.
-    pub(super) fn returned(mut self) {
+    /// Drops the guard without effect, because the shard has already handed the request back.
+    pub(super) fn disarm(mut self) {
         self.ticket = None;
     }
 }
 
-impl Drop for KeptHold {
+impl Drop for KeptFetchGuard {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket {
             self.shards.abandon(ticket);
@@ -88,16 +94,17 @@ impl Drop for KeptHold {
     }
 }
 
-/// The fetch session of a request.
-pub(super) struct SessionHold {
+/// A request's use of its fetch session. When dropped, the request stops waiting for the session.
+pub(super) struct SessionGuard {
     pub sessions: Sessions,
     pub held: Held,
-    /// Whether the session began with this request. Then the client does not know the session before the response.
+    /// Whether this request opened the session. The client learns the session ID only from the response, so a new
+    /// session is closed again if no response is sent.
     pub is_new: bool,
     pub responded: bool,
 }
 
-impl SessionHold {
+impl SessionGuard {
     pub(super) fn new(sessions: &Sessions, held: Held, is_new: bool) -> Self {
         Self { sessions: sessions.clone(), held, is_new, responded: false }
     }
@@ -108,7 +115,7 @@ impl SessionHold {
     }
 }
 
-impl Drop for SessionHold {
+impl Drop for SessionGuard {
     fn drop(&mut self) {
         self.sessions.unpark(self.held);
         if self.is_new && !self.responded {

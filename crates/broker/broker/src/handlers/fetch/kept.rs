@@ -1,4 +1,8 @@
-//! A fetch at the shard that keeps it: when it reads, and when its response is due.
+//! Drives a Fetch request on its keeper shard, which is the first shard that has one of its partitions.
+//!
+//! The keeper sends the reads to all shards, including itself, and feeds their results into a [`FetchGather`]. That
+//! state machine decides whether the request waits, reads again or responds. The finished request is then handed back
+//! to its connection.
 
 use std::sync::Arc;
 
@@ -10,8 +14,8 @@ use storage::Log;
 use tokio::sync::oneshot;
 use transport::server::{Reply, ServiceResponse};
 
-use super::Fetching;
-use super::hold::KeptHold;
+use super::FetchInProgress;
+use super::hold::KeptFetchGuard;
 use crate::shard::requests::fetch::{Fetch, FetchEvent, FetchReply, FetchTicket, KeptFetch, PartData, Reads, ReplyTo};
 
 const CONSUMER_WAIT: Timer =
@@ -19,12 +23,14 @@ const CONSUMER_WAIT: Timer =
 const FOLLOWER_WAIT: Timer =
     Timer::of(TimerKind::Repeat, "replica.fetch.wait.max.ms", "a follower's Fetch to reach its maximum wait time");
 
+/// A Fetch request while its keeper shard holds it.
 struct PendingFetch {
-    fetching: Box<Fetching>,
+    fetching: Box<FetchInProgress>,
     gather: FetchGather,
-    /// The number of crowded-out partitions that are being read again. The gather has ended then.
-    crowded_out: usize,
-    connection: oneshot::Sender<Box<Fetching>>,
+    /// The number of outstanding reads for partitions that had no room in the response; see `crowded`. While it is not
+    /// 0, `gather` has already finished.
+    pending_rereads: usize,
+    connection: oneshot::Sender<Box<FetchInProgress>>,
 }
 
 impl KeptFetch for PendingFetch {
@@ -32,13 +38,15 @@ impl KeptFetch for PendingFetch {
         let fetching = &mut *self.fetching;
         let event = match event {
             FetchEvent::Arrived => {
-                fetching.read(reads, true);
-                let is_woken = fetching.parked().is_some_and(|hold| hold.sessions.arrive(hold.held, fetching.ticket()));
+                fetching.queue_reads(reads, true);
+                let is_woken = fetching
+                    .session_to_wait_for()
+                    .is_some_and(|guard| guard.sessions.arrive(guard.held, fetching.ticket()));
                 if is_woken { FetchGatherEvent::Changed } else { FetchGatherEvent::Tick }
             }
             FetchEvent::Reply(FetchReply::Read(data)) => {
                 let event = FetchGatherEvent::Read { part: data.part, read: data.read };
-                fetching.keep(data);
+                fetching.store_read(data);
                 event
             }
             FetchEvent::Reply(FetchReply::Moved { part, readable }) => FetchGatherEvent::Moved { part, readable },
@@ -51,32 +59,37 @@ impl KeptFetch for PendingFetch {
                 FetchGatherEvent::Tick
             }
         };
-        // The shard may have read its clock before the request arrived.
+
+        // The shard may have read its clock before the request arrived, and time must not run backwards for the
+        // request.
         let now = Now { mono: now.mono.max(fetching.context.arrival), ..now };
-        let has_all = if self.crowded_out > 0 {
-            self.crowded_out -= usize::from(matches!(event, FetchGatherEvent::Read { .. }));
-            self.crowded_out == 0
+        let is_complete = if self.pending_rereads > 0 {
+            self.pending_rereads -= usize::from(matches!(event, FetchGatherEvent::Read { .. }));
+            self.pending_rereads == 0
         } else {
-            self.gather(now, event, reads)
+            self.advance_gather(now, event, reads)
         };
-        if has_all && self.fetching.select_crowded_out() {
-            self.crowded_out = self.fetching.sent.len();
-            self.fetching.read(reads, false);
+
+        if is_complete && self.fetching.select_starved_partitions() {
+            self.pending_rereads = self.fetching.sent_indexes.len();
+            self.fetching.queue_reads(reads, false);
             return false;
         }
-        has_all
+        is_complete
     }
 
     fn respond(mut self: Box<Self>) {
-        self.fetching.watches.shards.remove(self.fetching.keeper);
+        // The keeper has already removed its own watches.
+        self.fetching.watches.watched_shards.remove(self.fetching.keeper_shard);
         // The client may have disconnected.
         drop(self.connection.send(self.fetching));
     }
 }
 
 impl PendingFetch {
-    /// Returns whether the wait is over and all partitions are read.
-    fn gather(&mut self, now: Now, event: FetchGatherEvent, reads: &mut Reads) -> bool {
+    /// Passes an event to the state machine and carries out its effect. Returns whether the wait is over and all
+    /// partitions have been read.
+    fn advance_gather(&mut self, now: Now, event: FetchGatherEvent, reads: &mut Reads) -> bool {
         let Self { fetching, gather, .. } = self;
         let was_waiting = gather.deadline().is_some();
         match gather.step(now, event) {
@@ -84,22 +97,25 @@ impl PendingFetch {
             None => {}
             Some(FetchGatherEffect::ReadAnew) => {
                 if fetching.waits_for_session() {
-                    // The response to a full Fetch has all its partitions, also if its session was evicted.
-                    if fetching.session.as_ref().is_some_and(|hold| hold.is_new && hold.len() == 0) {
+                    // The response to a full Fetch must contain all its partitions. If the new session was evicted in
+                    // the meantime, it cannot list them again, so respond with the first reads.
+                    if fetching.session.as_ref().is_some_and(|guard| guard.is_new && guard.len() == 0) {
                         instrument::sometimes!("new_fetch_session_evicted");
                         fetching.report_lost_session();
                         return true;
                     }
-                    fetching.start_over();
-                    if fetching.sent.is_empty() {
+
+                    fetching.reselect_partitions();
+                    if fetching.sent_indexes.is_empty() {
                         fetching.report_lost_session();
                         return true;
                     }
-                    gather.read_others(fetching.sent.len());
+                    gather.read_others(fetching.sent_indexes.len());
                 }
-                fetching.read(reads, false);
-                // A repeated read ends the watches.
-                fetching.watches.shards.clear();
+
+                fetching.queue_reads(reads, false);
+                // A shard removes the request's watches when it serves a repeated read.
+                fetching.watches.watched_shards.clear();
             }
             Some(FetchGatherEffect::Answer) => return true,
         }
@@ -107,20 +123,23 @@ impl PendingFetch {
     }
 }
 
-impl Fetching {
-    /// Gives a fetch to its first shard. The connection encodes the response, so that the shard is free for others.
+impl FetchInProgress {
+    /// Hands the request to its keeper shard. The connection's task encodes the response, so that the shard stays free
+    /// for other requests.
     pub(super) fn submit(mut self: Box<Self>) -> ServiceResponse {
-        self.keeper = self.requests.by_shard().next().map_or(0, |(shard, _)| shard);
+        self.keeper_shard = self.requests.by_shard().next().map_or(0, |(shard, _)| shard);
         let ticket = self.ticket();
         let shards = self.broker.shards.clone();
-        let gather = FetchGather::new(self.sent.len(), self.min_bytes, ticket.deadline);
-        let (connection, due) = oneshot::channel();
-        shards.keep(ticket, Box::new(PendingFetch { fetching: self, gather, crowded_out: 0, connection }));
-        let hold = KeptHold::new(shards, ticket);
+        let gather = FetchGather::new(self.sent_indexes.len(), self.min_bytes, ticket.deadline);
+
+        let (connection, finished) = oneshot::channel();
+        shards.keep(ticket, Box::new(PendingFetch { fetching: self, gather, pending_rereads: 0, connection }));
+
+        let guard = KeptFetchGuard::new(shards, ticket);
         ServiceResponse::later(async move {
-            let due = due.await;
-            hold.returned();
-            due.map_or(Reply::Close, |mut fetching| fetching.reply())
+            let finished = finished.await;
+            guard.disarm();
+            finished.map_or(Reply::Close, |mut fetching| fetching.build_reply())
         })
     }
 
@@ -128,34 +147,37 @@ impl Fetching {
         FetchTicket {
             deadline: self.context.arrival + self.max_wait,
             request: self.watches.request,
-            shard: self.keeper,
+            shard: self.keeper_shard,
         }
     }
 
-    /// Makes the reads for the shards. `arrives` is true the first time, and false for a repeated read.
-    fn read(&mut self, reads: &mut Reads, arrives: bool) {
+    /// Appends one read for each shard to `reads`. `is_first_read` is false when the partitions are read again.
+    fn queue_reads(&mut self, reads: &mut Reads, is_first_read: bool) {
         let ticket = self.ticket();
         let may_wait = self.may_wait();
-        let watches = !self.waits_for_session();
-        let max_bytes = self.reserve();
+        let uses_watches = !self.waits_for_session();
+        let max_bytes = self.reserve_record_memory();
+
         for (shard, parts) in self.requests.by_shard() {
-            inject!(waiting_fetch_loses_isolation if !arrives, {
+            inject!(waiting_fetch_loses_isolation if !is_first_read, {
                 for part in parts.iter_mut() {
                     part.from.read_committed = false;
                 }
             });
-            if arrives && may_wait && watches {
-                self.watches.requested.insert(shard);
-                self.watches.unread += parts.len();
+            if is_first_read && may_wait && uses_watches {
+                self.watches.asked_shards.insert(shard);
+                self.watches.pending_first_reads += parts.len();
             }
+
             let fetch = Fetch {
                 request: self.watches.request,
-                // Only a request with watches repeats the same requests.
-                parts: if arrives && watches { parts.clone() } else { std::mem::take(parts) },
+                // A request with watches repeats the same reads later, so it keeps a copy. One that waits for its
+                // session selects its partitions anew.
+                parts: if is_first_read && uses_watches { parts.clone() } else { std::mem::take(parts) },
                 max_bytes,
                 min_bytes: self.min_bytes,
-                near: Arc::clone(&self.near),
-                arrives,
+                near: Arc::clone(&self.same_rack_brokers),
+                arrives: is_first_read,
                 may_wait,
                 reply: ReplyTo::Keeper(ticket),
             };
@@ -164,7 +186,8 @@ impl Fetching {
     }
 
     /// Reserves memory for the records of the next reads, and returns how many bytes each shard may read.
-    fn reserve(&mut self) -> usize {
+    fn reserve_record_memory(&mut self) -> usize {
+        // Larger reads are sent directly from the segment file, and need no memory.
         let in_memory_max =
             if self.broker.env.sends_from_files() { Log::SENT_FROM_MEMORY_MAX as usize } else { usize::MAX };
         let mut wanted = 0;
@@ -173,31 +196,33 @@ impl Fetching {
             wanted += parts.iter().map(|part| part.max_bytes.min(in_memory_max)).sum::<usize>().min(self.max_bytes);
             shards += 1;
         }
-        match self.records.for_records(wanted, !self.replica.is_none()) {
-            given if given == wanted => self.max_bytes,
-            given => self.max_bytes.min(given / shards),
+
+        // If less memory is granted than was wanted, the shards share it equally.
+        match self.record_memory.for_records(wanted, !self.replica.is_none()) {
+            granted if granted == wanted => self.max_bytes,
+            granted => self.max_bytes.min(granted / shards),
         }
     }
 
-    /// Frees the records of a request that waits for more. It reads them again before it responds.
+    /// Frees the records of a request that starts to wait for more. They are read again before the response.
     fn drop_records(&mut self) {
         for read in self.partitions.iter_mut().filter_map(|part| part.read.as_mut()) {
             read.records = Chunks::new();
         }
-        self.records.set(0);
+        self.record_memory.set(0);
     }
 
-    /// Determines again which partitions of the session have to be read. There may be more than before.
-    fn start_over(&mut self) {
+    /// Selects the session's partitions again after the wait. More of them may have changed by then.
+    fn reselect_partitions(&mut self) {
         self.partitions.clear();
-        self.sent.clear();
+        self.sent_indexes.clear();
         self.requests.clear();
-        self.add_due();
+        self.add_session_partitions();
     }
 
-    /// Tells the checks if a woken fetch has no session any more.
+    /// Reports to the simulator's checks if the session of a woken request no longer exists.
     fn report_lost_session(&self) {
-        if self.session.as_ref().is_some_and(|hold| hold.len() == 0) {
+        if self.session.as_ref().is_some_and(|guard| guard.len() == 0) {
             let client_id = self.context.client_id.clone();
             let correlation_id = self.context.correlation_id;
             let image = self.broker.image.load().offset();
@@ -205,11 +230,12 @@ impl Fetching {
         }
     }
 
-    fn keep(&mut self, data: PartData) {
-        let index = self.sent[data.part];
-        self.watches.unread = self.watches.unread.saturating_sub(1);
+    /// Stores the result of one partition's read, and notes whether the read placed a watch.
+    fn store_read(&mut self, data: PartData) {
+        let index = self.sent_indexes[data.part];
+        self.watches.pending_first_reads = self.watches.pending_first_reads.saturating_sub(1);
         if data.watched {
-            self.watches.shards.insert(self.partitions[index].shard);
+            self.watches.watched_shards.insert(self.partitions[index].shard);
         }
         self.partitions[index].read = Some(data);
     }

@@ -1,4 +1,4 @@
-//! The rights and the quotas of a fetch.
+//! Applies ACLs and client quotas to a Fetch request.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,74 +10,88 @@ use security::acl::{Operation, Resource};
 use security::quota::Key;
 use transport::server::{Feedback, RequestContext, RequestFrame};
 
-use crate::access::{ClientQuotas, Quota, mute};
+use crate::access::{ClientQuotas, Quota, mute_connection};
 use crate::authorizer::{Decision, Rights};
 use crate::shard::SessionKey;
 
-/// About what a response has beside its records: once, and for each partition.
-const OVERHEAD: usize = 40;
+/// The approximate size of the response's fields other than records. It is charged once for the response, and once for
+/// each partition with records.
+const OVERHEAD_BYTES: usize = 40;
 
-/// Most fetches have none.
+/// The ACLs and quotas that apply to one Fetch request. Most requests have neither, and do not allocate this.
 pub(super) struct Limits {
-    /// Those of a consumer.
+    /// The sender's permissions, against which a consumer's topics are checked.
     pub rights: Rights,
-    /// Whether it claims to be a follower without the right of brokers.
-    pub is_false_follower: bool,
-    bytes: Option<Quota>,
-    /// For the time of its requests.
-    wait: Duration,
+    /// Whether the sender claims to be a follower but lacks ClusterAction.
+    pub is_unauthorized_follower: bool,
+    /// The sender's `consumer_byte_rate` quota.
+    byte_quota: Option<Quota>,
+    /// The throttle time that results from the sender's `request_percentage` quota.
+    request_throttle_time: Duration,
     feedback: Arc<Feedback>,
 }
 
 impl Limits {
-    pub fn of(
+    /// Returns `None` if nothing limits the request: it comes from an authorized follower, or from a consumer to which
+    /// no ACLs apply in a cluster without quotas.
+    pub fn for_request(
         context: &RequestContext,
         frame: &RequestFrame,
         is_follower: bool,
         rights: &Rights,
         quotas: Option<&Arc<ClientQuotas>>,
     ) -> Option<Box<Self>> {
-        let quotas = quotas.filter(|quotas| quotas.exist());
+        let quotas = quotas.filter(|quotas| quotas.any_configured());
         let is_unlimited = if is_follower {
             inject!(fetch_trusts_replica_id, return None);
-            rights.need_on_cluster(Operation::ClusterAction).is_ok()
+            rights.authorize_on_cluster(Operation::ClusterAction).is_ok()
         } else {
             quotas.is_none() && !rights.are_restricted()
         };
+
         (!is_unlimited).then(|| {
             Box::new(Self {
                 rights: rights.clone(),
-                is_false_follower: is_follower,
-                bytes: quotas.and_then(|quotas| quotas.of(Key::Fetch, context)),
-                wait: quotas.map_or(Duration::ZERO, |quotas| quotas.add_time(context)),
+                is_unauthorized_follower: is_follower,
+                byte_quota: quotas.and_then(|quotas| quotas.find_quota(Key::Fetch, context)),
+                request_throttle_time: quotas.map_or(Duration::ZERO, |quotas| quotas.record_request_time(context)),
                 feedback: Arc::clone(frame.feedback()),
             })
         })
     }
 
-    /// A larger response would never pass the quota (KAFKA-9677).
+    /// The largest response that the quota can admit. A larger one would be throttled forever (KAFKA-9677).
     pub fn max_bytes(&self) -> usize {
-        self.bytes.as_ref().map_or(usize::MAX, Quota::burst)
+        self.byte_quota.as_ref().map_or(usize::MAX, Quota::max_burst)
     }
 
-    pub fn may_read(&self, image: &Image, key: &SessionKey, by_id: bool) -> Decision {
-        if self.is_false_follower {
+    /// Checks Read on a partition's topic. An unauthorized follower is refused for every partition.
+    pub fn authorize_read(&self, image: &Image, key: &SessionKey, by_id: bool) -> Decision {
+        if self.is_unauthorized_follower {
             return Err(Resource::Topic.refusal());
         }
         let name = if by_id { &image.topic(key.topic_id).ok_or(ErrorCode::UnknownTopicId)?.name } else { &key.topic };
-        self.rights.need(Operation::Read, Resource::Topic, name)
+        self.rights.authorize(Operation::Read, Resource::Topic, name)
     }
 
-    /// Counts a response with these records of its partitions. If the client has to wait, it gets nothing instead.
-    pub fn wait(&self, env: &runtime::Env, context: &RequestContext, records: impl Iterator<Item = usize>) -> Duration {
-        let wait = match &self.bytes {
-            Some(quota) if self.wait.is_zero() => {
-                let bytes: usize = records.filter(|bytes| *bytes > 0).map(|bytes| OVERHEAD + bytes).sum();
-                quota.try_add(OVERHEAD + bytes)
+    /// Charges a response to the quota and returns the throttle time. `records` has the record bytes of each partition.
+    ///
+    /// If the client is throttled, nothing is charged and its connection is muted. The caller must then send an empty
+    /// response instead.
+    pub fn charge_response(
+        &self,
+        env: &runtime::Env,
+        context: &RequestContext,
+        records: impl Iterator<Item = usize>,
+    ) -> Duration {
+        let throttle_time = match &self.byte_quota {
+            Some(quota) if self.request_throttle_time.is_zero() => {
+                let bytes: usize = records.filter(|bytes| *bytes > 0).map(|bytes| OVERHEAD_BYTES + bytes).sum();
+                quota.try_record(OVERHEAD_BYTES + bytes)
             }
-            _ => self.wait,
+            _ => self.request_throttle_time,
         };
-        mute(env, &self.feedback, context, wait);
-        wait
+        mute_connection(env, &self.feedback, context, throttle_time);
+        throttle_time
     }
 }

@@ -1,8 +1,16 @@
 //! Fetch requests of consumers and followers.
 //!
-//! A request without a session reads all partitions that it lists, and places a watch on each while it waits. A request
-//! with a session (KIP-227) reads only the partitions of the session that changed, and waits for the session. If this
-//! broker knows racks, a consumer that names its rack is sent to a replica there (KIP-392).
+//! A request passes through these steps:
+//!
+//! 1. This file selects the partitions to read. Without a fetch session, these are all partitions that the request
+//!    lists. With a session (KIP-227), they are usually only the partitions that have changed.
+//! 2. `kept` hands the request to one shard, which collects the reads of all shards and waits for `MinBytes` or
+//!    `MaxWaitMs`. To be woken by new records, the request either places a watch on each partition or waits for its
+//!    session to report a change.
+//! 3. `reply` builds the response on the connection's task.
+//!
+//! With a rack-aware replica selector, a consumer that names its rack is redirected to a replica in that rack
+//! (KIP-392).
 
 mod crowded;
 mod hold;
@@ -26,57 +34,61 @@ use security::acl::Operation;
 use smallvec::SmallVec;
 use transport::server::{ENTRY_BYTES, RequestContext, RequestFrame, Reservation, ServiceResponse};
 
-use super::lookup::find;
+use super::lookup::find_partition;
 use super::scatter::ShardRequests;
-use super::{HandlerContext, READ_COMMITTED, read};
+use super::{HandlerContext, READ_COMMITTED, decode_request};
 use crate::access::ClientQuotas;
 use crate::authorizer::Rights;
 use crate::shard::SessionKey;
 use crate::shard::requests::fetch::{DEBUGGING_REPLICA, FetchPart, PartData};
-use hold::{SessionHold, Watches};
+use hold::{SessionGuard, Watches};
 use limits::Limits;
 
-/// No topic has a longer name.
-const NAME_BYTES_MAX: usize = 249;
+/// The maximum length of a valid topic name.
+const MAX_TOPIC_NAME_BYTES: usize = 249;
 
-/// The longest wait of a request that holds scarce memory. Consumers of many idle partitions then take turns.
-pub(super) const SCARCE_WAIT_MAX: Duration = Duration::from_millis(100);
+/// The maximum wait of a request that holds memory from a pool that is running low. The short wait lets consumers of
+/// many idle partitions take turns with that memory.
+pub(super) const MAX_WAIT_WHEN_MEMORY_IS_SCARCE: Duration = Duration::from_millis(100);
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
-    call_as(broker, context, frame, &Rights::ALL, None)
+    call_with_rights(broker, context, frame, &Rights::ALL, None)
 }
 
-/// A consumer needs Read on each topic, and a follower ClusterAction.
-pub(crate) fn call_as(
+/// Starts a Fetch request under ACLs and quotas. A consumer needs Read on each topic, and a follower ClusterAction.
+pub(crate) fn call_with_rights(
     broker: &HandlerContext,
     context: &RequestContext,
     frame: &RequestFrame,
     rights: &Rights,
     quotas: Option<&Arc<ClientQuotas>>,
 ) -> ServiceResponse {
-    let Some(mut request) = read::<FetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
-    let mut fetching = Box::new(Fetching::new(broker.clone(), context.clone(), &request, frame));
-    // A broker that repairs its log needs no other right than a follower does.
+    let Some(mut request) = decode_request::<FetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
+    let mut fetching = Box::new(FetchInProgress::new(broker.clone(), context.clone(), &request, frame));
+
+    // A broker that repairs its log fetches with the debugging replica ID. Like a follower, it needs only
+    // ClusterAction.
     let is_repair = replica_id(context, &request) == DEBUGGING_REPLICA
         && rights.are_restricted()
-        && rights.need_on_cluster(Operation::ClusterAction).is_ok();
-    fetching.limits = Limits::of(context, frame, is_repair || !fetching.replica.is_none(), rights, quotas);
+        && rights.authorize_on_cluster(Operation::ClusterAction).is_ok();
+    fetching.limits = Limits::for_request(context, frame, is_repair || !fetching.replica.is_none(), rights, quotas);
     if let Some(limits) = &fetching.limits {
         fetching.max_bytes = fetching.max_bytes.min(limits.max_bytes());
         fetching.min_bytes = fetching.min_bytes.min(fetching.max_bytes);
-        if limits.is_false_follower {
-            // It must not keep a real follower's session alive, or evict others.
+        if limits.is_unauthorized_follower {
+            // An unauthorized sender must not keep a real follower's session alive or evict other sessions.
             request.session_id = 0;
             request.session_epoch = FINAL_EPOCH;
         }
     } else if !fetching.replica.is_none() {
         frame.count_as_follower();
     }
-    if let Err(error) = fetching.begin(&request) {
-        return context.respond(&refused(error, 0));
+
+    if let Err(error) = fetching.select_partitions(&request) {
+        return context.respond(&error_response(error, 0));
     }
-    if fetching.is_done() {
-        return fetching.reply().into();
+    if fetching.can_respond_at_once() {
+        return fetching.build_reply().into();
     }
     fetching.submit()
 }
@@ -86,84 +98,90 @@ const fn replica_id(context: &RequestContext, request: &FetchRequest) -> i32 {
 }
 
 /// A fetch request that is being processed.
-struct Fetching {
+struct FetchInProgress {
     broker: HandlerContext,
     context: RequestContext,
     limits: Option<Box<Limits>>,
-    session: Option<SessionHold>,
+    session: Option<SessionGuard>,
+    /// The partitions that were selected for this request, in the order of the response.
     partitions: SmallVec<FetchedPartition, 2>,
-    /// For each request to a shard, the index of its partition in `partitions`.
-    sent: SmallVec<usize, 4>,
-    /// The requests for each shard.
+    /// For each read that is sent to a shard, the index of its partition in `partitions`.
+    sent_indexes: SmallVec<usize, 4>,
+    /// The reads, grouped by shard.
     requests: ShardRequests<FetchPart>,
-    /// The shard that keeps the request.
-    keeper: usize,
+    /// The shard that holds the request while it reads and waits.
+    keeper_shard: usize,
     max_wait: Duration,
     max_bytes: usize,
-    /// Whether the request has a negative size limit.
-    is_below_zero: bool,
+    /// Whether the request's `MaxBytes` is negative, which fails every partition.
+    has_negative_max_bytes: bool,
     min_bytes: usize,
     read_committed: bool,
-    /// The live brokers in the consumer's rack. Empty if this broker is in that rack.
-    near: Arc<[NodeId]>,
+    /// The live brokers in the consumer's rack. Empty if the consumer should not be redirected.
+    same_rack_brokers: Arc<[NodeId]>,
+    /// The follower that sent the request, or [`NodeId::NONE`] for a consumer.
     replica: NodeId,
     broker_epoch: BrokerEpoch,
     watches: Watches,
-    /// The memory for the records that are read.
-    records: Reservation,
-    /// The memory for the partitions of the session, which the request need not list.
-    unlisted: Reservation,
+    /// The memory reserved for the records that are read.
+    record_memory: Reservation,
+    /// The memory reserved for the session's partitions. An incremental request does not list them, so its own size
+    /// does not account for them.
+    session_memory: Reservation,
 }
 
 struct FetchedPartition {
-    /// The partition as the request names it.
+    /// The partition as the request identifies it: by topic name or by topic ID.
     key: SessionKey,
-    /// The position of the partition in its session.
+    /// The partition's entry in the fetch session.
     place: Option<SessionEntry>,
-    /// The partition as the metadata names it.
+    /// The partition's ID, if it exists and the sender may read it.
     id: Option<TopicIdPartition>,
+    /// The error of a partition that is refused without being read.
     error: ErrorCode,
     max_bytes: usize,
     /// The shard that reads the partition.
     shard: usize,
-    /// What that shard was asked.
+    /// The read that was sent to that shard.
     request: Option<FetchPart>,
+    /// The result of the latest read.
     read: Option<PartData>,
 }
 
-impl Fetching {
+impl FetchInProgress {
     fn new(broker: HandlerContext, context: RequestContext, request: &FetchRequest, frame: &RequestFrame) -> Self {
         let broker_epoch = if context.api_version >= 15 {
             BrokerEpoch(request.replica_state.replica_epoch)
         } else {
             BrokerEpoch::NONE
         };
-        // A request with the replica id for debugging reads like a consumer.
+        // A request with the debugging replica ID (-2) reads like a consumer.
         let replica = NodeId(replica_id(&context, request)).max(NodeId::NONE);
-        let max_bytes = size(i64::from(request.max_bytes).min(broker.config.numbers.fetch_max_bytes));
-        let near = if replica.is_none() && context.api_version >= 11 {
-            near(&broker, &request.rack_id)
+        let max_bytes = non_negative_size(i64::from(request.max_bytes).min(broker.config.numbers.fetch_max_bytes));
+        let same_rack_brokers = if replica.is_none() && context.api_version >= 11 {
+            brokers_in_rack(&broker, &request.rack_id)
         } else {
             Arc::default()
         };
         let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+
         Self {
-            near,
+            same_rack_brokers,
             watches: Watches::new(&broker),
-            records: frame.reservation(),
-            unlisted: frame.reservation(),
+            record_memory: frame.reservation(),
+            session_memory: frame.reservation(),
             session: None,
             limits: None,
-            keeper: 0,
+            keeper_shard: 0,
             requests: ShardRequests::new(&broker.shards),
             broker,
             context,
             partitions: SmallVec::new(),
-            sent: SmallVec::new(),
-            max_wait: if frame.holds_scarce_memory() { max_wait.min(SCARCE_WAIT_MAX) } else { max_wait },
+            sent_indexes: SmallVec::new(),
+            max_wait: if frame.holds_scarce_memory() { max_wait.min(MAX_WAIT_WHEN_MEMORY_IS_SCARCE) } else { max_wait },
             max_bytes,
-            is_below_zero: request.max_bytes < 0,
-            min_bytes: size(i64::from(request.min_bytes)).min(max_bytes),
+            has_negative_max_bytes: request.max_bytes < 0,
+            min_bytes: non_negative_size(i64::from(request.min_bytes)).min(max_bytes),
             read_committed: replica.is_none() && request.isolation_level == READ_COMMITTED,
             replica,
             broker_epoch,
@@ -174,27 +192,28 @@ impl Fetching {
         self.min_bytes > 0 && !self.max_wait.is_zero()
     }
 
-    /// Whether the request waits for its session rather than for each partition. It does so if any number of bytes is
-    /// enough.
+    /// Whether the request waits for its session to report a change, instead of placing a watch on each partition. A
+    /// session does not count bytes, so this only works if `MinBytes` is at most 1.
     fn waits_for_session(&self) -> bool {
         self.session.is_some() && self.min_bytes <= 1
     }
 
-    /// Determines which partitions have to be read.
-    fn begin(&mut self, request: &FetchRequest) -> Result<(), ErrorCode> {
+    /// Opens or updates the fetch session, if there is one, and selects the partitions to read.
+    fn select_partitions(&mut self, request: &FetchRequest) -> Result<(), ErrorCode> {
         let by_id = self.context.api_version >= 13;
         let key =
             |topic_id: Uuid, topic: &Str, partition: i32| SessionKey { topic_id, topic: topic.clone(), partition };
         let is_sessionless = request.session_id == 0 && request.session_epoch == FINAL_EPOCH;
         let listed = request.topics.iter().flat_map(|topic| {
-            // A session outlives the frame of the request.
+            // A session outlives the request, so it needs a copy of the name that does not pin the request's buffer.
             let name = if by_id || is_sessionless { topic.topic.clone() } else { topic.topic.detached() };
             topic.partitions.iter().map(move |part| (key(topic.topic_id, &name, part.partition), partition_fetch(part)))
         });
         if is_sessionless {
-            self.add_all(listed.collect());
+            self.add_listed_partitions(listed.collect());
             return Ok(());
         }
+
         let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
             topic.partitions.iter().map(move |partition| key(topic.topic_id, &topic.topic, *partition))
         });
@@ -208,24 +227,29 @@ impl Fetching {
             forgotten: forgotten.collect(),
         };
         let sessions = self.broker.shards.sessions();
-        if request.topics.iter().any(|topic| topic.topic.len() > NAME_BYTES_MAX) {
-            // No session keeps such a name.
+        if request.topics.iter().any(|topic| topic.topic.len() > MAX_TOPIC_NAME_BYTES) {
+            // Sessions must not store oversized names, so close the session and do not open a new one.
             sessions.cache(|cache| cache.close(session.id));
             session.epoch = if session.epoch == INITIAL_EPOCH { FINAL_EPOCH } else { session.epoch };
         }
+
         let begun = sessions.begin(self.context.arrival, &mut session);
         match begun {
             Begun::Refused(error) => return Err(error),
-            Begun::Sessionless => self.add_all(session.listed.into()),
+            Begun::Sessionless => self.add_listed_partitions(session.listed.into()),
             Begun::Full(held) | Begun::Incremental(held) => {
                 let is_new = matches!(begun, Begun::Full(_));
-                self.session = Some(SessionHold::new(sessions, held, is_new));
-                if self.parked().is_some() {
+                self.session = Some(SessionGuard::new(sessions, held, is_new));
+
+                // Register as waiting before looking at the session, so that no change in between is missed.
+                if self.session_to_wait_for().is_some() {
                     sessions.announce(held);
                 }
-                self.add_due();
-                if !is_new && self.replica.is_none() && self.unlisted.is_excessive() {
-                    // The consumer lists its partitions again, and that request waits for room.
+                self.add_session_partitions();
+
+                if !is_new && self.replica.is_none() && self.session_memory.is_excessive() {
+                    // Memory is exhausted. Without its session the consumer must list all partitions again, and that
+                    // larger request waits until there is memory for it.
                     self.broker.shards.sessions().cache(|cache| cache.close(held.id));
                     return Err(ErrorCode::FetchSessionIdNotFound);
                 }
@@ -234,80 +258,99 @@ impl Fetching {
         Ok(())
     }
 
-    /// Adds the partitions of a request without a session.
-    fn add_all(&mut self, mut listed: Listed) {
+    /// Selects all partitions of a request without a session.
+    fn add_listed_partitions(&mut self, mut listed: ListedPartitions) {
         if !listed.is_sorted_by(|(a, _), (b, _)| a < b) {
-            listed = once_each(listed);
+            listed = deduplicate_partitions(listed);
         }
         let image = self.broker.image.load();
         self.partitions.reserve_exact(listed.len());
         for (key, requested) in listed {
-            self.add(&image, key, &requested, None);
+            self.add_partition(&image, key, &requested, None);
         }
     }
 
-    /// Adds the partitions of the session that have to be read.
-    fn add_due(&mut self) {
-        let Some(hold) = &self.session else { return };
-        let id = hold.held.id;
-        // Before version 11 only a leader responds, also for partitions that a newer version has left quiet.
-        // A right may have been revoked since the last request.
+    /// Selects the partitions of the session that have to be read.
+    fn add_session_partitions(&mut self) {
+        let Some(guard) = &self.session else { return };
+        let id = guard.held.id;
+
+        // Unchanged partitions are normally skipped. They are read as well in three cases:
+        // - `MinBytes` is above 1, so the request needs a watch on each partition.
+        // - The version is below 11, so only the leader may respond. An earlier request of the session may have had a
+        //   newer version, and have found nothing new on this broker as a follower.
+        // - ACLs apply, and a permission may have been revoked since the previous request.
         let is_restricted = self.limits.as_ref().is_some_and(|limits| limits.rights.are_restricted());
-        let all = self.min_bytes > 1 || self.context.api_version <= 10 || is_restricted;
+        let reads_all = self.min_bytes > 1 || self.context.api_version <= 10 || is_restricted;
         let mut due = SmallVec::<_, 2>::new();
-        hold.sessions.cache(|cache| {
+        guard.sessions.cache(|cache| {
             cache.set_isolation_level(id, self.read_committed);
-            cache.visit(id, all, |part| due.push(part));
+            cache.visit(id, reads_all, |part| due.push(part));
         });
         if due.is_empty() {
             return;
         }
-        if !hold.is_new {
-            self.unlisted.set(due.len() * ENTRY_BYTES);
+
+        if !guard.is_new {
+            self.session_memory.set(due.len() * ENTRY_BYTES);
             inject!(session_forgets_leader_epoch, {
                 for part in due.iter_mut().filter(|part| !part.asked.current_leader_epoch.is_none()) {
                     part.asked.current_leader_epoch = LeaderEpoch::NONE;
                 }
             });
         }
+
         let image = self.broker.image.load();
         self.partitions.reserve_exact(due.len());
         for part in &mut due {
             let key = SessionKey { topic: std::mem::take(&mut part.key.topic), ..part.key };
-            self.add(&image, key, &part.asked, Some(SessionEntry { session: id, rank: part.rank }));
+            self.add_partition(&image, key, &part.asked, Some(SessionEntry { session: id, rank: part.rank }));
         }
     }
 
-    fn add(&mut self, image: &Image, key: SessionKey, requested: &PartitionFetch, place: Option<SessionEntry>) {
+    /// Authorizes and looks up one partition, and prepares the read for its shard unless the partition has an error.
+    fn add_partition(
+        &mut self,
+        image: &Image,
+        key: SessionKey,
+        requested: &PartitionFetch,
+        place: Option<SessionEntry>,
+    ) {
         let version = self.context.api_version;
         let waits_for_session = self.waits_for_session();
-        let allowed = self.limits.as_ref().map_or(Ok(()), |limits| limits.may_read(image, &key, version >= 13));
-        let found = allowed.and_then(|()| find(image, version >= 13, &key.topic, key.topic_id, key.partition));
+        let allowed = self.limits.as_ref().map_or(Ok(()), |limits| limits.authorize_read(image, &key, version >= 13));
+        let found =
+            allowed.and_then(|()| find_partition(image, version >= 13, &key.topic, key.topic_id, key.partition));
+
         let mut part = FetchedPartition {
             key,
             place,
-            id: found.as_ref().ok().map(|named| named.id),
+            id: found.as_ref().ok().map(|resolved| resolved.id),
             error: ErrorCode::None,
-            max_bytes: size(i64::from(requested.max_bytes)),
+            max_bytes: non_negative_size(i64::from(requested.max_bytes)),
             shard: 0,
             request: None,
             read: None,
         };
+
         match found {
             Err(error) => part.error = error,
-            Ok(_) if requested.max_bytes < 0 || self.is_below_zero => part.error = ErrorCode::UnknownServerError,
-            Ok(named) => {
+            Ok(_) if requested.max_bytes < 0 || self.has_negative_max_bytes => {
+                part.error = ErrorCode::UnknownServerError;
+            }
+            Ok(resolved) => {
                 let node = self.broker.config.node_id;
                 if version <= 10
                     && self.min_bytes <= 1
-                    && self.session.as_ref().is_some_and(|hold| !hold.is_new)
-                    && image.partition(named.id).is_some_and(|it| it.leader != node && it.replicas.contains(&node))
+                    && self.session.as_ref().is_some_and(|guard| !guard.is_new)
+                    && image.partition(resolved.id).is_some_and(|it| it.leader != node && it.replicas.contains(&node))
                 {
                     instrument::sometimes!("old_incremental_fetch_at_follower");
                 }
+
                 let request = FetchPart {
-                    part: self.sent.len(),
-                    partition: named.id,
+                    part: self.sent_indexes.len(),
+                    partition: resolved.id,
                     from: FetchFrom {
                         replica: self.replica,
                         broker_epoch: self.broker_epoch,
@@ -321,25 +364,27 @@ impl Fetching {
                     max_bytes: part.max_bytes,
                     place: if waits_for_session { place } else { None },
                 };
-                part.shard = self.requests.add(&self.broker.shards, &named, request);
+                part.shard = self.requests.add(&self.broker.shards, &resolved, request);
                 part.request = Some(request);
-                self.sent.push(self.partitions.len());
+                self.sent_indexes.push(self.partitions.len());
             }
         }
         self.partitions.push(part);
     }
 
     /// Whether the request can be answered without asking a shard.
-    fn is_done(&self) -> bool {
-        if !self.sent.is_empty() {
+    fn can_respond_at_once(&self) -> bool {
+        if !self.sent_indexes.is_empty() {
             return false;
         }
-        // Partitions that the metadata does not know are no reason to wait.
-        !self.may_wait() || self.session.as_ref().is_none_or(|hold| hold.len() == self.partitions.len())
+
+        // Nothing needs to be read, so only unchanged partitions of a session are a reason to wait. The selected
+        // partitions have all failed, for example because they do not exist.
+        !self.may_wait() || self.session.as_ref().is_none_or(|guard| guard.len() == self.partitions.len())
     }
 
-    /// The session that wakes the request when a partition changes.
-    fn parked(&self) -> Option<&SessionHold> {
+    /// The session that will wake this request when a partition changes, if the request waits in that way.
+    fn session_to_wait_for(&self) -> Option<&SessionGuard> {
         match &self.session {
             Some(session) if self.may_wait() && self.waits_for_session() => Some(session),
             _ => None,
@@ -347,50 +392,52 @@ impl Fetching {
     }
 }
 
-/// The partitions that a request names.
-type Listed = SmallVec<(SessionKey, PartitionFetch), 2>;
+/// The partitions that a request lists, each with its fetch parameters.
+type ListedPartitions = SmallVec<(SessionKey, PartitionFetch), 2>;
 
-/// A partition that is named several times keeps its first place and its last values, as in Kafka.
-fn once_each(listed: Listed) -> Listed {
-    let mut places = SortedMap::new();
-    let mut once = Listed::new();
+/// Removes duplicates. As in Kafka, a repeated partition keeps its first position and its last fetch parameters.
+fn deduplicate_partitions(listed: ListedPartitions) -> ListedPartitions {
+    let mut positions = SortedMap::new();
+    let mut unique = ListedPartitions::new();
     for (key, requested) in listed {
-        match *places.entry(key.clone()).or_insert(once.len()) {
-            place if place < once.len() => once[place].1 = requested,
-            _ => once.push((key, requested)),
+        match *positions.entry(key.clone()).or_insert(unique.len()) {
+            place if place < unique.len() => unique[place].1 = requested,
+            _ => unique.push((key, requested)),
         }
     }
-    once
+    unique
 }
 
 fn partition_fetch(part: &FetchPartition) -> PartitionFetch {
     PartitionFetch {
         offset: Offset(part.fetch_offset),
         log_start_offset: Offset(part.log_start_offset),
-        // Every negative epoch means that there is none.
+        // Any negative epoch means "no epoch".
         current_leader_epoch: LeaderEpoch(part.current_leader_epoch.max(-1)),
         last_fetched_epoch: LeaderEpoch(part.last_fetched_epoch.max(-1)),
         max_bytes: part.partition_max_bytes,
     }
 }
 
-/// The live brokers in a rack. Empty if this broker is in that rack too, or does not know racks
-/// (`replica.selector.class`).
-fn near(broker: &HandlerContext, rack: &Str) -> Arc<[NodeId]> {
+/// The live brokers in a rack. Empty if this broker is in that rack itself, or if `replica.selector.class` is not
+/// rack-aware.
+fn brokers_in_rack(broker: &HandlerContext, rack: &Str) -> Arc<[NodeId]> {
     let config = &broker.config;
     if !config.rack_aware_reads || rack.is_empty() || config.rack.as_deref() == Some(rack.as_str()) {
         return Arc::default();
     }
+
     let image = broker.image.load();
-    let there = image.brokers().filter(|broker| !broker.fenced && broker.rack.as_ref() == Some(rack));
-    there.map(|broker| broker.id).collect()
+    let in_rack = image.brokers().filter(|broker| !broker.fenced && broker.rack.as_ref() == Some(rack));
+    in_rack.map(|broker| broker.id).collect()
 }
 
-pub(super) fn size(number: i64) -> usize {
+/// Converts a byte count from a request or a property, treating negative values as 0.
+pub(super) fn non_negative_size(number: i64) -> usize {
     usize::try_from(number.max(0)).unwrap_or(usize::MAX)
 }
 
-/// The response to a fetch that is refused as a whole.
-fn refused(error: ErrorCode, session_id: SessionId) -> FetchResponse {
+/// A response with only a top-level error.
+fn error_response(error: ErrorCode, session_id: SessionId) -> FetchResponse {
     FetchResponse { error_code: error.code(), session_id, ..FetchResponse::default() }
 }

@@ -1,4 +1,4 @@
-//! The response to a fetch: which partitions it contains, and with how many records.
+//! Builds the response to a Fetch request: which partitions it contains, and how many bytes of records each one gets.
 
 use collections::SortedMap;
 use instrument::inject;
@@ -10,81 +10,91 @@ use protocol::{Chunks, ErrorCode, NodeId, Offset};
 use replication::{PartitionResponse, ResponseRoom, SessionCache};
 use transport::server::{Reply, RequestContext};
 
-use super::{FetchedPartition, Fetching, refused};
+use super::{FetchInProgress, FetchedPartition, error_response};
 use crate::handlers::HandlerContext;
 use crate::handlers::lookup::current_leader;
 use crate::shard::SessionKey;
 
-impl Fetching {
-    pub(super) fn reply(&mut self) -> Reply {
-        if let Some(empty) = self.throttled() {
+impl FetchInProgress {
+    pub(super) fn build_reply(&mut self) -> Reply {
+        if let Some(empty) = self.throttled_response() {
             return self.context.reply(&empty);
         }
-        let response = match self.session.as_ref().map(|hold| (hold.sessions.clone(), hold.held)) {
-            None => self.response(None),
+
+        let response = match self.session.as_ref().map(|guard| (guard.sessions.clone(), guard.held)) {
+            None => self.build_response(None),
             Some((sessions, held)) => sessions.cache(|cache| match cache.check(held) {
-                Ok(()) => self.response(Some(cache)),
-                Err(error) => refused(error, held.id),
+                Ok(()) => self.build_response(Some(cache)),
+                Err(error) => error_response(error, held.id),
             }),
         };
         self.context.reply(&response)
     }
 
-    /// The response to a client that has to wait. A session learns nothing by it, and a new one is not kept.
-    fn throttled(&self) -> Option<FetchResponse> {
+    /// Charges the response to the client's quota, and returns an empty response if the client is throttled.
+    ///
+    /// The empty response does not update the fetch session, so the next request gets the same data. A session that
+    /// this request opened is discarded.
+    fn throttled_response(&self) -> Option<FetchResponse> {
         let mut room = ResponseRoom::new(self.max_bytes);
-        let records = self.partitions.iter().map(|part| part.take(&mut room));
-        let wait = self.limits.as_ref()?.wait(&self.broker.env, &self.context, records);
-        let session_id = self.session.as_ref().filter(|hold| !hold.is_new).map_or(0, |hold| hold.held.id);
-        (!wait.is_zero()).then(|| FetchResponse {
-            throttle_time_ms: wait.as_millis() as i32,
+        let records = self.partitions.iter().map(|part| part.claim_room(&mut room));
+        let throttle_time = self.limits.as_ref()?.charge_response(&self.broker.env, &self.context, records);
+
+        let session_id = self.session.as_ref().filter(|guard| !guard.is_new).map_or(0, |guard| guard.held.id);
+        (!throttle_time.is_zero()).then(|| FetchResponse {
+            throttle_time_ms: throttle_time.as_millis() as i32,
             session_id,
             ..Default::default()
         })
     }
 
     /// Builds the response. A request with a session needs the `cache`, which stays locked for all its partitions.
-    fn response(&mut self, mut cache: Option<&mut SessionCache<SessionKey>>) -> FetchResponse {
-        let is_incremental = self.session.as_ref().is_some_and(|hold| !hold.is_new);
+    fn build_response(&mut self, mut cache: Option<&mut SessionCache<SessionKey>>) -> FetchResponse {
+        let is_incremental = self.session.as_ref().is_some_and(|guard| !guard.is_new);
         let mut room = ResponseRoom::new(self.max_bytes);
         let version = self.context.api_version;
         let mut response = FetchResponse::default();
-        if let Some(hold) = &mut self.session {
-            hold.responded = true;
-            response.session_id = hold.held.id;
+        if let Some(guard) = &mut self.session {
+            guard.responded = true;
+            response.session_id = guard.held.id;
         }
+
         let mut endpoints = SortedMap::new();
-        let mut left = self.partitions.len();
+        let mut remaining = self.partitions.len();
         for part in &mut self.partitions {
-            left -= 1;
-            let given = part.take(&mut room);
-            let mut result = part.partition_data(given, version);
-            // The session records what the client is told of every partition. Only an incremental response omits
-            // partitions without news.
+            remaining -= 1;
+            let granted_bytes = part.claim_room(&mut room);
+            let mut result = part.build_partition_data(granted_bytes, version);
+
+            // The session records what the client is told about every partition, but only an incremental response omits
+            // the unchanged ones.
             if let (Some(cache), Some(place)) = (&mut cache, part.place)
-                && !cache.tell(place, summary(&result))
+                && !cache.tell(place, summarize_for_session(&result))
                 && is_incremental
             {
                 continue;
             }
+
             if version >= 16 {
-                part.add_leader(&self.broker, &self.context, &mut result, &mut endpoints);
+                part.add_leader_hint(&self.broker, &self.context, &mut result, &mut endpoints);
             }
+
             let key = &mut part.key;
-            let same = |known: &&mut FetchableTopicResponse| known.topic == key.topic && known.topic_id == key.topic_id;
-            if response.responses.last_mut().filter(same).is_none() {
-                // Most responses have one topic with few partitions, and a list that grows by itself takes room for
-                // four.
+            let is_same_topic =
+                |known: &&mut FetchableTopicResponse| known.topic == key.topic && known.topic_id == key.topic_id;
+            if response.responses.last_mut().filter(is_same_topic).is_none() {
+                // Most responses have one topic with few partitions, but an empty `Vec` would allocate room for four.
                 response.responses.reserve_exact(usize::from(response.responses.is_empty()));
                 response.responses.push(FetchableTopicResponse {
                     topic: std::mem::take(&mut key.topic),
                     topic_id: key.topic_id,
-                    partitions: Vec::with_capacity(1 + left.min(2)),
+                    partitions: Vec::with_capacity(1 + remaining.min(2)),
                     ..Default::default()
                 });
             }
-            response.responses.last_mut().expect("just made sure").partitions.push(result);
+            response.responses.last_mut().expect("the topic was added above").partitions.push(result);
         }
+
         if !endpoints.is_empty() {
             response.node_endpoints = endpoints.into_values().collect();
         }
@@ -93,14 +103,14 @@ impl Fetching {
 }
 
 impl FetchedPartition {
-    /// How many bytes of its records the response has room for.
-    fn take(&self, room: &mut ResponseRoom) -> usize {
+    /// Claims room in the response for this partition's records, and returns how many bytes fit.
+    fn claim_room(&self, room: &mut ResponseRoom) -> usize {
         let records = self.read.as_ref().map(|read| &read.records).filter(|records| !records.is_empty());
         records.map_or(0, |records| room.give(records.len(), first_batch_size(records), self.max_bytes))
     }
 
-    /// Names the leader if the client asked the wrong broker (KIP-951).
-    fn add_leader(
+    /// Adds the current leader and its address if the client asked the wrong broker or used an old epoch (KIP-951).
+    fn add_leader_hint(
         &self,
         broker: &HandlerContext,
         context: &RequestContext,
@@ -111,6 +121,7 @@ impl FetchedPartition {
         if !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
             return;
         }
+
         let image = broker.image.load();
         let Some(leader) = self.id.and_then(|id| current_leader(&image, context, id)) else { return };
         response.current_leader =
@@ -127,12 +138,15 @@ impl FetchedPartition {
         }
     }
 
-    fn partition_data(&mut self, given: usize, version: i16) -> PartitionData {
+    /// Builds this partition's entry of the response, with at most `granted_bytes` of its records.
+    fn build_partition_data(&mut self, granted_bytes: usize, version: i16) -> PartitionData {
         let error = self.read.as_ref().map_or(self.error, |read| read.error);
         let error = match error {
+            // Older clients do not know KAFKA_STORAGE_ERROR.
             ErrorCode::KafkaStorageError if version <= 5 => ErrorCode::NotLeaderOrFollower,
             error => error,
         };
+
         let mut response = PartitionData {
             partition_index: self.key.partition,
             error_code: error.code(),
@@ -147,6 +161,7 @@ impl FetchedPartition {
             // As in Kafka, the list is null if the read failed, and empty for an unknown partition.
             response.aborted_transactions = None;
         }
+
         if let Some(read) = &mut self.read
             && error == ErrorCode::None
         {
@@ -155,7 +170,7 @@ impl FetchedPartition {
             response.log_start_offset = read.log_start_offset.0;
             // A response that omits the first batch because of its size does not list aborted transactions either.
             response.aborted_transactions = match &read.aborted {
-                Some(aborted) if given > 0 || read.records.is_empty() => {
+                Some(aborted) if granted_bytes > 0 || read.records.is_empty() => {
                     Some(aborted.iter().map(aborted_entry).collect())
                 }
                 _ => None,
@@ -165,7 +180,7 @@ impl FetchedPartition {
                     EpochEndOffset { epoch: diverging.epoch.0, end_offset: diverging.end.0, ..Default::default() };
             }
             response.preferred_read_replica = read.preferred.0;
-            response.records = Some(read.records.split_to(given.min(read.records.len())));
+            response.records = Some(read.records.split_to(granted_bytes.min(read.records.len())));
         }
         response
     }
@@ -175,7 +190,8 @@ fn aborted_entry(aborted: &log::AbortedTransaction) -> AbortedTransaction {
     AbortedTransaction { producer_id: aborted.producer, first_offset: aborted.first.0, ..Default::default() }
 }
 
-fn summary(response: &PartitionData) -> PartitionResponse {
+/// Extracts the values by which a fetch session decides whether an incremental response must include the partition.
+fn summarize_for_session(response: &PartitionData) -> PartitionResponse {
     let has_records = response.records.as_ref().is_some_and(|records| !records.is_empty());
     let mut is_diverging = response.diverging_epoch.epoch >= 0;
     inject!(session_omits_divergence, is_diverging = false);
@@ -189,6 +205,7 @@ fn summary(response: &PartitionData) -> PartitionResponse {
 
 /// The size of the first batch in `records`, or the size of all records if they are too short to contain it.
 fn first_batch_size(records: &Chunks) -> usize {
+    // A batch starts with its base offset (8 bytes) and the length of its remainder (4 bytes).
     let mut head = [0; 12];
     if records.len() < head.len() {
         return records.len();

@@ -1,4 +1,5 @@
-//! OffsetCommit: the coordinator gets the partitions that exist. The others are answered here.
+//! OffsetCommit. The handler answers unknown topics and partitions itself, and passes the rest to the group
+//! coordinator.
 
 use coordinator::{Request, Response};
 use metadata::Image;
@@ -11,29 +12,30 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 use super::{ask, caller, many};
 use crate::handlers::HandlerContext;
 
-/// From this version on, topics are named by their ids.
-const BY_ID_FROM: i16 = 10;
+/// The first version that identifies topics by ID.
+const TOPIC_ID_MIN_VERSION: i16 = 10;
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, mut request: OffsetCommitRequest) -> ServiceResponse {
     let image = broker.image.load();
-    let refused = take_unknown(&image, &mut request, context.api_version >= BY_ID_FROM);
+    let refused = take_unknown(&image, &mut request, context.api_version >= TOPIC_ID_MIN_VERSION);
     if request.topics.is_empty() {
         return context.respond(&OffsetCommitResponse { topics: refused, ..Default::default() });
     }
+
     let group = request.group_id.clone();
-    let requested = ask(broker, &image, &group, Request::Commit(caller(context), request));
-    requested.then(context, move |context, response| {
+    let pending = ask(broker, &image, &group, Request::Commit(caller(context), request));
+    pending.then(context, move |context, response| {
         let Response::Commit(mut response) = response else { return Reply::Close };
         if !refused.is_empty() {
             let known = std::mem::replace(&mut response.topics, refused);
-            merge_all(&mut response.topics, known);
+            merge_topic_responses(&mut response.topics, known);
         }
         context.reply(&response)
     })
 }
 
-/// Gives all topics their names and ids, and takes unknown partitions out of the request. Returns the responses for
-/// these.
+/// Removes unknown topics and partitions from the request, and returns their error responses. Fills in both the name
+/// and the ID of each remaining topic.
 pub fn take_unknown(image: &Image, request: &mut OffsetCommitRequest, by_id: bool) -> Vec<OffsetCommitResponseTopic> {
     let mut refused = Vec::new();
     request.topics.retain_mut(|topic| {
@@ -41,32 +43,35 @@ pub fn take_unknown(image: &Image, request: &mut OffsetCommitRequest, by_id: boo
         let Some(known) = known else {
             let error = if by_id { ErrorCode::UnknownTopicId } else { ErrorCode::UnknownTopicOrPartition };
             let partitions =
-                topic.partitions.iter().map(|requested| refusal(requested.partition_index, error)).collect();
-            refused.push(respond(topic, partitions));
+                topic.partitions.iter().map(|requested| partition_error(requested.partition_index, error)).collect();
+            refused.push(topic_response(topic, partitions));
             return false;
         };
+
         topic.name = known.name.clone();
         topic.topic_id = known.id;
         if topic.partitions.iter().all(|requested| known.partitions.contains_key(&requested.partition_index)) {
             return !topic.partitions.is_empty();
         }
-        let (here, unknown): (Vec<_>, Vec<_>) = std::mem::take(&mut topic.partitions)
+
+        let (existing, unknown): (Vec<_>, Vec<_>) = std::mem::take(&mut topic.partitions)
             .into_iter()
             .partition(|requested| known.partitions.contains_key(&requested.partition_index));
-        let unknown =
-            unknown.iter().map(|requested| refusal(requested.partition_index, ErrorCode::UnknownTopicOrPartition));
-        refused.push(respond(topic, unknown.collect()));
-        topic.partitions = here;
+        let unknown = unknown
+            .iter()
+            .map(|requested| partition_error(requested.partition_index, ErrorCode::UnknownTopicOrPartition));
+        refused.push(topic_response(topic, unknown.collect()));
+        topic.partitions = existing;
         !topic.partitions.is_empty()
     });
     refused
 }
 
-fn refusal(partition_index: i32, error: ErrorCode) -> OffsetCommitResponsePartition {
+fn partition_error(partition_index: i32, error: ErrorCode) -> OffsetCommitResponsePartition {
     OffsetCommitResponsePartition { partition_index, error_code: error.code(), ..Default::default() }
 }
 
-fn respond(
+fn topic_response(
     topic: &OffsetCommitRequestTopic,
     partitions: Vec<OffsetCommitResponsePartition>,
 ) -> OffsetCommitResponseTopic {
@@ -78,15 +83,15 @@ fn respond(
 /// Adds the responses for one topic to those that are there. A released name.
 #[doc(hidden)]
 pub fn merge(topics: &mut Vec<OffsetCommitResponseTopic>, topic: OffsetCommitResponseTopic) {
-    merge_all(topics, vec![topic]);
+    merge_topic_responses(topics, vec![topic]);
 }
 
-/// Adds the responses for topics to those that are there.
-pub(crate) fn merge_all(topics: &mut Vec<OffsetCommitResponseTopic>, more: Vec<OffsetCommitResponseTopic>) {
+/// Merges topic responses into a list, and combines the partitions of entries for the same topic.
+pub(crate) fn merge_topic_responses(topics: &mut Vec<OffsetCommitResponseTopic>, more: Vec<OffsetCommitResponseTopic>) {
     many::merge(
         topics,
         more,
         |it| (it.name.clone(), it.topic_id),
-        |there, topic| there.partitions.extend(topic.partitions),
+        |existing, topic| existing.partitions.extend(topic.partitions),
     );
 }

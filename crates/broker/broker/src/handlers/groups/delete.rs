@@ -10,18 +10,19 @@ use protocol::{ErrorCode, Str};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::ask;
-use super::many::{ask_each, merge};
+use super::many::{ask_in_chunks, merge};
 use crate::handlers::HandlerContext;
 use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::handlers::share_groups::offsets::delete_groups;
 
-/// DeleteGroups at a broker without share groups.
+/// Handles DeleteGroups on a broker without share groups.
 pub fn groups(broker: &HandlerContext, context: &RequestContext, request: DeleteGroupsRequest) -> ServiceResponse {
-    groups_of_any_type(broker, None, context, request)
+    delete_groups_of_any_type(broker, None, context, request)
 }
 
-/// A name that no classic or consumer group has may be that of a share group.
-pub(crate) fn groups_of_any_type(
+/// Handles DeleteGroups. Each group is first deleted as a classic or consumer group. If it is not found, it is then
+/// deleted as a share group.
+pub(crate) fn delete_groups_of_any_type(
     broker: &HandlerContext,
     share: Option<Coordinators>,
     context: &RequestContext,
@@ -29,16 +30,19 @@ pub(crate) fn groups_of_any_type(
 ) -> ServiceResponse {
     let mut seen: SortedSet<Str> = SortedSet::new();
     let names: Vec<Str> = request.groups_names.into_iter().filter(|name| seen.insert(name.clone())).collect();
-    let requested =
-        ask_each(broker, names.clone(), |broker, image, name| ask(broker, image, &name.clone(), Request::Delete(name)));
+    let pending = ask_in_chunks(broker, names.clone(), |broker, image, name| {
+        ask(broker, image, &name.clone(), Request::Delete(name))
+    });
+
     let context = context.clone();
     ServiceResponse::later(async move {
-        let Some(responses) = requested.await else { return Reply::Close };
+        let Some(responses) = pending.await else { return Reply::Close };
         let mut results = Vec::with_capacity(names.len());
         for (group_id, response) in names.into_iter().zip(responses) {
             let Response::Delete(error) = response else { return Reply::Close };
             results.push(DeletableGroupResult { group_id, error_code: error.code(), ..Default::default() });
         }
+
         if let Some(share) = share {
             let not_found = ErrorCode::GroupIdNotFound.code();
             let unknown: Vec<_> = results.iter_mut().filter(|result| result.error_code == not_found).collect();
@@ -52,13 +56,15 @@ pub(crate) fn groups_of_any_type(
     })
 }
 
+/// Handles OffsetDelete. Unknown partitions are answered here, and the rest by the group coordinator.
 pub fn offsets(broker: &HandlerContext, context: &RequestContext, mut request: OffsetDeleteRequest) -> ServiceResponse {
     if request.group_id.is_empty() {
         let error_code = ErrorCode::InvalidGroupId.code();
         return context.respond(&OffsetDeleteResponse { error_code, ..Default::default() });
     }
+
     let image = broker.image.load();
-    let refused = take_unknown(&image, &mut request);
+    let refused = remove_unknown_partitions(&image, &mut request);
     let group = request.group_id.clone();
     ask(broker, &image, &group, Request::DeleteOffsets(request)).then(context, move |context, response| {
         let Response::DeleteOffsets(mut response) = response else { return Reply::Close };
@@ -68,15 +74,15 @@ pub fn offsets(broker: &HandlerContext, context: &RequestContext, mut request: O
                 &mut response.topics,
                 known,
                 |it| it.name.clone(),
-                |there, topic| there.partitions.extend(topic.partitions),
+                |existing, topic| existing.partitions.extend(topic.partitions),
             );
         }
         context.reply(&response)
     })
 }
 
-/// Takes unknown partitions out of the request, and returns the responses for them.
-fn take_unknown(image: &Image, request: &mut OffsetDeleteRequest) -> Vec<OffsetDeleteResponseTopic> {
+/// Removes unknown partitions from the request, and returns their error responses.
+fn remove_unknown_partitions(image: &Image, request: &mut OffsetDeleteRequest) -> Vec<OffsetDeleteResponseTopic> {
     let mut refused = Vec::new();
     request.topics.retain_mut(|topic| {
         let known = image.topic_named(&topic.name);

@@ -1,4 +1,5 @@
-//! OffsetFetch. From version 8 on, a request may name several groups, and each has its own response.
+//! OffsetFetch. From version 8 on, a request may name several groups, and each of them gets its own result. Older
+//! requests are converted to that form, and their responses are converted back.
 
 use collections::{SortedMap, SortedSet};
 use coordinator::{Request, Response};
@@ -13,67 +14,71 @@ use protocol::{ErrorCode, Str, Uuid};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::ask;
-use super::many::{Repeats, ask_each};
+use super::many::{RepeatLimiter, ask_in_chunks};
 use crate::handlers::HandlerContext;
 
-/// From this version on, a request has several groups.
-const GROUPS_FROM: i16 = 8;
-/// From this version on, topics are named by their ids.
-const BY_ID_FROM: i16 = 10;
-/// From this version on, an error of the whole group has a field of its own.
-const GROUP_ERROR_FROM: i16 = 2;
+/// The first version with a list of groups.
+const MULTI_GROUP_MIN_VERSION: i16 = 8;
+/// The first version that identifies topics by ID.
+const TOPIC_ID_MIN_VERSION: i16 = 10;
+/// The first version with a field for an error of the whole group.
+const GROUP_ERROR_MIN_VERSION: i16 = 2;
 
-/// A group of the request: the responses that are known already.
-struct Part {
-    /// For an error that the client expects at each partition.
+/// What is needed to complete the coordinator's response for one group.
+struct PendingGroup {
+    /// The requested topics, kept only for old versions that expect an error of the group on each partition.
     topics: Vec<OffsetFetchRequestTopics>,
+    /// The error responses for unknown topic IDs.
     refused: Vec<OffsetFetchResponseTopics>,
 }
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: OffsetFetchRequest) -> ServiceResponse {
     let image = broker.image.load();
     let require_stable = request.require_stable;
-    let by_id = context.api_version >= BY_ID_FROM;
-    let mut groups = groups(request, context.api_version);
-    drop_repeats(&mut groups);
+    let by_id = context.api_version >= TOPIC_ID_MIN_VERSION;
+    let mut groups = requested_groups(request, context.api_version);
+    drop_excess_repeats(&mut groups);
+
     let parts = groups.iter_mut().map(|group| {
-        let refused = if by_id { name_topics(&image, group) } else { Vec::new() };
+        let refused = if by_id { resolve_topic_ids(&image, group) } else { Vec::new() };
         let topics = match &group.topics {
-            Some(topics) if context.api_version < GROUP_ERROR_FROM => topics.clone(),
+            Some(topics) if context.api_version < GROUP_ERROR_MIN_VERSION => topics.clone(),
             _ => Vec::new(),
         };
-        Part { topics, refused }
+        PendingGroup { topics, refused }
     });
-    let parts: Vec<Part> = parts.collect();
-    let requested = ask_each(broker, groups, move |broker, image, group| {
+    let parts: Vec<PendingGroup> = parts.collect();
+
+    let pending = ask_in_chunks(broker, groups, move |broker, image, group| {
         ask(broker, image, &group.group_id.clone(), Request::FetchOffsets { group, require_stable })
     });
     let context = context.clone();
     ServiceResponse::later(async move {
-        let Some(responses) = requested.await else { return Reply::Close };
+        let Some(responses) = pending.await else { return Reply::Close };
         let mut groups = Vec::with_capacity(parts.len());
         for (part, response) in parts.into_iter().zip(responses) {
             let Response::Offsets(mut group) = response else { return Reply::Close };
             if group.error_code == 0 {
                 group.topics.extend(part.refused);
             } else {
-                group.topics.extend(part.topics.iter().map(|topic| refusal(topic, group.error_code)));
+                group.topics.extend(part.topics.iter().map(|topic| topic_error(topic, group.error_code)));
             }
             if by_id {
-                // A topic without an id cannot be named.
+                // This version has no topic names, so it cannot express a topic without an ID.
                 group.topics.retain(|topic| !topic.topic_id.is_zero());
             }
             groups.push(group);
         }
-        context.reply(&response(groups, context.api_version))
+        context.reply(&build_response(groups, context.api_version))
     })
 }
 
-/// The groups of a request in any version.
-fn groups(request: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGroup> {
-    if version >= GROUPS_FROM {
+/// Returns the groups of a request, and converts the single group of an old version into a list.
+fn requested_groups(request: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGroup> {
+    if version >= MULTI_GROUP_MIN_VERSION {
         return request.groups;
     }
+
     let topics = request.topics.map(|topics| {
         let topic =
             |topic: protocol::messages::offset_fetch_request::OffsetFetchRequestTopic| OffsetFetchRequestTopics {
@@ -86,14 +91,14 @@ fn groups(request: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGr
     vec![OffsetFetchRequestGroup { group_id: request.group_id, topics, ..Default::default() }]
 }
 
-/// Takes out what the request asks for too often: all offsets of a group, or the offset of a partition.
-fn drop_repeats(groups: &mut Vec<OffsetFetchRequestGroup>) {
-    let mut repeats = Repeats::default();
-    let mut whole = SortedSet::new();
-    let mut named: SortedMap<Str, SortedMap<(Uuid, Str), SortedSet<i32>>> = SortedMap::new();
+/// Removes excess duplicates from the request, both of queries for all offsets of a group and of single partitions.
+fn drop_excess_repeats(groups: &mut Vec<OffsetFetchRequestGroup>) {
+    let mut repeats = RepeatLimiter::default();
+    let mut seen_groups = SortedSet::new();
+    let mut seen_partitions: SortedMap<Str, SortedMap<(Uuid, Str), SortedSet<i32>>> = SortedMap::new();
     groups.retain_mut(|group| {
-        let Some(topics) = &mut group.topics else { return repeats.admit(&mut whole, group.group_id.clone()) };
-        let of_group = named.entry(group.group_id.clone()).or_default();
+        let Some(topics) = &mut group.topics else { return repeats.admit(&mut seen_groups, group.group_id.clone()) };
+        let of_group = seen_partitions.entry(group.group_id.clone()).or_default();
         for topic in topics {
             let seen = of_group.entry((topic.topic_id, topic.name.clone())).or_default();
             topic.partition_indexes.retain(|partition| repeats.admit(seen, *partition));
@@ -102,8 +107,8 @@ fn drop_repeats(groups: &mut Vec<OffsetFetchRequestGroup>) {
     });
 }
 
-/// Gives the topics their names, and takes unknown ones out of the request. Returns the responses for these.
-fn name_topics(image: &Image, group: &mut OffsetFetchRequestGroup) -> Vec<OffsetFetchResponseTopics> {
+/// Fills in the name for each topic ID. Removes unknown IDs from the request, and returns their error responses.
+fn resolve_topic_ids(image: &Image, group: &mut OffsetFetchRequestGroup) -> Vec<OffsetFetchResponseTopics> {
     let mut refused = Vec::new();
     if let Some(topics) = &mut group.topics {
         topics.retain_mut(|topic| match image.topic(topic.topic_id) {
@@ -112,7 +117,7 @@ fn name_topics(image: &Image, group: &mut OffsetFetchRequestGroup) -> Vec<Offset
                 true
             }
             None => {
-                refused.push(refusal(topic, ErrorCode::UnknownTopicId.code()));
+                refused.push(topic_error(topic, ErrorCode::UnknownTopicId.code()));
                 false
             }
         });
@@ -120,7 +125,7 @@ fn name_topics(image: &Image, group: &mut OffsetFetchRequestGroup) -> Vec<Offset
     refused
 }
 
-fn refusal(topic: &OffsetFetchRequestTopics, error_code: i16) -> OffsetFetchResponseTopics {
+fn topic_error(topic: &OffsetFetchRequestTopics, error_code: i16) -> OffsetFetchResponseTopics {
     let partition = |partition_index: &i32| OffsetFetchResponsePartitions {
         partition_index: *partition_index,
         committed_offset: -1,
@@ -134,10 +139,12 @@ fn refusal(topic: &OffsetFetchRequestTopics, error_code: i16) -> OffsetFetchResp
     OffsetFetchResponseTopics { name, topic_id, partitions, ..Default::default() }
 }
 
-fn response(mut groups: Vec<OffsetFetchResponseGroup>, version: i16) -> OffsetFetchResponse {
-    if version >= GROUPS_FROM {
+/// Builds the response in the form that the version requires.
+fn build_response(mut groups: Vec<OffsetFetchResponseGroup>, version: i16) -> OffsetFetchResponse {
+    if version >= MULTI_GROUP_MIN_VERSION {
         return OffsetFetchResponse { groups, ..Default::default() };
     }
+
     let group = groups.pop().unwrap_or_default();
     let partition = |it: OffsetFetchResponsePartitions| OffsetFetchResponsePartition {
         partition_index: it.partition_index,

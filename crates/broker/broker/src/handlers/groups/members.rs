@@ -1,4 +1,4 @@
-//! The requests of members.
+//! The requests of group members: JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat.
 
 use coordinator::{Principal, Request, Response};
 use protocol::messages::leave_group_request::MemberIdentity;
@@ -10,22 +10,22 @@ use protocol::messages::{
 use protocol::{ErrorCode, Str};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::{ask, ask_as, caller};
+use super::{ask, ask_with_principal, caller};
 use crate::handlers::HandlerContext;
 
-/// From this version on, a JoinGroup response may lack the protocol.
-const NO_PROTOCOL_FROM: i16 = 7;
-/// From this version on, SyncGroup names the protocol and its type.
-const NAMES_PROTOCOL_FROM: i16 = 5;
-/// From this version on, LeaveGroup has a list of members.
-const LEAVES_MANY_FROM: i16 = 3;
+/// The first JoinGroup version whose response may have a null protocol name.
+const NULLABLE_PROTOCOL_MIN_VERSION: i16 = 7;
+/// The first SyncGroup version that must carry the protocol type and name.
+const SYNC_PROTOCOL_MIN_VERSION: i16 = 5;
+/// The first LeaveGroup version with a list of members.
+const BATCHED_LEAVE_MIN_VERSION: i16 = 3;
 
 pub fn join(broker: &HandlerContext, context: &RequestContext, request: JoinGroupRequest) -> ServiceResponse {
     let group = request.group_id.clone();
-    let requested = ask(broker, &broker.image.load(), &group, Request::Join(caller(context), request));
-    requested.then(context, |context, response| {
+    let pending = ask(broker, &broker.image.load(), &group, Request::Join(caller(context), request));
+    pending.then(context, |context, response| {
         let Response::Join(mut response) = response else { return Reply::Close };
-        if context.api_version < NO_PROTOCOL_FROM {
+        if context.api_version < NULLABLE_PROTOCOL_MIN_VERSION {
             response.protocol_name.get_or_insert(Str::EMPTY);
         }
         context.reply(&response)
@@ -36,12 +36,14 @@ pub fn sync(broker: &HandlerContext, context: &RequestContext, request: SyncGrou
     let error = if request.group_id.is_empty() {
         Some(ErrorCode::InvalidGroupId)
     } else {
-        let is_named = request.protocol_type.is_some() && request.protocol_name.is_some();
-        (context.api_version >= NAMES_PROTOCOL_FROM && !is_named).then_some(ErrorCode::InconsistentGroupProtocol)
+        let has_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
+        (context.api_version >= SYNC_PROTOCOL_MIN_VERSION && !has_protocol)
+            .then_some(ErrorCode::InconsistentGroupProtocol)
     };
     if let Some(error) = error {
         return context.respond(&SyncGroupResponse { error_code: error.code(), ..Default::default() });
     }
+
     let group = request.group_id.clone();
     ask(broker, &broker.image.load(), &group, Request::Sync(request)).then(
         context,
@@ -57,9 +59,10 @@ pub fn heartbeat(broker: &HandlerContext, context: &RequestContext, request: Hea
         let error_code = ErrorCode::InvalidGroupId.code();
         return context.respond(&protocol::messages::HeartbeatResponse { error_code, ..Default::default() });
     }
+
     let group = request.group_id.clone();
-    let requested = ask(broker, &broker.image.load(), &group, Request::Heartbeat(request));
-    requested.then(context, |context, response| match response {
+    let pending = ask(broker, &broker.image.load(), &group, Request::Heartbeat(request));
+    pending.then(context, |context, response| match response {
         Response::Heartbeat(response) => context.reply(&response),
         _ => Reply::Close,
     })
@@ -70,18 +73,21 @@ pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGr
         let error_code = ErrorCode::InvalidGroupId.code();
         return context.respond(&LeaveGroupResponse { error_code, ..Default::default() });
     }
+
     let group = request.group_id;
     let mut members = request.members;
-    if context.api_version < LEAVES_MANY_FROM {
+    if context.api_version < BATCHED_LEAVE_MIN_VERSION {
         members = vec![MemberIdentity { member_id: request.member_id, ..Default::default() }];
     }
+
     let name = group.clone();
-    let requested = ask(broker, &broker.image.load(), &name, Request::Leave { group, members });
-    requested.then(context, |context, response| {
-        let Response::Leave(left) = response else { return Reply::Close };
-        let (error, members): (i16, Vec<MemberResponse>) = match left {
+    let pending = ask(broker, &broker.image.load(), &name, Request::Leave { group, members });
+    pending.then(context, |context, response| {
+        let Response::Leave(result) = response else { return Reply::Close };
+        let (error, members): (i16, Vec<MemberResponse>) = match result {
             Err(error) => (error.code(), Vec::new()),
-            Ok(members) if context.api_version < LEAVES_MANY_FROM => {
+            // Old versions have a single member, whose error goes into the top-level field.
+            Ok(members) if context.api_version < BATCHED_LEAVE_MIN_VERSION => {
                 (members.first().map_or(0, |member| member.error_code), Vec::new())
             }
             Ok(members) => (0, members),
@@ -90,17 +96,17 @@ pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGr
     })
 }
 
-/// The heartbeat of a member that may describe every topic.
+/// Handles a ConsumerGroupHeartbeat of a member that may describe every topic.
 pub fn consumer_heartbeat(
     broker: &HandlerContext,
     context: &RequestContext,
     request: ConsumerGroupHeartbeatRequest,
 ) -> ServiceResponse {
-    consumer_heartbeat_of(broker, context, request, None)
+    consumer_heartbeat_with_principal(broker, context, request, None)
 }
 
-/// The heartbeat of a member whose regular expressions match only the topics that `principal` may describe.
-pub(crate) fn consumer_heartbeat_of(
+/// Handles a ConsumerGroupHeartbeat. A regex subscription matches only the topics that `principal` may describe.
+pub(crate) fn consumer_heartbeat_with_principal(
     broker: &HandlerContext,
     context: &RequestContext,
     request: ConsumerGroupHeartbeatRequest,
@@ -108,8 +114,8 @@ pub(crate) fn consumer_heartbeat_of(
 ) -> ServiceResponse {
     let group = request.group_id.clone();
     let request = Request::ConsumerHeartbeat(caller(context), request);
-    let requested = ask_as(broker, &broker.image.load(), &group, request, principal);
-    requested.then(context, |context, response| match response {
+    let pending = ask_with_principal(broker, &broker.image.load(), &group, request, principal);
+    pending.then(context, |context, response| match response {
         Response::ConsumerHeartbeat(response) => context.reply(&response),
         _ => Reply::Close,
     })

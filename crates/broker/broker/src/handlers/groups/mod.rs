@@ -1,13 +1,14 @@
-//! Requests about groups and committed offsets. A handler checks what the coordinator cannot know (topics, versions),
-//! and passes the rest to the shard that has the group's partition of `__consumer_offsets`.
+//! Requests about groups and committed offsets. A handler checks what the group coordinator cannot know, such as which
+//! topics exist and what the request's version supports. It passes the rest to the shard that owns the group's
+//! partition of `__consumer_offsets`.
 //!
-//! | file | has |
+//! | File | Requests |
 //! |---|---|
 //! | `members` | JoinGroup, SyncGroup, Heartbeat, LeaveGroup, ConsumerGroupHeartbeat |
 //! | `commit`, `fetch` | OffsetCommit, OffsetFetch |
 //! | `describe` | ListGroups, DescribeGroups, ConsumerGroupDescribe |
 //! | `delete` | DeleteGroups, OffsetDelete |
-//! | `many` | requests that name many groups or transactional ids |
+//! | `many` | Helpers for requests that name many groups or transactional IDs |
 
 pub mod commit;
 pub mod delete;
@@ -25,19 +26,21 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 use super::HandlerContext;
 use crate::shard::{GroupRequest, OFFSETS_TOPIC};
 
-/// The operations on a group: one bit for each `AclOperation`.
+/// The `AuthorizedOperations` value that allows every operation on a group. It has one bit for each `AclOperation`.
 pub(super) const GROUP_OPERATIONS: i32 = 3400;
 
-/// The partition with the records of a group; `None` before the topic exists.
+/// The partition of `__consumer_offsets` that stores a group, or `None` if that topic does not exist yet.
 pub fn partition(image: &Image, group: &str) -> Option<TopicIdPartition> {
     let topic = image.topic_named(OFFSETS_TOPIC)?;
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     Some(TopicIdPartition { topic_id: topic.id, partition: partition_of(group, count) })
 }
 
-/// A response of a coordinator that is on its way.
+/// The future response to a request that was passed to a coordinator.
 pub enum Submitted<R = Response> {
+    /// A shard will send the response.
     Soon(oneshot::Receiver<R>),
+    /// The request was refused without reaching a coordinator.
     Now(Box<R>),
 }
 
@@ -46,11 +49,11 @@ pub use Submitted as Asked;
 
 /// Passes a request to the coordinator of a group.
 pub fn ask(broker: &HandlerContext, image: &Image, group: &str, request: Request) -> Submitted {
-    ask_as(broker, image, group, request, None)
+    ask_with_principal(broker, image, group, request, None)
 }
 
-/// Passes a request whose response depends on the rights of `principal` to the coordinator of a group.
-fn ask_as(
+/// Like [`ask`], for a request whose response depends on the ACLs of `principal`.
+fn ask_with_principal(
     broker: &HandlerContext,
     image: &Image,
     group: &str,
@@ -76,7 +79,7 @@ fn submit(broker: &HandlerContext, partition: TopicIdPartition, request: GroupRe
 }
 
 impl<R: Send + 'static> Submitted<R> {
-    /// The response; `None` if the shard has ended, and the process with it.
+    /// Waits for the response. `None` means that the shard has stopped, which only happens when the process exits.
     pub async fn response(self) -> Option<R> {
         match self {
             Self::Now(response) => Some(*response),
@@ -84,7 +87,7 @@ impl<R: Send + 'static> Submitted<R> {
         }
     }
 
-    /// A response that waits for the response, and writes it with `reply`.
+    /// Waits for the coordinator's response, and converts it into the reply to the client with `reply`.
     pub fn then(
         self,
         context: &RequestContext,
@@ -100,7 +103,7 @@ impl<R: Send + 'static> Submitted<R> {
     }
 }
 
-/// The client, as a coordinator remembers it.
+/// The details of the client that a coordinator stores for a group member.
 pub(super) fn caller(context: &RequestContext) -> Caller {
     Caller {
         version: context.api_version,

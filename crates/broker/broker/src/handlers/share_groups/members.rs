@@ -7,8 +7,8 @@ use protocol::messages::{
 };
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::coordinators::{Coordinators, ask, message};
-use crate::handlers::groups::many::{admitted, ask_each};
+use super::coordinators::{Coordinators, ask, error_message};
+use crate::handlers::groups::many::{ask_in_chunks, without_excess_repeats};
 use crate::handlers::groups::{GROUP_OPERATIONS, caller};
 
 pub fn heartbeat(
@@ -16,29 +16,31 @@ pub fn heartbeat(
     context: &RequestContext,
     request: ShareGroupHeartbeatRequest,
 ) -> ServiceResponse {
-    let submitted = share.change(request.group_id.clone(), Operation::Heartbeat(caller(context), request));
+    let submitted = share.submit_change(request.group_id.clone(), Operation::Heartbeat(caller(context), request));
     submitted.then(context, |context, outcome| match outcome.answer {
         Ok(Answer::Heartbeat(response)) => context.reply(&response),
         Ok(_) => Reply::Close,
         Err(refusal) => context.reply(&ShareGroupHeartbeatResponse {
             error_code: refusal.error.code(),
-            error_message: message(refusal),
+            error_message: error_message(refusal),
             ..Default::default()
         }),
     })
 }
 
 pub fn describe(share: &Coordinators, context: &RequestContext, request: ShareGroupDescribeRequest) -> ServiceResponse {
-    let has_operations = request.include_authorized_operations;
-    let names = admitted(request.group_ids);
-    let requested = ask_each(&share.broker, names.clone(), |broker, _, name| ask(broker, &name, Operation::Describe));
+    let include_operations = request.include_authorized_operations;
+    let names = without_excess_repeats(request.group_ids);
+    let pending =
+        ask_in_chunks(&share.broker, names.clone(), |broker, _, name| ask(broker, &name, Operation::Describe));
+
     let context = context.clone();
     ServiceResponse::later(async move {
-        let Some(responses) = requested.await else { return Reply::Close };
+        let Some(responses) = pending.await else { return Reply::Close };
         let mut groups = Vec::with_capacity(names.len());
         for (group_id, response) in names.into_iter().zip(responses) {
             groups.push(match response.answer {
-                Ok(Answer::Described(group)) if has_operations => {
+                Ok(Answer::Described(group)) if include_operations => {
                     DescribedGroup { authorized_operations: GROUP_OPERATIONS, ..group }
                 }
                 Ok(Answer::Described(group)) => group,
@@ -46,7 +48,7 @@ pub fn describe(share: &Coordinators, context: &RequestContext, request: ShareGr
                 Err(refusal) => DescribedGroup {
                     group_id,
                     error_code: refusal.error.code(),
-                    error_message: message(refusal),
+                    error_message: error_message(refusal),
                     ..Default::default()
                 },
             });

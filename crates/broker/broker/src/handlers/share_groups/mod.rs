@@ -1,12 +1,13 @@
-//! Requests to the coordinators of share groups, and to share coordinators.
+//! Requests about share groups. The group coordinator manages a share group's members, and share coordinators store the
+//! state of its share-partitions.
 //!
-//! | file | has |
+//! | File | Contents |
 //! |---|---|
 //! | `members` | ShareGroupHeartbeat, ShareGroupDescribe |
 //! | `lag` | DescribeShareGroupOffsets |
 //! | `offsets` | AlterShareGroupOffsets, DeleteShareGroupOffsets, and DeleteGroups for a share group |
-//! | `state` | the five requests about the state of share-partitions |
-//! | `coordinators` | the way to a group's coordinator, and from there to the share coordinators |
+//! | `state` | The five requests that a share coordinator serves |
+//! | `coordinators` | Passes requests to the group coordinator, and its resulting jobs to the share coordinators |
 
 pub mod coordinators;
 pub mod lag;

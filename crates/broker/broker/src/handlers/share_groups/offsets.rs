@@ -14,15 +14,16 @@ use protocol::messages::{
 use protocol::{ErrorCode, Str, TopicIdPartition, Uuid};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::coordinators::{Coordinators, Outcome, message};
-use crate::handlers::groups::many::ask_each;
+use super::coordinators::{Coordinators, Outcome, error_message};
+use crate::handlers::groups::many::ask_in_chunks;
 
-/// The id of a topic; zero if there is none of this name.
-fn id_of(image: &Image, name: &str) -> Uuid {
+/// The ID of a topic, or zero if no topic has this name.
+fn topic_id_or_zero(image: &Image, name: &str) -> Uuid {
     image.topic_named(name).map_or(Uuid::ZERO, |topic| topic.id)
 }
 
-pub fn alter(
+/// Handles AlterShareGroupOffsets.
+pub fn alter_offsets(
     share: &Coordinators,
     context: &RequestContext,
     request: AlterShareGroupOffsetsRequest,
@@ -31,7 +32,7 @@ pub fn alter(
     let mut offsets = SortedMap::new();
     let mut responses = Vec::new();
     for topic in request.topics {
-        let topic_id = id_of(&image, &topic.topic_name);
+        let topic_id = topic_id_or_zero(&image, &topic.topic_name);
         let mut partitions = Vec::new();
         for part in topic.partitions {
             let mut result = AlteredPartition { partition_index: part.partition_index, ..Default::default() };
@@ -45,13 +46,14 @@ pub fn alter(
         }
         responses.push(AlteredTopic { topic_name: topic.topic_name, topic_id, partitions, ..Default::default() });
     }
-    share.change(request.group_id, Operation::AlterOffsets(offsets)).then(context, move |context, outcome| {
-        let known = match outcome.answer {
-            Ok(Answer::Partitions(known)) => known,
+
+    share.submit_change(request.group_id, Operation::AlterOffsets(offsets)).then(context, move |context, outcome| {
+        let changed = match outcome.answer {
+            Ok(Answer::Partitions(changed)) => changed,
             Ok(_) => return Reply::Close,
             Err(refusal) => {
                 let error_code = refusal.error.code();
-                let error_message = message(refusal);
+                let error_message = error_message(refusal);
                 return context.reply(&AlterShareGroupOffsetsResponse {
                     error_code,
                     error_message,
@@ -59,12 +61,13 @@ pub fn alter(
                 });
             }
         };
+
         for topic in &mut responses {
             for result in topic.partitions.iter_mut().filter(|result| result.error_code == 0) {
                 let id = TopicIdPartition { topic_id: topic.topic_id, partition: result.partition_index };
                 if let Some(error) = outcome.failures.get(&id) {
                     result.error_code = error.code();
-                } else if !known.contains(&id) {
+                } else if !changed.contains(&id) {
                     result.error_code = ErrorCode::UnknownTopicOrPartition.code();
                 }
             }
@@ -73,7 +76,8 @@ pub fn alter(
     })
 }
 
-pub fn delete(
+/// Handles DeleteShareGroupOffsets.
+pub fn delete_offsets(
     share: &Coordinators,
     context: &RequestContext,
     request: DeleteShareGroupOffsetsRequest,
@@ -81,17 +85,18 @@ pub fn delete(
     let image = share.broker.image.load();
     let mut topics = SortedMap::new();
     for topic in request.topics {
-        let id = id_of(&image, &topic.topic_name);
+        let id = topic_id_or_zero(&image, &topic.topic_name);
         topics.insert(topic.topic_name, id);
     }
+
     let operation = Operation::DeleteOffsets(topics.values().copied().collect());
-    share.change(request.group_id, operation).then(context, move |context, outcome| {
-        let known: SortedSet<Uuid> = match outcome.answer {
-            Ok(Answer::Partitions(known)) => known.iter().map(|id| id.topic_id).collect(),
+    share.submit_change(request.group_id, operation).then(context, move |context, outcome| {
+        let changed: SortedSet<Uuid> = match outcome.answer {
+            Ok(Answer::Partitions(changed)) => changed.iter().map(|id| id.topic_id).collect(),
             Ok(_) => return Reply::Close,
             Err(refusal) => {
                 let error_code = refusal.error.code();
-                let error_message = message(refusal);
+                let error_message = error_message(refusal);
                 return context.reply(&DeleteShareGroupOffsetsResponse {
                     error_code,
                     error_message,
@@ -99,11 +104,12 @@ pub fn delete(
                 });
             }
         };
+
         let failures: SortedMap<_, _> = outcome.failures.iter().map(|(id, error)| (id.topic_id, error)).collect();
         let mut responses = Vec::new();
         for (topic_name, topic_id) in topics {
             let mut result = DeletedTopic { topic_name, ..Default::default() };
-            if known.contains(&topic_id) {
+            if changed.contains(&topic_id) {
                 result.topic_id = topic_id;
                 result.error_code = failures.get(&topic_id).map_or(0, |error| error.code());
             } else {
@@ -116,10 +122,12 @@ pub fn delete(
     })
 }
 
-/// Deletes share groups with their offsets, and returns the result of each; `None` if a shard has ended.
+/// Deletes share groups and their offsets, and returns the result for each group. Returns `None` if a shard has
+/// stopped.
 pub async fn delete_groups(share: Coordinators, names: Vec<Str>) -> Option<Vec<ErrorCode>> {
     let broker = share.broker.clone();
-    let outcomes = ask_each(&broker, names, move |_, _, name| share.change(name, Operation::Delete)).await?;
+    let outcomes =
+        ask_in_chunks(&broker, names, move |_, _, name| share.submit_change(name, Operation::Delete)).await?;
     let result = |outcome: Outcome| match outcome.answer {
         Ok(_) => outcome.failures.into_values().next().unwrap_or(ErrorCode::None),
         Err(refusal) => refusal.error,

@@ -1,4 +1,5 @@
-//! The five requests about the state of share-partitions, which brokers send to share coordinators.
+//! The five requests that brokers send to a share coordinator to initialize, read, write, delete or summarize the state
+//! of share-partitions.
 
 use coordinator::share_state::{Key, Operation, Request, Response};
 use coordinator::{partition_of, share_key};
@@ -16,15 +17,17 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use crate::handlers::HandlerContext;
 use crate::handlers::groups::Submitted;
-use crate::handlers::groups::many::ask_each;
+use crate::handlers::groups::many::ask_in_chunks;
 
-/// The partition with the records of a key of FindCoordinator; `None` before the topic exists.
+/// The partition of `__share_group_state` that stores a share-partition key (`group:topic ID:partition`), or `None` if
+/// that topic does not exist yet.
 pub fn partition(image: &Image, key: &str) -> Option<TopicIdPartition> {
     let topic = image.topic_named(SHARE_GROUPS_TOPIC)?;
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     Some(TopicIdPartition { topic_id: topic.id, partition: partition_of(key, count) })
 }
 
+/// Passes an operation on one share-partition to its share coordinator.
 fn ask(
     broker: &HandlerContext,
     image: &Image,
@@ -41,12 +44,13 @@ fn ask(
 }
 
 /// Adds an entry with default values to a list of a response.
-fn new_entry<T: Default>(entries: &mut Vec<T>) -> &mut T {
+fn push_default<T: Default>(entries: &mut Vec<T>) -> &mut T {
     entries.push_mut(T::default())
 }
 
-/// Defines a handler. The five requests have the same shape and no type in common. `$operation` is what a partition of
-/// the request asks for, and `$fill` puts the state into its result.
+/// Defines the handler of one request. The five requests have the same structure but share no types. `$operation`
+/// builds the operation for a partition of the request, and `$fill` copies the returned state into the partition's
+/// result.
 macro_rules! handler {
     ($name:ident, $request:ty, |$part:ident| $operation:expr, $fill:ident) => {
         pub fn $name(broker: &HandlerContext, context: &RequestContext, request: $request) -> ServiceResponse {
@@ -55,22 +59,24 @@ macro_rules! handler {
             if group.is_empty() || request.topics.iter().any(|topic| topic.partitions.is_empty()) {
                 return context.respond(&response);
             }
+
             let mut parts = Vec::new();
             for topic in request.topics {
-                let result = new_entry(&mut response.results);
+                let result = push_default(&mut response.results);
                 result.topic_id = topic.topic_id;
                 for $part in topic.partitions {
-                    new_entry(&mut result.partitions).partition = $part.partition;
+                    push_default(&mut result.partitions).partition = $part.partition;
                     parts.push((TopicIdPartition { topic_id: topic.topic_id, partition: $part.partition }, $operation));
                 }
             }
-            let requested =
-                ask_each(broker, parts, move |broker, image, (id, part)| ask(broker, image, &group, id, part));
+
+            let pending =
+                ask_in_chunks(broker, parts, move |broker, image, (id, part)| ask(broker, image, &group, id, part));
             let context = context.clone();
             ServiceResponse::later(async move {
-                let Some(states) = requested.await else { return Reply::Close };
+                let Some(outcomes) = pending.await else { return Reply::Close };
                 let results = response.results.iter_mut().flat_map(|topic| &mut topic.partitions);
-                for (result, state) in results.zip(states) {
+                for (result, state) in results.zip(outcomes) {
                     match state {
                         Ok(state) => $fill(result, state.as_deref()),
                         Err(error) => result.error_code = error.code(),
@@ -116,18 +122,24 @@ fn fill_summary(result: &mut Summary, state: Option<&ShareSnapshotValue>) {
         result.state_epoch = state.state_epoch;
         result.leader_epoch = state.leader_epoch;
         result.start_offset = state.start_offset;
-        result.delivery_complete_count = complete_count(state);
+        result.delivery_complete_count = delivery_complete_count(state);
     }
 }
 
-/// A write that its leader took for failed may have finished records, which that leader's next count leaves out. The
-/// next leader never delivers them, so without them the lag would stay above 0.
-fn complete_count(state: &ShareSnapshotValue) -> i32 {
+/// The number of acknowledged or archived records from the start offset on. This is the stored count or the count in
+/// the state batches, whichever is larger, because the stored count can be too low:
+///
+/// 1. A leader's write is stored, but the leader believes that it failed.
+/// 2. The count in the leader's next write leaves out the records that the first write completed.
+/// 3. The next leader loads those records as completed and never delivers them. With the stored count alone, the lag
+///    would never reach 0.
+fn delivery_complete_count(state: &ShareSnapshotValue) -> i32 {
     const ACKNOWLEDGED: i8 = 2;
     const ARCHIVED: i8 = 4;
     if state.delivery_complete_count < 0 {
         return state.delivery_complete_count;
     }
+
     let mut finished: i64 = 0;
     for range in state.state_batches.iter().filter(|range| matches!(range.delivery_state, ACKNOWLEDGED | ARCHIVED)) {
         finished = finished.saturating_add(range.last_offset.saturating_sub(range.first_offset)).saturating_add(1);

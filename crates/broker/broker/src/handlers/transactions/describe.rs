@@ -9,7 +9,7 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::{ask, ask_partition};
 use crate::handlers::HandlerContext;
-use crate::handlers::groups::many::{admitted, ask_each};
+use crate::handlers::groups::many::{ask_in_chunks, without_excess_repeats};
 use crate::shard::TRANSACTIONS_TOPIC;
 
 pub fn describe(
@@ -17,12 +17,13 @@ pub fn describe(
     context: &RequestContext,
     request: DescribeTransactionsRequest,
 ) -> ServiceResponse {
-    let requested = ask_each(broker, admitted(request.transactional_ids), |broker, image, id| {
+    let pending = ask_in_chunks(broker, without_excess_repeats(request.transactional_ids), |broker, image, id| {
         ask(broker, image, &id.clone(), Request::Describe(id))
     });
+
     let context = context.clone();
     ServiceResponse::later(async move {
-        let Some(responses) = requested.await else { return Reply::Close };
+        let Some(responses) = pending.await else { return Reply::Close };
         let mut transaction_states = Vec::with_capacity(responses.len());
         for response in responses {
             let Response::Describe(state) = response else { return Reply::Close };
@@ -38,28 +39,34 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListTra
     let Some(topic) = image.topic_named(TRANSACTIONS_TOPIC) else {
         return context.respond(&ListTransactionsResponse::default());
     };
-    let by_age = ListTransactionsRequest { duration_filter: request.duration_filter, ..Default::default() };
-    let led = topic.partitions.iter().filter(|(_, partition)| partition.leader == broker.config.node_id);
-    let requested: Vec<_> = led
+
+    // The coordinators apply only the duration filter. The other filters are applied once, to the combined list.
+    let duration_filter_only =
+        ListTransactionsRequest { duration_filter: request.duration_filter, ..Default::default() };
+    let led_partitions = topic.partitions.iter().filter(|(_, partition)| partition.leader == broker.config.node_id);
+    let pending: Vec<_> = led_partitions
         .map(|(partition, _)| {
             let partition = TopicIdPartition { topic_id: topic.id, partition: *partition };
-            ask_partition(broker, partition, Request::List(by_age.clone()))
+            ask_partition(broker, partition, Request::List(duration_filter_only.clone()))
         })
         .collect();
+
     let env = broker.env.clone();
     let context = context.clone();
     let request = request.clone();
     ServiceResponse::later(async move {
         let mut all = Vec::new();
-        for requested in requested {
-            let Some(Response::List(listed)) = requested.response().await else { return Reply::Close };
+        for submitted in pending {
+            let Some(Response::List(listed)) = submitted.response().await else { return Reply::Close };
             match ErrorCode::from_code(listed.error_code) {
                 ErrorCode::None => all.extend(listed.transaction_states),
-                // The partition has moved to another broker, which lists its transactions.
+                // The partition has moved to another broker, which lists its transactions instead.
                 ErrorCode::NotCoordinator => {}
                 _ => return context.reply(&listed),
             }
         }
+
+        // Filtering can be slow, so it pauses every few milliseconds to let other tasks run.
         let mut listing = Listing::new(&request, all);
         while let Some(pause) = listing.advance() {
             env.sleep(pause).await;

@@ -1,5 +1,5 @@
-//! WriteTxnMarkers: the coordinator of a transaction tells the leaders of its partitions how it ended. The response
-//! waits until the markers are replicated.
+//! WriteTxnMarkers: a transaction coordinator tells the leaders of a transaction's partitions to write commit or abort
+//! markers. The response waits until the markers are replicated.
 
 use std::time::Duration;
 
@@ -17,28 +17,31 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use crate::handlers::HandlerContext;
 use crate::handlers::groups::{Submitted, ask_partition};
-use crate::handlers::lookup::find;
+use crate::handlers::lookup::find_partition;
 use crate::handlers::scatter::ShardRequests;
 use crate::shard::requests::markers::Mark;
 use crate::shard::requests::produce::ProduceReply;
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
 
-const REPLICATION: Timer =
+const REPLICATION_TIMER: Timer =
     Timer::of(TimerKind::Timeout, "request.timeout.ms", "the replication of a transaction marker to time out");
 
-/// From this level of `transaction.version` on, a producer gets an epoch for each transaction (KIP-890).
-const EPOCH_EACH_FROM: i8 = 2;
+/// The first level of `transaction.version` at which the producer epoch is bumped for each transaction (KIP-890).
+const EPOCH_BUMP_MIN_TRANSACTION_VERSION: i8 = 2;
 
-/// The most markers of a request that the shards get at a time, and the pause in which they then serve others.
-const TURN: usize = 1_000;
-const PAUSE: Duration = Duration::from_millis(20);
+/// The maximum number of markers of one request that are sent to the shards at once.
+const MAX_MARKERS_PER_CHUNK: usize = 1_000;
+/// The pause between two chunks of markers, in which the shards serve other requests.
+const PAUSE_BETWEEN_CHUNKS: Duration = Duration::from_millis(20);
 
-/// One partition of one marker.
-struct Target {
+/// A marker to be written to one partition.
+struct MarkerTarget {
+    /// The index of the marker in the request.
     marker: usize,
     end: TransactionEnd,
     topic: Str,
     partition: i32,
+    /// The result of the write, or `None` as long as there is none.
     error: Option<ErrorCode>,
 }
 
@@ -50,11 +53,11 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
             producer_epoch: marker.producer_epoch,
             coordinator_epoch: marker.coordinator_epoch,
             committed: marker.transaction_result,
-            epoch_each: marker.transaction_version >= EPOCH_EACH_FROM,
+            epoch_each: marker.transaction_version >= EPOCH_BUMP_MIN_TRANSACTION_VERSION,
         };
         for topic in &marker.topics {
             for partition in &topic.partition_indexes {
-                targets.push(Target {
+                targets.push(MarkerTarget {
                     marker: number,
                     end,
                     topic: topic.name.clone(),
@@ -64,71 +67,81 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
             }
         }
     }
+
+    // The first chunk is sent at once, so that the request keeps its order on the connection.
     let (reply, mut responses) = inbox(usize::MAX);
-    let mut of_groups = send(broker, &mut targets, 0, &reply);
+    let mut group_responses = send_chunk(broker, &mut targets, 0, &reply);
+
     let broker = broker.clone();
     let context = context.clone();
     let producers: Vec<i64> = request.markers.iter().map(|marker| marker.producer_id).collect();
     let began = broker.env.mono();
-    let until = began + Config::ms(broker.config.numbers.request_timeout_ms);
+    let deadline = began + Config::ms(broker.config.numbers.request_timeout_ms);
     ServiceResponse::later(async move {
-        for first in (Scale::TurnItems.limit(TURN)..targets.len()).step_by(Scale::TurnItems.limit(TURN)) {
-            broker.env.sleep(PAUSE).await;
-            of_groups.extend(send(&broker, &mut targets, first, &reply));
+        for first in (Scale::TurnItems.limit(MAX_MARKERS_PER_CHUNK)..targets.len())
+            .step_by(Scale::TurnItems.limit(MAX_MARKERS_PER_CHUNK))
+        {
+            broker.env.sleep(PAUSE_BETWEEN_CHUNKS).await;
+            group_responses.extend(send_chunk(&broker, &mut targets, first, &reply));
         }
         drop(reply);
+
+        // A partition may reply twice: without a result when the marker is in the leader's log, and with the result
+        // when there is nothing more to wait for.
         let mut alarm = Alarm::new(&broker.env);
-        // The first response for a partition says that the marker is in the leader's log, the last one has no more to
-        // wait for.
-        while let Ok(Some(result)) = alarm.timeout_at(until, responses.recv()).await {
+        while let Ok(Some(result)) = alarm.timeout_at(deadline, responses.recv()).await {
             targets[result.part].error = result.error.or(targets[result.part].error);
         }
-        for (part, requested) in of_groups {
-            targets[part].error = match alarm.timeout_at(until, response_of_group(requested)).await {
+
+        for (part, submitted) in group_responses {
+            targets[part].error = match alarm.timeout_at(deadline, await_group_marker(submitted)).await {
                 Ok(Some(error)) => Some(error),
                 Ok(None) => return Reply::Close,
                 Err(_) => None,
             };
         }
-        if broker.env.mono() >= until {
-            REPLICATION.ran_out(broker.env.mono().since(began));
+
+        if broker.env.mono() >= deadline {
+            REPLICATION_TIMER.ran_out(broker.env.mono().since(began));
         }
-        context.reply(&response(&producers, &targets))
+        context.reply(&build_response(&producers, &targets))
     })
 }
 
-/// Sends the markers of the turn that begins at the target `first`. Partitions respond to `reply`; the responses of the
-/// coordinators of groups are returned, each with the index of its target.
-fn send(
+/// Sends the chunk of markers that starts at the index `first`. Ordinary partitions reply to `reply`. Markers for
+/// `__consumer_offsets` go to group coordinators, whose pending responses are returned with the index of their target.
+fn send_chunk(
     broker: &HandlerContext,
-    targets: &mut [Target],
+    targets: &mut [MarkerTarget],
     first: usize,
     reply: &Post<ProduceReply>,
 ) -> Vec<(usize, Submitted)> {
     let image = broker.image.load();
-    let mut of_groups = Vec::new();
+    let mut group_responses = Vec::new();
     let mut requests = ShardRequests::new(&broker.shards);
-    for (part, target) in targets.iter_mut().enumerate().skip(first).take(Scale::TurnItems.limit(TURN)) {
+    for (part, target) in targets.iter_mut().enumerate().skip(first).take(Scale::TurnItems.limit(MAX_MARKERS_PER_CHUNK))
+    {
         let end = target.end;
-        match &find(&image, false, &target.topic, Default::default(), target.partition) {
-            // The offsets of groups change with the marker, so their coordinator writes it.
-            Ok(named) if named.name == *OFFSETS_TOPIC => {
-                of_groups.push((part, ask_partition(broker, named.id, Request::EndTransaction(end))));
+        match &find_partition(&image, false, &target.topic, Default::default(), target.partition) {
+            // The marker commits or aborts the pending offsets of groups, so the group coordinator must write it.
+            Ok(resolved) if resolved.name == *OFFSETS_TOPIC => {
+                group_responses.push((part, ask_partition(broker, resolved.id, Request::EndTransaction(end))));
             }
-            Ok(named) => {
-                requests.add(&broker.shards, named, Mark { part, partition: named.id, end });
+            Ok(resolved) => {
+                requests.add(&broker.shards, resolved, Mark { part, partition: resolved.id, end });
             }
             Err(error) => target.error = Some(*error),
         }
     }
+
     requests.send(&broker.shards, |parts| ShardMessage::Mark { parts, reply: reply.clone() });
-    of_groups
+    group_responses
 }
 
-/// The response of a group's coordinator. Those of transactions look for the leader again after any error but those of
-/// the log.
-async fn response_of_group(requested: Submitted) -> Option<ErrorCode> {
-    Some(match requested.response().await? {
+/// Waits for a group coordinator to write a marker. Any error except the log's fencing errors becomes
+/// NOT_LEADER_OR_FOLLOWER, which makes the transaction coordinator look up the leader again and retry.
+async fn await_group_marker(submitted: Submitted) -> Option<ErrorCode> {
+    Some(match submitted.response().await? {
         Response::EndTransaction(
             error @ (ErrorCode::None | ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced),
         ) => error,
@@ -136,7 +149,8 @@ async fn response_of_group(requested: Submitted) -> Option<ErrorCode> {
     })
 }
 
-fn response(producers: &[i64], targets: &[Target]) -> WriteTxnMarkersResponse {
+/// Builds the response. A marker without a result has timed out.
+fn build_response(producers: &[i64], targets: &[MarkerTarget]) -> WriteTxnMarkersResponse {
     let mut targets = targets.iter().peekable();
     let result = |(number, producer_id): (usize, &i64)| {
         let mut topics: Vec<WritableTxnMarkerTopicResult> = Vec::new();

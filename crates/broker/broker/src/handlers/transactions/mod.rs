@@ -1,9 +1,9 @@
-//! Requests about transactions. A handler divides them by transactional id, and passes each part to the shard that has
-//! the id's partition of `__transaction_state`.
+//! Requests about transactions. A handler splits a request by transactional ID, and passes each part to the shard that
+//! owns the ID's partition of `__transaction_state`.
 //!
-//! | file | has |
+//! | File | Requests |
 //! |---|---|
-//! | `producers` | InitProducerId with a transactional id, EndTxn |
+//! | `producers` | InitProducerId with a transactional ID, EndTxn |
 //! | `partitions` | AddPartitionsToTxn, AddOffsetsToTxn |
 //! | `offsets` | TxnOffsetCommit |
 //! | `markers` | WriteTxnMarkers |
@@ -28,27 +28,30 @@ use super::groups::Submitted;
 use crate::shard::requests::verification::Transactional;
 use crate::shard::{ShardMessage, TRANSACTIONS_TOPIC};
 
-/// The partition with the records of a transactional id; `None` before the topic exists.
+/// The partition of `__transaction_state` that stores a transactional ID, or `None` if that topic does not exist yet.
 pub fn partition(image: &Image, id: &str) -> Option<TopicIdPartition> {
     let topic = image.topic_named(TRANSACTIONS_TOPIC)?;
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     Some(TopicIdPartition { topic_id: topic.id, partition: partition_of(id, count) })
 }
 
-/// What a partition asks the coordinator before it takes data of a transaction. `None` if it asks nothing.
+/// Determines what a partition must ask the transaction coordinator before it appends transactional data (KIP-890).
+///
+/// If `joins` is set, the write itself adds the partition to the transaction. Otherwise the partition verifies that the
+/// producer has added it. Returns `None` if that verification is disabled.
 pub fn to_verify(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -> Option<Transactional> {
-    let verifies = || {
+    let is_verification_enabled = || {
         inject!(late_produce_hangs_txn, return false);
         let value = BrokerValues::new(image, &broker.config).value("transaction.partition.verification.enable");
         value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))
     };
-    (joins || verifies()).then_some(Transactional { id, joins })
+    (joins || is_verification_enabled()).then_some(Transactional { id, joins })
 }
 
 #[doc(hidden)]
 pub use to_verify as question;
 
-/// Passes a request to the coordinator of a transactional id.
+/// Passes a request to the coordinator of a transactional ID.
 fn ask(broker: &HandlerContext, image: &Image, id: &str, request: Request) -> Submitted<Response> {
     match partition(image, id) {
         Some(partition) => ask_partition(broker, partition, request),
@@ -65,8 +68,8 @@ fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: 
     Submitted::Soon(response)
 }
 
-/// The error code for a client. Old versions know no PRODUCER_FENCED.
-const fn known(error_code: i16, knows_fenced: bool) -> i16 {
+/// Replaces PRODUCER_FENCED by INVALID_PRODUCER_EPOCH for request versions that do not know the former.
+const fn downgrade_fenced_error(error_code: i16, knows_fenced: bool) -> i16 {
     if !knows_fenced && error_code == ErrorCode::ProducerFenced.code() {
         return ErrorCode::InvalidProducerEpoch.code();
     }

@@ -1,5 +1,5 @@
-//! TxnOffsetCommit: a group's offsets become part of a transaction. The group's coordinator keeps them until it gets
-//! the marker.
+//! TxnOffsetCommit: commits a group's offsets as part of a transaction. The group coordinator keeps them pending until
+//! it gets the transaction's marker.
 
 use coordinator::{Request, Response};
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -16,39 +16,44 @@ use crate::handlers::HandlerContext;
 use crate::handlers::groups::{Submitted, ask_partition, commit, partition};
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
 
-/// From this version on, clients know COORDINATOR_LOAD_IN_PROGRESS.
-const KNOWS_LOADING_FROM: i16 = 2;
-/// From this version on, clients know TRANSACTION_ABORTABLE.
-const KNOWS_ABORTABLE_FROM: i16 = 4;
-/// From this version on, the group's partition joins the transaction with the offsets (KIP-890).
-const JOINS_FROM: i16 = 5;
+/// The first version whose clients know COORDINATOR_LOAD_IN_PROGRESS.
+const LOADING_ERROR_MIN_VERSION: i16 = 2;
+/// The first version whose clients know TRANSACTION_ABORTABLE.
+const ABORTABLE_ERROR_MIN_VERSION: i16 = 4;
+/// The first version in which the commit itself adds the group's offsets partition to the transaction (KIP-890).
+const IMPLICIT_ADD_MIN_VERSION: i16 = 5;
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffsetCommitRequest) -> ServiceResponse {
     let image = broker.image.load();
     let producer_id = request.producer_id;
     let producer_epoch = request.producer_epoch;
-    let transaction = to_verify(broker, &image, request.transactional_id, context.api_version >= JOINS_FROM);
+    let transaction =
+        to_verify(broker, &image, request.transactional_id, context.api_version >= IMPLICIT_ADD_MIN_VERSION);
+
+    // Convert the request into an OffsetCommit, so that both share their validation.
     let mut request = OffsetCommitRequest {
         group_id: request.group_id,
         generation_id_or_member_epoch: request.generation_id,
         member_id: request.member_id,
         group_instance_id: request.group_instance_id,
-        topics: request.topics.into_iter().map(topic).collect(),
+        topics: request.topics.into_iter().map(to_offset_commit_topic).collect(),
         ..Default::default()
     };
     if request.group_id.is_empty() {
         let refused = coordinator::commit_response(&request, ErrorCode::InvalidGroupId).topics;
-        return context.respond(&response(refused));
+        return context.respond(&build_response(refused));
     }
     let refused = commit::take_unknown(&image, &mut request, false);
     if request.topics.is_empty() {
-        return context.respond(&response(refused));
+        return context.respond(&build_response(refused));
     }
+
     let group = request.group_id.clone();
     let request = Request::CommitInTransaction { producer_id, producer_epoch, request };
-    let requested = match (partition(&image, &group), transaction) {
+    let pending = match (partition(&image, &group), transaction) {
         (None, _) => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
         (Some(partition), None) => ask_partition(broker, partition, request),
+        // The shard asks the transaction coordinator before it passes the commit to the group coordinator.
         (Some(partition), Some(transaction)) => {
             let (reply, response) = oneshot::channel();
             let shard = broker.shards.owner(OFFSETS_TOPIC, partition.partition);
@@ -59,25 +64,29 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
             Submitted::Soon(response)
         }
     };
-    requested.then(context, move |context, result| {
+
+    pending.then(context, move |context, result| {
         let Response::Commit(mut result) = result else { return Reply::Close };
+
+        // Replace the errors that old clients do not know.
         for partition in result.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
             let is_loading = partition.error_code == ErrorCode::CoordinatorLoadInProgress.code();
-            if is_loading && context.api_version < KNOWS_LOADING_FROM {
+            if is_loading && context.api_version < LOADING_ERROR_MIN_VERSION {
                 partition.error_code = ErrorCode::CoordinatorNotAvailable.code();
             }
             let is_abortable = partition.error_code == ErrorCode::TransactionAbortable.code();
-            if is_abortable && context.api_version < KNOWS_ABORTABLE_FROM {
+            if is_abortable && context.api_version < ABORTABLE_ERROR_MIN_VERSION {
                 partition.error_code = ErrorCode::InvalidTxnState.code();
             }
         }
+
         let mut topics = refused;
-        commit::merge_all(&mut topics, result.topics);
-        context.reply(&response(topics))
+        commit::merge_topic_responses(&mut topics, result.topics);
+        context.reply(&build_response(topics))
     })
 }
 
-fn topic(topic: TxnOffsetCommitRequestTopic) -> OffsetCommitRequestTopic {
+fn to_offset_commit_topic(topic: TxnOffsetCommitRequestTopic) -> OffsetCommitRequestTopic {
     let partitions = topic.partitions.into_iter().map(|it| OffsetCommitRequestPartition {
         partition_index: it.partition_index,
         committed_offset: it.committed_offset,
@@ -88,7 +97,7 @@ fn topic(topic: TxnOffsetCommitRequestTopic) -> OffsetCommitRequestTopic {
     OffsetCommitRequestTopic { name: topic.name, partitions: partitions.collect(), ..Default::default() }
 }
 
-fn response(topics: Vec<OffsetCommitResponseTopic>) -> TxnOffsetCommitResponse {
+fn build_response(topics: Vec<OffsetCommitResponseTopic>) -> TxnOffsetCommitResponse {
     let topic = |topic: OffsetCommitResponseTopic| {
         let partitions = topic.partitions.into_iter().map(|it| TxnOffsetCommitResponsePartition {
             partition_index: it.partition_index,

@@ -1,5 +1,5 @@
-//! AddPartitionsToTxn and AddOffsetsToTxn. The offsets of a group are in one partition of `__consumer_offsets`, which
-//! joins the transaction like any other.
+//! AddPartitionsToTxn and AddOffsetsToTxn. A group's offsets are stored in one partition of `__consumer_offsets`, so
+//! AddOffsetsToTxn adds that partition to the transaction like any other.
 
 use coordinator::transactions::{Request, Response};
 use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -9,18 +9,18 @@ use protocol::messages::{
 use protocol::{ErrorCode, Str};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::{ask, known};
-use crate::handlers::groups::many::ask_each;
+use super::{ask, downgrade_fenced_error};
+use crate::handlers::groups::many::ask_in_chunks;
 use crate::handlers::{HandlerContext, groups};
 use crate::shard::OFFSETS_TOPIC;
 
-/// From this version on, brokers send AddPartitionsToTxn, for several ids.
-const MANY_FROM: i16 = 4;
-/// From this version of either request on, clients know PRODUCER_FENCED.
-const KNOWS_FENCED_FROM: i16 = 2;
+/// The first AddPartitionsToTxn version that is sent by brokers and can have several transactional IDs.
+const BATCHED_MIN_VERSION: i16 = 4;
+/// The first version of either request whose clients know PRODUCER_FENCED.
+const FENCED_ERROR_MIN_VERSION: i16 = 2;
 
 pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartitionsToTxnRequest) -> ServiceResponse {
-    let epoch_each = context.api_version >= MANY_FROM;
+    let epoch_each = context.api_version >= BATCHED_MIN_VERSION;
     let transactions = if epoch_each {
         request.transactions
     } else {
@@ -32,21 +32,23 @@ pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartit
             ..Default::default()
         }]
     };
-    let requested = ask_each(broker, transactions, move |broker, image, transaction| {
+
+    let pending = ask_in_chunks(broker, transactions, move |broker, image, transaction| {
         ask(broker, image, &transaction.transactional_id.clone(), Request::Add { transaction, epoch_each })
     });
     let context = context.clone();
     ServiceResponse::later(async move {
-        let Some(responses) = requested.await else { return Reply::Close };
+        let Some(responses) = pending.await else { return Reply::Close };
         let mut results = Vec::with_capacity(responses.len());
         for response in responses {
             let Response::Add(mut result) = response else { return Reply::Close };
             for partition in result.topic_results.iter_mut().flat_map(|topic| &mut topic.results_by_partition) {
-                let knows_fenced = context.api_version >= KNOWS_FENCED_FROM;
-                partition.partition_error_code = known(partition.partition_error_code, knows_fenced);
+                let knows_fenced = context.api_version >= FENCED_ERROR_MIN_VERSION;
+                partition.partition_error_code = downgrade_fenced_error(partition.partition_error_code, knows_fenced);
             }
             results.push(result);
         }
+
         let mut response = AddPartitionsToTxnResponse::default();
         if epoch_each {
             response.results_by_transaction = results;
@@ -64,10 +66,11 @@ pub fn add_offsets(
 ) -> ServiceResponse {
     let image = broker.image.load();
     let Some(partition) = groups::partition(&image, &request.group_id) else {
-        // The topic is being created. The client repeats this request.
+        // The offsets topic is still being created, and the client will retry.
         let error_code = ErrorCode::CoordinatorNotAvailable.code();
         return context.respond(&AddOffsetsToTxnResponse { error_code, ..Default::default() });
     };
+
     let topic = AddPartitionsToTxnTopic {
         name: Str::from_static(OFFSETS_TOPIC),
         partitions: vec![partition.partition],
@@ -80,11 +83,12 @@ pub fn add_offsets(
         topics: vec![topic],
         ..Default::default()
     };
-    let request_of = Request::Add { transaction, epoch_each: false };
-    ask(broker, &image, &request.transactional_id, request_of).then(context, |context, response| {
+
+    let add_request = Request::Add { transaction, epoch_each: false };
+    ask(broker, &image, &request.transactional_id, add_request).then(context, |context, response| {
         let Response::Add(result) = response else { return Reply::Close };
         let error = result.topic_results[0].results_by_partition[0].partition_error_code;
-        let error_code = known(error, context.api_version >= KNOWS_FENCED_FROM);
+        let error_code = downgrade_fenced_error(error, context.api_version >= FENCED_ERROR_MIN_VERSION);
         context.reply(&AddOffsetsToTxnResponse { error_code, ..Default::default() })
     })
 }
