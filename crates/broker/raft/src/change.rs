@@ -1,48 +1,51 @@
-//! A change of the voters (KIP-853), and its outcomes.
+//! A change of the voter set (KIP-853), and its possible results.
 
 use protocol::{LeaderEpoch, Offset};
 
 use crate::message::VoterKey;
 
-/// A change of one voter.
+/// AddRaftVoter, RemoveRaftVoter or UpdateRaftVoter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum VoterChange {
     Add(VoterKey),
     Remove(VoterKey),
-    /// The voter stays. What changes is known only to the driver: its endpoints or its versions.
+    /// The voter's endpoints or supported versions change. Only the driver knows these; the set of voters stays the
+    /// same.
     Update(VoterKey),
 }
 
-/// Why the voters do not change, in the order of the checks.
+/// The reasons why a change of the voter set is rejected, in the order in which they are checked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum ChangeRefusal {
     NotLeader,
-    /// The leader has committed nothing in its epoch, so a change of a former leader may still win.
+    /// The leader has not committed a record of its own epoch yet, so a previous leader's change could still prevail.
     EpochUncommitted,
-    /// The configuration names the voters (`kraft.version` 0).
+    /// The voters are configured statically (`kraft.version` 0).
     StaticVoters,
+    /// The previous change is not committed yet.
     ChangeUncommitted,
-    /// A voter has this id, with whichever directory.
+    /// A voter with this id already exists, whatever its directory id.
     Duplicate,
-    /// No voter has this id and directory.
+    /// No voter has this id and directory id.
     NotFound,
+    /// The only voter cannot be removed.
     LastVoter,
-    /// No observer with this id and directory has reached the leader's end.
+    /// No observer with this id and directory id has caught up to the leader's log end offset.
     Behind,
-    /// The leader of two voters has just resigned for its removal, and was elected again.
+    /// This node recently resigned so that the other of two voters could remove it, but was elected again.
     ElectedAgain,
 }
 
-/// A control batch whose only record names the voters. Its append completes like that of any other batch.
+/// A control batch with a single VotersRecord, which the driver must append. It completes like any other append.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct VotersBatch {
-    /// The number for the completion.
+    /// The log generation to report in [`Event::Appended`](crate::Event::Appended).
     pub generation: u64,
     pub offset: Offset,
     pub epoch: LeaderEpoch,
-    /// In the order of their ids.
+    /// The new voter set, sorted by id.
     pub voters: Vec<VoterKey>,
 }

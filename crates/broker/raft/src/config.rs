@@ -1,4 +1,4 @@
-//! The configuration of a node: the members of the quorum, and how long to wait.
+//! The configuration of a node: the members of the quorum, its timeouts and its size limits.
 
 use std::time::Duration;
 
@@ -8,30 +8,30 @@ use protocol::{NodeId, Uuid};
 
 use crate::message::VoterKey;
 
-/// The configuration that a node gets at its start. The values in the comments are Kafka's defaults.
+/// The configuration that a node starts with. The values in parentheses are Kafka's defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Config {
     pub node: NodeId,
-    /// The id of its metadata directory; zero if it has none.
+    /// The directory id of the node's metadata log, or zero if it has none.
     pub directory: Uuid,
-    /// The voters in the order of their ids, each once. A node that is not among them is an observer.
+    /// The voters, sorted by id and without duplicates. A node that is not among them is an observer.
     pub voters: Vec<VoterKey>,
-    /// Whether the log names the voters (`kraft.version` 1). A leader then begins its epoch with three control records
-    /// instead of one.
+    /// Whether the voter set is stored in the log (`kraft.version` 1). A leader then starts its epoch with a
+    /// KRaftVersionRecord and a VotersRecord after its LeaderChange record.
     pub voters_in_log: bool,
-    /// Further nodes that an observer asks for the leader, because it may know no voters or only former addresses. Ids
-    /// below 0 stand for addresses of unknown nodes.
+    /// The bootstrap servers, which a node asks for the leader if it knows no voters or only outdated addresses. A
+    /// negative id stands for an address whose node id is unknown.
     pub bootstrap: Vec<NodeId>,
-    /// `controller.quorum.election.timeout.ms` (1000); a random part of the same length is added.
+    /// `controller.quorum.election.timeout.ms` (1000). Each timeout is drawn between one and two times this value.
     pub election_timeout: Duration,
     /// `controller.quorum.fetch.timeout.ms` (2000).
     pub fetch_timeout: Duration,
     /// `controller.quorum.election.backoff.max.ms` (1000): the longest time that a successor waits after
     /// EndQuorumEpoch.
     pub election_backoff_max: Duration,
-    /// `controller.quorum.retry.backoff.ms` (20): the pause after a node responded with an error.
+    /// `controller.quorum.retry.backoff.ms` (20): the delay before the next request to a node after an error.
     pub retry_backoff: Duration,
-    /// `controller.quorum.append.linger.ms` (25): how long the first proposal waits for others.
+    /// `controller.quorum.append.linger.ms` (25): how long the leader accumulates records before it appends them.
     pub append_linger: Duration,
     /// The longest time that a leader may delay the response to a fetch (500 ms).
     pub fetch_wait_max: Duration,
@@ -39,15 +39,15 @@ pub struct Config {
     pub fetch_bytes_max: u32,
     /// How long a leader that shuts down waits for a successor (5 s).
     pub shutdown_timeout: Duration,
-    /// Waiting proposals are appended at once if they have this many bytes (8 MiB) …
+    /// Accumulated records are appended without waiting for the linger time once they have this many bytes (8 MiB).
     pub pending_bytes_max: usize,
-    /// … or if there are this many batches (10).
+    /// Accumulated records are appended without waiting for the linger time once they form this many batches (10).
     pub pending_batches_max: usize,
     /// `metadata.log.max.record.bytes.between.snapshots` (20 MiB): the node writes a snapshot after this many bytes of
     /// the log.
     pub snapshot_bytes: u64,
-    /// `metadata.log.max.snapshot.interval.ms` (1 h): the node writes a snapshot after this time in any case; `None`
-    /// for 0.
+    /// `metadata.log.max.snapshot.interval.ms` (1 h): after this time, any new record causes a snapshot. `None`
+    /// disables this, like the value 0.
     pub snapshot_interval: Option<Duration>,
     /// `controller.quorum.fetch.snapshot.max.bytes` (1 MiB).
     pub snapshot_fetch_bytes_max: u32,
@@ -97,6 +97,7 @@ impl Config {
         self.voters.iter().any(|voter| voter.matches(self.key()))
     }
 
+    /// All voters except this node.
     pub fn others(&self) -> impl Iterator<Item = VoterKey> + '_ {
         self.voters.iter().copied().filter(|voter| voter.id != self.node)
     }
@@ -105,10 +106,12 @@ impl Config {
         self.voters.len() / 2 + 1
     }
 
-    /// The pause before a voter that refused a pre-vote is asked again. A voter refuses while it still hears the
-    /// leader, and some notice later than others that the leader is gone. Kafka waits for the next round, which is
-    /// another fetch timeout away. If two nodes ask for pre-votes at the same instant, one of them lets the other go
-    /// first for the same time.
+    /// The delay before a voter that rejected a pre-vote is asked again.
+    ///
+    /// A voter rejects pre-votes until its own fetch timeout expires, and some voters notice later than others that the
+    /// leader is gone. Kafka asks again only in the next round, a whole fetch timeout later.
+    ///
+    /// This is also how long a node lets another one go first if both ask for pre-votes at the same time.
     pub fn pre_vote_backoff(&self) -> Duration {
         self.election_timeout / 4
     }

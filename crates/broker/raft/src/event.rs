@@ -1,8 +1,11 @@
-//! The events that the machine handles, and the effects that it asks for.
+//! The inputs and outputs of the [`Quorum`](crate::Quorum) state machine.
 //!
-//! The driver carries out effects in their order. [`Effect::Persist`], [`Effect::Truncate`] and [`Effect::Reset`] are
-//! barriers: the driver finishes them before it carries out the next effect or steps the machine again. So a vote is on
-//! disk before it is sent, and a log is cut before it grows again.
+//! The driver executes effects in order. [`Effect::Persist`], [`Effect::Truncate`] and [`Effect::Reset`] are
+//! *barriers*: the driver completes them before it executes the next effect or passes in the next event. This
+//! guarantees that a vote is on disk before it is sent, and that a truncation is done before the next append.
+//!
+//! The log has a *generation*, which increases with every truncation or reset. Appends and flushes carry it, and the
+//! driver returns it in their completion events, so that completions for truncated records can be ignored.
 
 use bytes::Bytes;
 use log::{Snapshot, SnapshotId};
@@ -10,97 +13,96 @@ use protocol::{Chunks, LeaderEpoch, NodeId, Offset, Timestamp};
 
 use crate::message::{BatchHeader, Request, Response, VoterKey};
 
-/// The number that the host gives a proposal.
+/// Identifies a batch that the controller proposes. The controller chooses it.
 pub type ProposalId = u64;
 
-/// The number that the machine gives a request that it sends.
+/// Identifies an outgoing request. The state machine chooses it.
 pub type Correlation = u64;
 
-/// The number that the driver gives a request that it received.
+/// Identifies an incoming request. The driver chooses it.
 pub type RequestId = u64;
 
-/// What the machine receives.
+/// An input to the state machine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Event {
-    /// [`Quorum::deadline`](crate::Quorum::deadline) has come.
+    /// The time of [`Quorum::deadline`](crate::Quorum::deadline) has come.
     Tick,
-    /// Another node sent a request. The machine responds with exactly one [`Effect::Reply`].
+    /// Another node has sent a request. It gets exactly one [`Effect::Reply`], possibly in a later step.
     Request {
-        /// The number for the reply.
+        /// The id that the reply must carry.
         from: RequestId,
         request: Request,
     },
-    /// The outcome of an [`Effect::Send`]. Each send has exactly one, even if the machine no longer needs it.
+    /// The outcome of an [`Effect::Send`]. Every request has exactly one, even if it is no longer needed.
     Response {
-        /// The number of the request.
+        /// The correlation id of the request.
         correlation: Correlation,
         /// The response, or why there is none.
         result: Result<Response, Failure>,
     },
     /// Appends have completed: the log has everything below `end`.
     Appended {
-        /// The generation of the append.
+        /// The log generation of the append.
         generation: u64,
         end: Offset,
     },
     /// An [`Effect::Flush`] has completed.
     Flushed {
-        /// The generation of the flush.
+        /// The log generation of the flush.
         generation: u64,
         /// Everything below this offset is durable.
         end: Offset,
     },
     /// An [`Effect::Truncate`] is done.
     Truncated {
-        /// The new end of the log. It is below the requested one if that lay inside a batch.
+        /// The new log end offset. It is lower than requested if the requested offset was inside a batch.
         end: Offset,
     },
-    /// The host has replayed everything below `end`.
+    /// The controller and the metadata image have replayed all records below `end`.
     Replayed {
-        /// Exclusive.
         end: Offset,
-        /// The bytes of the log that the image has processed since the last event of this kind.
+        /// The number of bytes that the metadata image has replayed since the previous event of this kind.
         bytes: u64,
     },
     /// The outcome of an [`Effect::WriteSnapshot`].
     SnapshotWritten {
-        /// The written snapshot; `None` if the disk had no room or the image had nothing to write yet.
+        /// The new snapshot, or `None` if the disk was full or the metadata image had nothing to write yet.
         snapshot: Option<Snapshot>,
     },
     /// An [`Effect::StorePiece`] is done.
     PieceStored {
-        /// The complete and durable snapshot, if this was its last piece.
+        /// The complete and durable snapshot, if this was its last chunk.
         whole: Option<Snapshot>,
     },
-    /// An [`Effect::StorePiece`] failed: the disk had no room, or the pieces do not make a valid snapshot.
+    /// An [`Effect::StorePiece`] has failed: the disk was full, or the chunks do not form a valid snapshot.
     PieceRefused,
-    /// The machine should check which old snapshots and segments can be removed.
+    /// It is time to apply the retention settings to old snapshots and log segments.
     Clean {
-        /// The end and the bytes of each segment of the log, oldest first.
+        /// The end offset and the size in bytes of each log segment, oldest first.
         segments: Vec<(Offset, u64)>,
     },
-    /// The host proposes an atomic batch. The machine responds with [`Effect::Proposed`] or [`Effect::Refused`].
+    /// The controller proposes a batch to append atomically. The result is [`Effect::Proposed`] or [`Effect::Refused`].
     Propose {
-        /// The epoch of the host's last [`Effect::Elected`].
+        /// The epoch of the last [`Effect::Elected`].
         epoch: LeaderEpoch,
-        /// The number for the response.
+        /// The id that the result carries.
         ticket: ProposalId,
-        /// Values of records; at least one.
+        /// The serialized records. There must be at least one.
         records: Vec<Bytes>,
     },
-    /// The log names the voters for the first time, or names other voters than before.
+    /// The log has a voter set for the first time, or its voter set has changed.
     Voters {
-        /// The voters in the order of their ids.
+        /// The voters, sorted by id.
         voters: Vec<VoterKey>,
-        /// Whether the log names them, and not the configuration file of every node.
+        /// Whether the voter set comes from the log instead of the static configuration.
         in_log: bool,
     },
-    /// The host can no longer lead `epoch`.
+    /// The controller gives up its leadership of `epoch`.
     Resign {
-        /// The epoch of the host's last [`Effect::Elected`].
+        /// The epoch of the last [`Effect::Elected`].
         epoch: LeaderEpoch,
     },
-    /// The process is to stop. A leader waits for a successor first. The machine ends with [`Effect::Stopped`].
+    /// The process is shutting down. A leader first resigns and waits for a successor. [`Effect::Stopped`] follows.
     Shutdown,
 }
 
@@ -111,107 +113,109 @@ pub enum Failure {
     Disconnected,
     /// No response came within the request timeout.
     TimedOut,
-    /// The other node does not support a version that can express the request.
+    /// The other node does not support an API version that can express the request.
     UnsupportedVersion,
 }
 
-/// What the driver must do.
+/// An action that the driver must execute.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
-    /// *Barrier.* Make the election state durable (`quorum-state`).
+    /// Write the election state to `quorum-state` and flush it. This is a barrier.
     Persist(Election),
     /// Append batches that this leader wrote. Completes as [`Event::Appended`].
     Append {
-        /// The number for the completion.
+        /// The log generation to report in the completion.
         generation: u64,
-        /// In order, without gaps.
+        /// Consecutive batches in offset order.
         batches: Vec<Batch>,
     },
     /// Append batches that a leader sent. Completes as [`Event::Appended`].
     AppendFetched {
-        /// The number for the completion.
+        /// The log generation to report in the completion.
         generation: u64,
-        /// Their headers, in order, without gaps.
+        /// The headers of consecutive batches in offset order.
         batches: Vec<BatchHeader>,
         bytes: Chunks,
     },
     /// Make everything appended so far durable. Completes as [`Event::Flushed`].
     Flush {
-        /// The number for the completion.
+        /// The log generation to report in the completion.
         generation: u64,
     },
-    /// *Barrier.* Cut the log so that it ends at `to`, or at the base offset of the batch that contains `to`. Completes
-    /// as [`Event::Truncated`], which is the first event that the machine gets afterwards.
+    /// Truncate the log so that it ends at `to`, or at the base offset of the batch that contains `to`. This is a
+    /// barrier, and its [`Event::Truncated`] must be the next event.
     Truncate {
-        /// Exclusive.
+        /// The first offset to remove.
         to: Offset,
     },
-    /// *Barrier.* Empty the log, which then begins at the end of a snapshot. The snapshot replaces everything below,
-    /// and older snapshots are obsolete.
+    /// Empty the log and start it at the end offset of a snapshot. Older snapshots become obsolete. This is a barrier.
     Reset {
         /// The snapshot, which is durable.
         start: SnapshotId,
     },
-    /// The log now begins at the end of a snapshot. Whole segments and snapshots below it can be removed.
+    /// Advance the log start offset to the end offset of a snapshot. Whole segments and snapshots below it can be
+    /// deleted.
     Trim {
         /// The snapshot, which is durable.
         start: SnapshotId,
     },
-    /// Let the image write a snapshot of its current state. Completes as [`Event::SnapshotWritten`].
+    /// Write a snapshot of the current metadata image. Completes as [`Event::SnapshotWritten`].
     WriteSnapshot,
-    /// Store a piece of a snapshot that a leader sent. Completes as [`Event::PieceStored`] or [`Event::PieceRefused`].
+    /// Store a chunk of a snapshot that was fetched from the leader. Completes as [`Event::PieceStored`] or
+    /// [`Event::PieceRefused`].
     StorePiece {
         snapshot: SnapshotId,
-        /// The position of the piece. A piece at 0 replaces everything that was stored before.
+        /// The byte position of the chunk. Position 0 discards all chunks that were stored before.
         position: u64,
         bytes: Chunks,
-        /// Whether this is the last piece. The whole snapshot is then checked and made durable.
+        /// Whether this is the last chunk. The whole snapshot is then validated and flushed.
         last: bool,
     },
-    /// Note in the log's leader epochs that `epoch` begins at `start`, before any record of it is written (KIP-101).
+    /// Add `epoch` to the log's leader epoch cache before any record of that epoch is written (KIP-101).
     AssignEpoch {
         epoch: LeaderEpoch,
-        /// The end of the log.
+        /// The epoch's start offset, which is the current log end offset.
         start: Offset,
     },
     /// Send a request.
     Send {
         /// The receiver.
         node: NodeId,
-        /// The number for the outcome.
+        /// The id to report in [`Event::Response`].
         correlation: Correlation,
         request: Request,
     },
-    /// Respond to a request. Records are read from the log now, before a later effect changes it.
+    /// Respond to a request. The driver must read the response's records before a later effect changes the log.
     Reply {
-        /// The number of the request.
+        /// The id from [`Event::Request`].
         to: RequestId,
         response: Response,
     },
-    /// For the host: this node leads `epoch`, and the host has replayed everything below `start` (KAFKA-15345).
+    /// Tell the controller that it is active in `epoch`. It has replayed all records below `start` (KAFKA-15345).
     Elected {
         epoch: LeaderEpoch,
-        /// The offset of the first record that the host writes.
+        /// The offset of the first record that the controller writes.
         start: Offset,
     },
-    /// For the host: a proposal got its offsets.
+    /// Tell the controller that its proposed batch was assigned offsets.
     Proposed {
         ticket: ProposalId,
-        /// The offset of its last record.
+        /// The offset of the batch's last record.
         last: Offset,
     },
-    /// For the host: a proposal was refused.
+    /// Tell the controller that its proposed batch was rejected, because it is not active in that epoch or the node is
+    /// shutting down.
     Refused { ticket: ProposalId },
-    /// Everything below `offset` is committed. Every node is told.
+    /// The high watermark has advanced. Followers and observers get this effect too.
     Committed {
-        /// The high watermark, exclusive.
+        /// The first offset that is not committed.
         offset: Offset,
     },
-    /// For the host: this node no longer leads `epoch`, for which it was [elected](Effect::Elected).
+    /// Tell the controller that it is no longer active in `epoch`, for which it was [elected](Effect::Elected).
     Lost { epoch: LeaderEpoch },
     /// This node has seen something that cannot happen in a correct quorum. Stop the process before it does harm.
     Fatal { why: String },
-    /// [`Event::Shutdown`] is done. The machine refuses all further requests.
+    /// [`Event::Shutdown`] is complete. The state machine rejects all further requests.
     Stopped,
 }
 
@@ -248,13 +252,13 @@ pub struct Batch {
 /// The content of a [`Batch`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Content {
-    /// The control record at the beginning of an epoch.
+    /// The control record that starts an epoch.
     LeaderChange {
         leader: NodeId,
         voters: Vec<NodeId>,
         /// The voters that elected the leader.
         granting: Vec<NodeId>,
     },
-    /// The values of the host's records.
+    /// The controller's serialized records.
     Records(Vec<Bytes>),
 }

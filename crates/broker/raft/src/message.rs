@@ -1,15 +1,16 @@
-//! The messages between nodes of the quorum, as types without versions, frames and topics.
+//! The messages between the nodes of the quorum, independent of API versions and the wire format.
 //!
-//! The driver converts [`Request`] and [`Response`] to Kafka's Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch and
-//! FetchSnapshot, and checks the fields that only the wire format has (cluster id, topic, partition). An outgoing
-//! response refers to records ([`Records::From`]), which the driver reads from the log. An incoming one contains
-//! batches ([`Records::Batches`]). The [`Piece`]s of snapshots work in the same way.
+//! The driver converts [`Request`] and [`Response`] to and from Kafka's Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch
+//! and FetchSnapshot. It also validates the fields that exist only on the wire: cluster id, topic and partition.
+//!
+//! An outgoing fetch response only names a range of offsets ([`Records::From`]), which the driver reads from the log.
+//! An incoming one contains the batches ([`Records::Batches`]). Snapshot chunks ([`Piece`]) work in the same way.
 
 use log::SnapshotId;
 use protocol::{Chunks, LeaderEpoch, NodeId, Offset, Uuid};
 
-/// A voter: a node and, with dynamic voters, its directory. With static voters the directory is zero and matches any
-/// (KIP-853).
+/// Identifies a replica by its node id and directory id (KIP-853). With static voters the directory id is zero, which
+/// matches any directory.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct VoterKey {
     pub id: NodeId,
@@ -23,7 +24,8 @@ impl VoterKey {
         Self { id, directory: Uuid::ZERO }
     }
 
-    /// Whether both can be the same voter: they have the same id, and their directories do not differ.
+    /// Whether the two keys can refer to the same replica: the node ids are equal, and the directory ids are equal or
+    /// one is unknown.
     pub fn matches(self, other: Self) -> bool {
         self.id == other.id
             && (self.directory.is_zero() || other.directory.is_zero() || self.directory == other.directory)
@@ -33,9 +35,9 @@ impl VoterKey {
 /// Why a request was refused. Each variant has Kafka's error code of the same name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum ErrorCode {
-    /// The epoch of the request is over.
+    /// The request's epoch is lower than this node's.
     FencedLeaderEpoch,
-    /// This node does not know the epoch of the request yet.
+    /// The request's epoch is higher than this node's.
     UnknownLeaderEpoch,
     /// This node is not the leader.
     NotLeaderOrFollower,
@@ -51,7 +53,7 @@ pub enum ErrorCode {
     PositionOutOfRange,
 }
 
-/// The fields about the quorum that every response has, whether the request succeeded or not.
+/// The fields that every response has, whether or not the request succeeded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Header {
     /// Why the request was refused; `None` if it was not.
@@ -65,15 +67,15 @@ pub struct Header {
 /// A request between nodes of the quorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Request {
-    /// A request for a vote or, as a pre-vote (KIP-996), the question whether the node would vote for the sender.
+    /// Vote: asks for a vote, or for a pre-vote (KIP-996).
     Vote(VoteRequest),
-    /// The sender leads this epoch.
+    /// BeginQuorumEpoch: the sender is the leader of this epoch.
     Begin(BeginRequest),
-    /// The sender no longer leads this epoch.
+    /// EndQuorumEpoch: the sender has resigned as the leader of this epoch.
     End(EndRequest),
-    /// A request for the records behind an offset.
+    /// Asks for the records from an offset on.
     Fetch(FetchRequest),
-    /// A request for a piece of a snapshot.
+    /// Asks for a chunk of a snapshot.
     FetchSnapshot(FetchSnapshotRequest),
 }
 
@@ -102,14 +104,14 @@ impl Response {
 /// Vote (KIP-595), or a pre-vote (KIP-996).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct VoteRequest {
-    /// The candidate's epoch; for a pre-vote its *current* one.
+    /// The candidate's epoch. A pre-vote has the sender's current epoch, which has not been incremented.
     pub epoch: LeaderEpoch,
     pub candidate: VoterKey,
-    /// The node that is asked.
+    /// The voter that the request is meant for.
     pub addressee: VoterKey,
     /// The epoch of the last record in the candidate's log.
     pub last_epoch: LeaderEpoch,
-    /// The end of the candidate's log.
+    /// The candidate's log end offset.
     pub last_offset: Offset,
     /// Whether this only asks if the vote would be granted.
     pub pre_vote: bool,
@@ -128,7 +130,7 @@ pub struct VoteResponse {
 pub struct BeginRequest {
     pub epoch: LeaderEpoch,
     pub leader: NodeId,
-    /// The node that is told.
+    /// The voter that the request is meant for.
     pub addressee: VoterKey,
 }
 
@@ -137,7 +139,7 @@ pub struct BeginRequest {
 pub struct EndRequest {
     pub epoch: LeaderEpoch,
     pub leader: NodeId,
-    /// The other voters, the one with the longest log first; empty if the leader has restarted and does not know.
+    /// The other voters, longest log first. The list is empty if the leader has restarted and does not know their logs.
     pub preferred_successors: Vec<NodeId>,
 }
 
@@ -147,16 +149,16 @@ pub struct FetchRequest {
     pub replica: VoterKey,
     /// The epoch that the replica knows.
     pub epoch: LeaderEpoch,
-    /// The end of its log.
+    /// The replica's log end offset.
     pub offset: Offset,
-    /// The epoch of the last record of its log; 0 for an empty log.
+    /// The epoch of the last record in the replica's log, or 0 if the log is empty.
     pub last_epoch: LeaderEpoch,
-    /// Its high watermark; `None` if unknown. Before Fetch v18 the request does not contain it, and the driver sets the
-    /// largest offset.
+    /// The replica's high watermark, if it knows one. Before Fetch version 18 the request lacks this field, and the
+    /// driver sets the largest possible offset.
     pub high_watermark: Option<Offset>,
     /// The longest time that the leader may delay the response, in milliseconds.
     pub max_wait_ms: u32,
-    /// About how many bytes of records the response may contain. It contains at least one batch.
+    /// A soft limit for the size of the records in the response. The first batch is returned even if it is larger.
     pub max_bytes: u32,
 }
 
@@ -166,13 +168,13 @@ pub struct FetchResponse {
     pub header: Header,
     /// The leader's high watermark, if known.
     pub high_watermark: Option<Offset>,
-    /// Set if the replica's log is not a prefix of the leader's: the leader's largest epoch that is at most the
-    /// replica's last one, and its end. The response then has no records.
+    /// Set if the replica's log is not a prefix of the leader's. It is the leader's largest epoch that is at most the
+    /// replica's last epoch, with its end offset. The response then has no records.
     pub diverging: Option<EpochEnd>,
-    /// Set if the leader's log begins behind the replica's end: the snapshot that the replica needs. The response then
-    /// has no records.
+    /// Set if the replica must fetch this snapshot, usually because its log ends before the leader's log starts. The
+    /// response then has no records.
     pub snapshot: Option<SnapshotId>,
-    /// The start of the leader's log.
+    /// The leader's log start offset.
     pub log_start: Offset,
     /// The records from the fetch offset on.
     pub records: Records,
@@ -181,7 +183,7 @@ pub struct FetchResponse {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EpochEnd {
     pub epoch: LeaderEpoch,
-    /// The first offset that does not belong to it.
+    /// The first offset after the epoch.
     pub end: Offset,
 }
 
@@ -190,20 +192,20 @@ pub struct EpochEnd {
 pub enum Records {
     #[default]
     None,
-    /// In an outgoing response: whole batches of the log in `offset..end`, with about `max_bytes` at most.
+    /// In an outgoing response: the driver must read whole batches in `offset..end` from the log.
     From {
         /// The base offset of the first batch.
         offset: Offset,
-        /// Exclusive.
+        /// The first offset that must not be read.
         end: Offset,
-        /// About how many bytes to read, but at least one batch.
+        /// A soft limit for the size. At least one batch is read.
         max_bytes: u32,
     },
     /// In an incoming response: whole batches whose format and checksum the driver has checked.
     Batches { batches: Vec<BatchHeader>, bytes: Chunks },
 }
 
-/// The facts about a batch that the quorum needs.
+/// The header fields of a record batch that the quorum needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchHeader {
     pub base: Offset,
@@ -219,7 +221,7 @@ pub struct FetchSnapshotRequest {
     pub replica: VoterKey,
     /// The epoch that the replica knows.
     pub epoch: LeaderEpoch,
-    /// The snapshot that the response to a Fetch named.
+    /// The snapshot id from the leader's Fetch response.
     pub snapshot: SnapshotId,
     /// The position of the first byte.
     pub position: u64,
@@ -232,18 +234,18 @@ pub struct FetchSnapshotRequest {
 pub struct FetchSnapshotResponse {
     pub header: Header,
     pub snapshot: SnapshotId,
-    /// The size of the snapshot.
+    /// The total size of the snapshot in bytes.
     pub size: u64,
     pub position: u64,
     pub piece: Piece,
 }
 
-/// The bytes of a [`FetchSnapshotResponse`]. A batch may begin in one piece and end in another.
+/// The snapshot chunk in a [`FetchSnapshotResponse`]. Chunks are not aligned with batches.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum Piece {
     #[default]
     None,
-    /// In an outgoing response: this many bytes of the snapshot's file from the position on.
+    /// In an outgoing response: the driver must read this many bytes from the snapshot file at the response's position.
     Read(u64),
     /// In an incoming response: the bytes.
     Bytes(Chunks),

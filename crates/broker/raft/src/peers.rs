@@ -1,7 +1,7 @@
-//! Which nodes can be sent a request. Each node has at most one request in flight, only one of all requests is a Fetch
-//! or FetchSnapshot, and a node that failed gets none for a while.
+//! Tracks the outgoing requests, like Kafka's `RequestManager`. At most one request is in flight to each node, and at
+//! most one Fetch or FetchSnapshot in total. After a failure, a node gets no requests for a backoff period.
 //!
-//! As in Kafka, every change of role forgets all requests in flight. Responses that arrive later are ignored.
+//! As in Kafka, every role transition forgets the requests in flight, so their responses are ignored.
 
 use std::time::Duration;
 
@@ -14,27 +14,27 @@ use rand_chacha::ChaCha8Rng;
 use crate::event::{Correlation, Effect, Effects};
 use crate::message::Request;
 
-pub(crate) const RETRY: Timer =
+pub(crate) const RETRY_BACKOFF_TIMER: Timer =
     Timer::of(TimerKind::Repeat, "controller.quorum.retry.backoff.ms", "the next request to a voter");
-pub(crate) const PRE_VOTE_AGAIN: Timer =
+pub(crate) const PRE_VOTE_RETRY_TIMER: Timer =
     Timer::of(TimerKind::Repeat, "controller.quorum.election.timeout.ms", "the next request for a pre-vote");
 
 #[derive(Debug)]
 pub(crate) struct Peers {
-    /// The nodes that cannot be sent a request now.
-    busy: SortedMap<NodeId, Busy>,
-    next: Correlation,
+    /// The nodes that have a request in flight or are backing off.
+    connections: SortedMap<NodeId, ConnectionState>,
+    next_correlation: Correlation,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Busy {
-    InFlight { correlation: Correlation, fetch: bool },
-    BackingOff(Pause),
+enum ConnectionState {
+    InFlight { correlation: Correlation, is_fetch: bool },
+    BackingOff(Backoff),
 }
 
-/// The time in which a node gets no request.
+/// A period during which no request is sent to a node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pause {
+pub(crate) struct Backoff {
     pub(crate) until: Monotonic,
     pub(crate) length: Duration,
     pub(crate) timer: Timer,
@@ -42,57 +42,57 @@ pub(crate) struct Pause {
 
 impl Peers {
     pub(crate) fn new() -> Self {
-        Self { busy: SortedMap::new(), next: 1 }
+        Self { connections: SortedMap::new(), next_correlation: 1 }
     }
 
-    /// Forgets all requests in flight and all pauses.
-    pub(crate) fn forget(&mut self) {
-        self.busy.clear();
+    /// Forgets all requests in flight and all backoffs.
+    pub(crate) fn reset(&mut self) {
+        self.connections.clear();
     }
 
     pub(crate) fn is_ready(&self, node: NodeId, now: Monotonic) -> bool {
-        match self.busy.get(&node) {
+        match self.connections.get(&node) {
             None => true,
-            Some(Busy::InFlight { .. }) => false,
-            Some(Busy::BackingOff(pause)) => pause.until <= now,
+            Some(ConnectionState::InFlight { .. }) => false,
+            Some(ConnectionState::BackingOff(backoff)) => backoff.until <= now,
         }
     }
 
     pub(crate) fn is_backing_off(&self, node: NodeId, now: Monotonic) -> bool {
-        matches!(self.busy.get(&node), Some(Busy::BackingOff(pause)) if pause.until > now)
+        matches!(self.connections.get(&node), Some(ConnectionState::BackingOff(backoff)) if backoff.until > now)
     }
 
-    pub(crate) fn fetching(&self) -> bool {
-        self.busy.values().any(|busy| matches!(busy, Busy::InFlight { fetch: true, .. }))
+    pub(crate) fn has_fetch_in_flight(&self) -> bool {
+        self.connections.values().any(|state| matches!(state, ConnectionState::InFlight { is_fetch: true, .. }))
     }
 
     pub(crate) fn send(&mut self, node: NodeId, request: Request, out: &mut Effects) {
-        let correlation = self.next;
-        self.next += 1;
-        let fetch = matches!(request, Request::Fetch(_) | Request::FetchSnapshot(_));
-        assert!(!fetch || !self.fetching(), "two fetches in flight");
-        let former = self.busy.insert(node, Busy::InFlight { correlation, fetch });
-        assert!(!matches!(former, Some(Busy::InFlight { .. })), "two requests to {node} in flight");
+        let correlation = self.next_correlation;
+        self.next_correlation += 1;
+        let is_fetch = matches!(request, Request::Fetch(_) | Request::FetchSnapshot(_));
+        assert!(!is_fetch || !self.has_fetch_in_flight(), "two fetches in flight");
+        let previous = self.connections.insert(node, ConnectionState::InFlight { correlation, is_fetch });
+        assert!(!matches!(previous, Some(ConnectionState::InFlight { .. })), "two requests to {node} in flight");
         out.push(Effect::Send { node, correlation, request });
     }
 
-    /// Returns the node whose response or failure arrived, unless the request was forgotten. The node can then be sent
-    /// the next request.
-    pub(crate) fn take(&mut self, correlation: Correlation) -> Option<NodeId> {
-        let node = self.busy.iter().find_map(|(node, busy)| match busy {
-            Busy::InFlight { correlation: known, .. } if *known == correlation => Some(*node),
+    /// Marks a request as finished, so that its node can get the next one. Returns that node, or `None` if the request
+    /// was forgotten.
+    pub(crate) fn finish_request(&mut self, correlation: Correlation) -> Option<NodeId> {
+        let node = self.connections.iter().find_map(|(node, state)| match state {
+            ConnectionState::InFlight { correlation: known, .. } if *known == correlation => Some(*node),
             _ => None,
         })?;
-        self.busy.remove(&node);
+        self.connections.remove(&node);
         Some(node)
     }
 
     pub(crate) fn back_off(&mut self, node: NodeId, now: Monotonic, length: Duration, timer: Timer) {
-        self.busy.insert(node, Busy::BackingOff(Pause { until: now + length, length, timer }));
+        self.connections.insert(node, ConnectionState::BackingOff(Backoff { until: now + length, length, timer }));
     }
 
-    /// A random one of those `nodes` that can be sent a request.
-    pub(crate) fn any_ready(
+    /// Picks a random node among those of `nodes` that are ready for a request.
+    pub(crate) fn pick_ready(
         &self,
         nodes: impl Iterator<Item = NodeId>,
         now: Monotonic,
@@ -102,21 +102,25 @@ impl Peers {
         if ready.is_empty() { None } else { Some(ready[rng.random_range(0..ready.len())]) }
     }
 
-    /// When the next pause ends.
+    /// The time at which the next backoff ends.
     pub(crate) fn deadline(&self, now: Monotonic) -> Option<Monotonic> {
-        self.pauses().map(|pause| pause.until).filter(|until| *until > now).min()
+        self.backoffs().map(|backoff| backoff.until).filter(|until| *until > now).min()
     }
 
-    /// The last pause of each node that has got no request since.
-    pub(crate) fn pauses(&self) -> impl Iterator<Item = &Pause> {
-        self.busy.values().filter_map(|busy| match busy {
-            Busy::BackingOff(pause) => Some(pause),
-            Busy::InFlight { .. } => None,
+    /// The latest backoff of each node that has not been sent a request since, even if it has ended.
+    pub(crate) fn backoffs(&self) -> impl Iterator<Item = &Backoff> {
+        self.connections.values().filter_map(|state| match state {
+            ConnectionState::BackingOff(backoff) => Some(backoff),
+            ConnectionState::InFlight { .. } => None,
         })
     }
 
     pub(crate) fn check_invariants(&self) {
-        let fetches = self.busy.values().filter(|busy| matches!(busy, Busy::InFlight { fetch: true, .. })).count();
+        let fetches = self
+            .connections
+            .values()
+            .filter(|state| matches!(state, ConnectionState::InFlight { is_fetch: true, .. }))
+            .count();
         assert!(fetches <= 1, "{fetches} fetches in flight");
     }
 }

@@ -1,7 +1,7 @@
-//! [`Quorum`]: what all states have in common, the changes between them, and the order of the work in a step.
+//! [`Quorum`]: the data that all roles share, the transitions between roles, and the dispatch of events.
 //!
-//! A step handles one event. Then `drive` lets the current state act until nothing is left to do: timeouts, requests
-//! that are due, and responses that can be sent.
+//! Each step handles one event and then calls `poll`, like Kafka's `KafkaRaftClient`. Polling lets the current role
+//! check its timeouts, send the requests that are due, and answer the requests that were waiting.
 
 use protocol::{LeaderEpoch, Monotonic, NodeId, Now, Offset};
 use rand::RngExt;
@@ -21,60 +21,64 @@ pub const FORGOTTEN_EPOCH: &str = "another node believes that this node leads";
 #[derive(Debug)]
 pub struct Quorum {
     pub(crate) config: Config,
-    /// Whether the node may become a voter.
+    /// Whether the node has the controller role, so that it is a voter or may become one.
     pub(crate) is_controller: bool,
-    /// When it last resigned so that the other of two voters removes it.
+    /// When this node last resigned so that the other of two voters could remove it.
     pub(crate) resigned_for_removal: Option<Monotonic>,
     pub(crate) rng: ChaCha8Rng,
-    /// Invariant: its epoch never decreases, and it equals the last [`Effect::Persist`].
+    /// The current epoch, leader and vote. Invariant: the epoch never decreases, and this equals `persisted` between
+    /// steps.
     pub(crate) election: Election,
+    /// The election state that was last written to disk.
     pub(crate) persisted: Option<Election>,
     /// Invariant: Leader or Resigned if and only if this node is the leader of the epoch.
     pub(crate) role: Role,
     pub(crate) log: LogView,
-    /// This process knows that everything below is committed. Not durable. Invariant: never decreases, and is at most
-    /// the log's end.
+    /// The offset below which this process knows all records to be committed. It is not stored on disk. Invariant: it
+    /// never decreases, and is at most the log end offset.
     pub(crate) high_watermark: Option<Offset>,
     pub(crate) peers: Peers,
-    /// When the image writes its next snapshot.
-    pub(crate) pace: Pace,
-    /// Whether a piece of a leader's snapshot is being stored. The node does not fetch meanwhile.
-    pub(crate) storing: bool,
-    /// The host has replayed everything below.
-    pub(crate) replayed: Offset,
-    /// The epoch for which the host was [elected](Effect::Elected) and which it has not [lost](Effect::Lost).
-    pub(crate) elected: Option<LeaderEpoch>,
-    /// Set when the process is to stop: until when a leader waits for a successor.
-    pub(crate) shutdown: Option<Monotonic>,
-    /// The machine has stopped and refuses all requests.
+    /// Decides when the metadata image writes its next snapshot.
+    pub(crate) snapshot_progress: SnapshotProgress,
+    /// Whether a chunk of a fetched snapshot is being written. The node does not fetch until that is done.
+    pub(crate) is_storing_chunk: bool,
+    /// The offset below which the controller has replayed all records.
+    pub(crate) replayed_offset: Offset,
+    /// The epoch in which the controller is active: set by [`Effect::Elected`] and cleared by [`Effect::Lost`].
+    pub(crate) active_controller_epoch: Option<LeaderEpoch>,
+    /// Set during shutdown: the time at which a leader stops waiting for a successor.
+    pub(crate) shutdown_deadline: Option<Monotonic>,
+    /// Whether the state machine has stopped and rejects all requests.
     pub(crate) stopped: bool,
-    /// The number of changes of state so far.
+    /// The number of role transitions so far. Comparing it shows whether a call has changed the role.
     pub(crate) transitions: u64,
-    /// Whether it repeats refused pre-votes and avoids split votes; see [`Config::pre_vote_backoff`].
-    pub(crate) shortens_elections: bool,
-    /// The times of the last step and of the last draw of an election timeout, for the reports of timers.
+    /// Whether to use two optimizations that Kafka lacks: retrying rejected pre-votes, and avoiding split votes. See
+    /// [`Config::pre_vote_backoff`].
+    pub(crate) optimizes_elections: bool,
+    /// The time of the last step, and the time at which the last election timeout was drawn. Both are used only to
+    /// report expired timers.
     pub(crate) stepped_at: Monotonic,
     pub(crate) election_drawn_at: Monotonic,
 }
 
-/// When the image writes its next snapshot.
+/// The progress since the last snapshot, which decides when the next one is written.
 #[derive(Debug)]
-pub(crate) struct Pace {
-    /// The bytes that the image has processed since the last snapshot …
+pub(crate) struct SnapshotProgress {
+    /// The number of bytes that the metadata image has replayed since the last snapshot.
     pub(crate) bytes: u64,
-    /// … and the time of that snapshot.
+    /// The time of the last snapshot.
     pub(crate) since: Monotonic,
     /// Whether a snapshot is being written.
-    pub(crate) writing: bool,
+    pub(crate) is_writing: bool,
 }
 
-impl Pace {
+impl SnapshotProgress {
     pub(crate) const fn new(now: Monotonic) -> Self {
-        Self { bytes: 0, since: now, writing: false }
+        Self { bytes: 0, since: now, is_writing: false }
     }
 }
 
-/// A node as others see it. Drivers turn its changes into observations.
+/// A snapshot of a node's state. The driver compares successive views to report changes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct View {
     pub role: RoleName,
@@ -84,22 +88,24 @@ pub struct View {
     /// The candidate that this node voted for in this epoch.
     pub voted: Option<NodeId>,
     pub high_watermark: Option<Offset>,
-    /// The start of the log.
+    /// The log start offset.
     pub log_start: Offset,
-    /// The end of the log, including appends under way.
+    /// The log end offset, including appends in progress.
     pub log_end: Offset,
     pub flushed_end: Offset,
 }
 
 impl Quorum {
+    /// Handles one event and adds the resulting effects to `out`. The caller must execute them in order.
     pub fn step(&mut self, now: Now, event: Event, out: &mut Effects) {
         if self.stopped {
             return self.step_stopped(event, out);
         }
+
         match event {
             Event::Tick => self.report_timers(now.mono),
             Event::Request { from, request } => self.on_request(now, from, request, out),
-            Event::Response { correlation, result } => self.on_outcome(now, correlation, result, out),
+            Event::Response { correlation, result } => self.on_request_finished(now, correlation, result, out),
             Event::Appended { generation, end } => {
                 if self.log.on_appended(generation, end) {
                     self.on_log_progress(out);
@@ -125,16 +131,17 @@ impl Quorum {
             }
             Event::Shutdown => self.on_shutdown(now, out),
         }
-        self.drive(now, out);
+
+        self.poll(now, out);
         self.stepped_at = now.mono;
     }
 
-    /// When [`Event::Tick`] is due.
+    /// The time at which the driver must send the next [`Event::Tick`].
     pub fn deadline(&self, now: Monotonic) -> Option<Monotonic> {
         if self.stopped {
             return None;
         }
-        [self.role.deadline(now), self.peers.deadline(now), self.shutdown].into_iter().flatten().min()
+        [self.role.deadline(now), self.peers.deadline(now), self.shutdown_deadline].into_iter().flatten().min()
     }
 
     pub fn view(&self) -> View {
@@ -156,22 +163,26 @@ impl Quorum {
         self.log.check_invariants();
         self.peers.check_invariants();
         assert_eq!(self.persisted, Some(self.election), "the election state differs from what is written");
-        let leads = matches!(self.role, Role::Leader(_) | Role::Resigned(_));
+
+        let is_leader_of_epoch = matches!(self.role, Role::Leader(_) | Role::Resigned(_));
         assert_eq!(
-            leads,
+            is_leader_of_epoch,
             self.election.leader == Some(self.config.node),
             "{:?}: {:?}",
             self.role.name(),
             self.election
         );
+
         if let Some(high_watermark) = self.high_watermark {
             assert!(high_watermark <= self.log.end(), "high watermark {high_watermark} > end {}", self.log.end());
         }
         assert!(self.log.latest_epoch() <= self.election.epoch, "the log knows a later epoch than the node");
-        // A leader may have removed itself.
-        if !(self.may_stand() || leads && self.config.voters_in_log) {
+
+        // An observer is Unattached or Follower, except for a leader that has removed itself from the voter set.
+        if !(self.can_start_election() || is_leader_of_epoch && self.config.voters_in_log) {
             assert!(matches!(self.role, Role::Unattached(_) | Role::Follower(_)), "an observer is {:?}", self.role);
         }
+
         match &self.role {
             Role::Follower(_) => assert!(self.election.leader.is_some(), "a follower without a leader"),
             Role::Candidate(_) => {
@@ -183,29 +194,31 @@ impl Quorum {
             Role::Leader(leader) => leader.check_invariants(self.log.end()),
             _ => {}
         }
-        if let Some(elected) = self.elected {
-            assert!(matches!(self.role, Role::Leader(_)) && elected == self.election.epoch, "the host leads {elected}");
+
+        if let Some(epoch) = self.active_controller_epoch {
+            assert!(matches!(self.role, Role::Leader(_)) && epoch == self.election.epoch, "the host leads {epoch}");
         }
     }
 
-    /// Lets the current state act until nothing is left to do.
-    pub(crate) fn drive(&mut self, now: Now, out: &mut Effects) {
+    /// Lets the current role do its pending work. If that causes a transition, the new role is polled too.
+    pub(crate) fn poll(&mut self, now: Now, out: &mut Effects) {
         while !self.stopped {
             let before = self.transitions;
             match &self.role {
-                Role::Unattached(_) => self.drive_unattached(now, out),
-                Role::Prospective(_) => self.drive_prospective(now, out),
-                Role::Candidate(_) => self.drive_candidate(now, out),
-                Role::Leader(_) => self.drive_leader(now, out),
-                Role::Follower(_) => self.drive_follower(now, out),
-                Role::Resigned(_) => self.drive_resigned(now, out),
+                Role::Unattached(_) => self.poll_unattached(now, out),
+                Role::Prospective(_) => self.poll_prospective(now, out),
+                Role::Candidate(_) => self.poll_candidate(now, out),
+                Role::Leader(_) => self.poll_leader(now, out),
+                Role::Follower(_) => self.poll_follower(now, out),
+                Role::Resigned(_) => self.poll_resigned(now, out),
             }
-            self.drive_shutdown(now.mono, out);
+            self.poll_shutdown(now.mono, out);
             if self.transitions == before {
                 break;
             }
         }
-        if self.flushes() {
+
+        if self.must_flush() {
             self.log.flush(out);
         }
     }
@@ -213,92 +226,118 @@ impl Quorum {
     fn on_request(&mut self, now: Now, from: RequestId, request: Request, out: &mut Effects) {
         match request {
             Request::Vote(request) => self.on_vote(now, from, &request, out),
-            Request::Begin(request) => self.on_begin(now, from, &request, out),
-            Request::End(request) => self.on_end(now, from, &request, out),
+            Request::Begin(request) => self.on_begin_quorum_epoch(now, from, &request, out),
+            Request::End(request) => self.on_end_quorum_epoch(now, from, &request, out),
             Request::Fetch(request) => self.on_fetch(now, from, &request, out),
             Request::FetchSnapshot(request) => self.on_fetch_snapshot(now, from, &request, out),
         }
     }
 
-    fn on_outcome(&mut self, now: Now, correlation: u64, result: Result<Response, Failure>, out: &mut Effects) {
-        let Some(node) = self.peers.take(correlation) else { return };
+    /// Handles the response to an outgoing request, or its failure. Backs off from the node if there was no progress.
+    fn on_request_finished(
+        &mut self,
+        now: Now,
+        correlation: u64,
+        result: Result<Response, Failure>,
+        out: &mut Effects,
+    ) {
+        let Some(node) = self.peers.finish_request(correlation) else { return };
         let before = self.transitions;
-        let good = match result {
+        let can_send_again = match result {
             Ok(response) => self.on_response(now, node, response, out),
             Err(Failure::UnsupportedVersion) if self.role.name() == RoleName::Prospective => {
-                self.become_candidate(now, out); // the voter predates KIP-996
+                // The voter does not support pre-votes (KIP-996), so go straight to the election.
+                self.become_candidate(now, out);
                 true
             }
             Err(failure) => {
                 if failure == Failure::Disconnected {
-                    self.on_end_disconnected(node);
+                    self.mark_voter_unreachable(node);
                 }
                 false
             }
         };
-        if !good && self.transitions == before {
+
+        // A transition resets all request state, so a backoff applies only if the role has stayed the same.
+        if !can_send_again && self.transitions == before {
             self.on_request_failed(node);
-            self.peers.back_off(node, now.mono, self.config.retry_backoff, peers::RETRY);
+            self.peers.back_off(node, now.mono, self.config.retry_backoff, peers::RETRY_BACKOFF_TIMER);
         }
     }
 
-    /// Returns whether the next request may be sent to the node at once.
+    /// Handles a response. Returns whether the next request may be sent to the node without a backoff.
     fn on_response(&mut self, now: Now, node: NodeId, response: Response, out: &mut Effects) -> bool {
+        // First handle the error code, the epoch and the leader, which all responses have in common.
         let header = response.header();
         match header.error {
-            // The id stands for an address. It may be an address of this node itself.
+            // A negative id is a bootstrap address, which may belong to this node itself.
             Some(ErrorCode::InvalidRequest) if node.0 < 0 => return false,
             Some(ErrorCode::InvalidRequest) => {
-                self.fatal(format!("node {node} finds a request of this node invalid"), out);
+                self.stop_with_fatal_error(format!("node {node} finds a request of this node invalid"), out);
                 return true;
             }
             Some(ErrorCode::UnknownLeaderEpoch) => return false,
             _ if header.epoch < self.election.epoch => return false,
             Some(ErrorCode::FencedLeaderEpoch | ErrorCode::NotLeaderOrFollower) => {
-                return self.learn_of(now, header.epoch, header.leader, out);
+                return self.maybe_transition(now, header.epoch, header.leader, out);
             }
-            _ if header.epoch > self.election.epoch => return self.learn_of(now, header.epoch, header.leader, out),
+            _ if header.epoch > self.election.epoch => {
+                return self.maybe_transition(now, header.epoch, header.leader, out);
+            }
             error => {
-                let news = self.learn_of(now, header.epoch, header.leader, out);
+                let has_transitioned = self.maybe_transition(now, header.epoch, header.leader, out);
                 match error {
                     Some(ErrorCode::SnapshotNotFound | ErrorCode::PositionOutOfRange) => {
                         return self.on_snapshot_refused();
                     }
-                    Some(_) => return news,
+                    Some(_) => return has_transitioned,
                     None => {}
                 }
             }
         }
+
         match response {
             Response::Vote(response) => self.on_vote_response(now, node, response, out),
-            Response::Begin(_) => {} // the voter fetches from now on, or is told again
-            Response::End(_) => self.on_end_response(node),
+            // Nothing to do: the voter starts fetching, or it gets another BeginQuorumEpoch later.
+            Response::Begin(_) => {}
+            Response::End(_) => self.on_end_quorum_epoch_response(node),
             Response::Fetch(response) => return self.on_fetch_response(now, node, response, out),
             Response::FetchSnapshot(response) => return self.on_snapshot_response(now, node, response, out),
         }
         true
     }
 
-    /// Another node named an epoch and perhaps its leader. Follows them if they are new, and returns whether they were.
-    pub(crate) fn learn_of(&mut self, now: Now, epoch: LeaderEpoch, leader: Option<NodeId>, out: &mut Effects) -> bool {
+    /// Handles an epoch and leader that another node has reported. If either is new to this node, it becomes Follower
+    /// or Unattached. Returns whether it did.
+    pub(crate) fn maybe_transition(
+        &mut self,
+        now: Now,
+        epoch: LeaderEpoch,
+        leader: Option<NodeId>,
+        out: &mut Effects,
+    ) -> bool {
         if epoch < self.election.epoch {
             return false;
         }
-        let newer = epoch > self.election.epoch;
+
+        // Another node can know that this node leads only if this node knows it too, unless it has lost its state.
+        let is_newer_epoch = epoch > self.election.epoch;
         if leader == Some(self.config.node) {
-            // A controller that has lost its disk is no voter, and the others may mean the one that it replaces.
+            // A controller that has lost its disk is not a voter. The others may be referring to its predecessor with
+            // the same node id.
             let is_replacement = self.is_controller && !self.config.is_voter();
-            if (newer || self.election.leader != leader) && !is_replacement {
-                self.fatal(format!("{FORGOTTEN_EPOCH} epoch {epoch}"), out);
+            if (is_newer_epoch || self.election.leader != leader) && !is_replacement {
+                self.stop_with_fatal_error(format!("{FORGOTTEN_EPOCH} epoch {epoch}"), out);
             }
             return false;
         }
+
         match (leader, self.election.leader) {
-            (None, _) if newer => self.become_unattached(now, epoch, None, out),
-            (Some(leader), _) if newer => self.become_follower(now, epoch, leader, out),
+            (None, _) if is_newer_epoch => self.become_unattached(now, epoch, None, out),
+            (Some(leader), _) if is_newer_epoch => self.become_follower(now, epoch, leader, out),
             (Some(leader), None) => self.become_follower(now, epoch, leader, out),
             (Some(leader), Some(known)) if leader != known => {
-                self.fatal(format!("epoch {epoch} has two leaders, {known} and {leader}"), out);
+                self.stop_with_fatal_error(format!("epoch {epoch} has two leaders, {known} and {leader}"), out);
                 return false;
             }
             _ => return false,
@@ -306,30 +345,33 @@ impl Quorum {
         true
     }
 
-    /// Changes the state. Nothing else does.
-    pub(crate) fn enter(&mut self, role: Role, election: Election, out: &mut Effects) {
+    /// Enters a new role and persists its election state. All role transitions go through this function.
+    pub(crate) fn transition_to(&mut self, role: Role, election: Election, out: &mut Effects) {
         assert!(
             election.epoch >= self.election.epoch,
             "the epoch went back: {} -> {}",
             self.election.epoch,
             election.epoch
         );
-        let former = std::mem::replace(&mut self.role, role);
+
+        let previous_role = std::mem::replace(&mut self.role, role);
         self.election = election;
         self.persist(out);
-        self.peers.forget();
+        self.peers.reset();
         self.transitions += 1;
-        if let Role::Leader(leader) = former {
-            for to in leader.parked() {
-                out.push(Effect::Reply { to, response: self.fetch_refusal(ErrorCode::NotLeaderOrFollower) });
+
+        // A former leader must answer the fetches that it was delaying, and deactivate the controller.
+        if let Role::Leader(leader) = previous_role {
+            for to in leader.delayed_fetch_ids() {
+                out.push(Effect::Reply { to, response: self.fetch_error_response(ErrorCode::NotLeaderOrFollower) });
             }
         }
-        if let Some(epoch) = self.elected.take() {
+        if let Some(epoch) = self.active_controller_epoch.take() {
             out.push(Effect::Lost { epoch });
         }
     }
 
-    /// Writes the election state, unless it is written already.
+    /// Persists the election state if it has changed.
     pub(crate) fn persist(&mut self, out: &mut Effects) {
         if self.persisted != Some(self.election) {
             self.persisted = Some(self.election);
@@ -341,12 +383,13 @@ impl Quorum {
         if let Some(high_watermark) = self.high_watermark
             && end < high_watermark
         {
-            return self.fatal(format!("truncated to {end}, below the high watermark {high_watermark}"), out);
+            return self
+                .stop_with_fatal_error(format!("truncated to {end}, below the high watermark {high_watermark}"), out);
         }
         self.log.on_truncated(end);
     }
 
-    /// More of the log is written or durable than before.
+    /// Updates the high watermark after an append or a flush has completed.
     fn on_log_progress(&mut self, out: &mut Effects) {
         match &self.role {
             Role::Leader(_) => self.update_leader_high_watermark(out),
@@ -375,31 +418,33 @@ impl Quorum {
         Header { error, epoch: self.election.epoch, leader: self.election.leader }
     }
 
-    /// Draws a new election timeout.
+    /// Returns a random deadline between one and two election timeouts from now.
     pub(crate) fn draw_election_deadline(&mut self, now: Now) -> Monotonic {
         self.election_drawn_at = now.mono;
         let base = u64::try_from(self.config.election_timeout.as_nanos()).unwrap_or(u64::MAX).max(1);
         now.mono + self.config.election_timeout + std::time::Duration::from_nanos(self.rng.random_range(0..base))
     }
 
-    pub(crate) fn fatal(&mut self, why: String, out: &mut Effects) {
+    /// Stops the state machine, because it has seen something that is impossible in a correct quorum.
+    pub(crate) fn stop_with_fatal_error(&mut self, why: String, out: &mut Effects) {
         self.stopped = true;
         out.push(Effect::Fatal { why });
     }
 
     fn on_shutdown(&mut self, now: Now, out: &mut Effects) {
-        self.shutdown = Some(now.mono + self.config.shutdown_timeout);
+        self.shutdown_deadline = Some(now.mono + self.config.shutdown_timeout);
         if self.role.name() == RoleName::Leader && self.config.others().next().is_some() {
             self.become_resigned(now, out);
         }
     }
 
-    /// A leader that shuts down waits for a successor as long as one is possible. Every other node stops at once.
-    fn drive_shutdown(&mut self, now: Monotonic, out: &mut Effects) {
-        let Some(deadline) = self.shutdown else { return };
-        let waits = self.role.name() == RoleName::Resigned && self.config.others().next().is_some();
-        if !waits || self.nobody_can_succeed() || deadline <= now {
-            if let Some(epoch) = self.elected.take() {
+    /// Completes a shutdown. A resigned leader waits as long as a successor can still be elected; all other nodes stop
+    /// immediately.
+    fn poll_shutdown(&mut self, now: Monotonic, out: &mut Effects) {
+        let Some(deadline) = self.shutdown_deadline else { return };
+        let waits_for_successor = self.role.name() == RoleName::Resigned && self.config.others().next().is_some();
+        if !waits_for_successor || self.is_successor_impossible() || deadline <= now {
+            if let Some(epoch) = self.active_controller_epoch.take() {
                 out.push(Effect::Lost { epoch });
             }
             self.stopped = true;
@@ -407,6 +452,7 @@ impl Quorum {
         }
     }
 
+    /// Handles an event after the state machine has stopped, by rejecting any request or proposal.
     fn step_stopped(&self, event: Event, out: &mut Effects) {
         match event {
             Event::Request { from: to, request } => {
@@ -415,8 +461,10 @@ impl Quorum {
                     Request::Vote(_) => Response::Vote(VoteResponse { header, granted: false }),
                     Request::Begin(_) => Response::Begin(header),
                     Request::End(_) => Response::End(header),
-                    Request::Fetch(_) => self.fetch_refusal(ErrorCode::BrokerNotAvailable),
-                    Request::FetchSnapshot(request) => self.piece_response(&request, header.error, 0, Piece::None),
+                    Request::Fetch(_) => self.fetch_error_response(ErrorCode::BrokerNotAvailable),
+                    Request::FetchSnapshot(request) => {
+                        self.fetch_snapshot_response(&request, header.error, 0, Piece::None)
+                    }
                 };
                 out.push(Effect::Reply { to, response });
             }

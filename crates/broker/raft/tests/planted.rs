@@ -1,15 +1,15 @@
-//! The random runs find historical bugs that are planted. This test has a binary of its own, because an injected bug
-//! applies to the whole process.
+//! The random runs must detect a historical Kafka bug when it is injected. This test has a binary of its own, because
+//! an injected bug applies to the whole process.
 
 #[path = "all/cluster/mod.rs"]
 mod cluster;
 
 use std::time::Duration;
 
-use cluster::{Cluster, Life, Violation};
+use cluster::{Cluster, RunParameters, Violation};
 
-/// Whether a violation is one that two leaders of an epoch, or the loss of a leader's records, leads to.
-fn is_telling(violation: &Violation) -> bool {
+/// Whether a violation is one that the bug can cause: two leaders in an epoch, or the loss of a leader's records.
+fn is_symptom_of_bug(violation: &Violation) -> bool {
     match violation {
         Violation::Diverged { .. }
         | Violation::Misplaced { .. }
@@ -25,21 +25,21 @@ fn is_telling(violation: &Violation) -> bool {
 }
 
 #[test]
-fn a_leader_that_restarts_as_leader_is_caught() {
+fn random_runs_detect_a_leader_that_resumes_its_epoch_after_a_restart() {
     instrument::plant("restart_as_leader");
-    let life = Life {
+    let parameters = RunParameters {
         voters: 3,
         observers: 0,
-        chaos: Duration::from_secs(20),
-        lost: 0,
+        fault_period: Duration::from_secs(20),
+        lost_per_mille: 0,
         fault_every: Some(Duration::from_millis(1500)),
-        power: true,
+        power_failures: true,
         snapshots: None,
-        changes: false,
+        changes_voters: false,
     };
-    let caught: Vec<_> = (0..50).filter_map(|seed| Cluster::run(seed, life).err()).collect();
+    let caught: Vec<_> = (0..50).filter_map(|seed| Cluster::run(seed, parameters).err()).collect();
     let kinds =
         caught.iter().map(|run| run.to_string().chars().take(160).collect::<String>()).collect::<Vec<_>>().join("\n");
-    assert!(caught.len() >= 8, "KAFKA-10527 shows in {} of 50 lives only:\n{kinds}", caught.len());
-    assert!(caught.iter().any(|run| is_telling(&run.violation)), "caught for another reason: {}", caught[0]);
+    assert!(caught.len() >= 8, "KAFKA-10527 shows in only {} of 50 runs:\n{kinds}", caught.len());
+    assert!(caught.iter().any(|run| is_symptom_of_bug(&run.violation)), "caught for another reason: {}", caught[0]);
 }

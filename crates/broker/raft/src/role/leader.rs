@@ -1,5 +1,5 @@
-//! The state of a leader: the progress of every replica, the fetches that wait, and the batches that are not appended
-//! yet.
+//! The state of a leader: the progress of each replica, the delayed fetches, and the batches that are waiting to be
+//! appended.
 
 use collections::{SortedMap, SortedSet, StableSort};
 use instrument::inject;
@@ -15,43 +15,44 @@ pub(crate) struct Leader {
     /// The offset below which this leader knows everything to be committed. Invariant: `None` or above `epoch_start`;
     /// never decreases.
     pub(crate) high_watermark: Option<Offset>,
-    /// The offset from which the present voters count: `epoch_start`, or that of this leader's last change.
-    pub(crate) voters_since: Offset,
+    /// The offset from which the current voter set applies: `epoch_start`, or the offset of this leader's last
+    /// VotersRecord.
+    pub(crate) voter_set_offset: Offset,
     /// The other voters.
     pub(crate) voters: SortedMap<NodeId, Replica>,
-    /// The other nodes that fetch.
+    /// The replicas that fetch but are not voters.
     pub(crate) observers: SortedMap<VoterKey, Replica>,
     /// The voters that have fetched since the check-quorum timer was started.
-    pub(crate) fetched: SortedSet<NodeId>,
-    /// When the leader resigns for lack of fetches; `None` for a lone voter.
-    pub(crate) check_quorum_at: Option<Monotonic>,
-    /// The fetches that wait for records.
-    pub(crate) parked: SortedMap<RequestId, Parked>,
+    pub(crate) fetched_voters: SortedSet<NodeId>,
+    /// When the leader resigns unless a majority has fetched, or `None` if it is the only voter.
+    pub(crate) check_quorum_deadline: Option<Monotonic>,
+    /// The fetches that are waiting for records or for a new high watermark.
+    pub(crate) delayed_fetches: SortedMap<RequestId, DelayedFetch>,
     /// Batches that have offsets but are not in the log yet.
     pub(crate) pending: Vec<Batch>,
     pub(crate) pending_bytes: usize,
-    /// When `pending` is appended to the log.
-    pub(crate) drain_at: Option<Monotonic>,
-    /// The offset of the next proposal. Invariant: the log's end plus the number of pending records.
+    /// When the linger time of `pending` ends.
+    pub(crate) linger_deadline: Option<Monotonic>,
+    /// The offset that the next proposed record gets. Invariant: the log end offset plus the number of pending records.
     pub(crate) next_offset: Offset,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Replica {
-    /// The end of its log at its last valid fetch. A voter has flushed its log up to there.
+    /// The replica's log end offset at its last valid fetch. A voter has flushed its log up to this offset.
     pub(crate) end: Option<Offset>,
     pub(crate) last_fetch: Option<Now>,
-    /// The end of the leader's log at that fetch.
+    /// The leader's log end offset at the time of that fetch.
     pub(crate) leader_end: Offset,
-    /// The id of its log directory from its last fetch; zero before that.
+    /// The directory id in the replica's last fetch, or zero if it has not fetched.
     pub(crate) directory: Uuid,
     pub(crate) last_caught_up: Option<Timestamp>,
-    /// When to tell a voter of this epoch, unless it fetches first.
-    pub(crate) begin_at: Monotonic,
+    /// When to send BeginQuorumEpoch to a voter, unless it fetches first.
+    pub(crate) begin_epoch_deadline: Monotonic,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Parked {
+pub(crate) struct DelayedFetch {
     pub(crate) request: FetchRequest,
     pub(crate) until: Monotonic,
 }
@@ -71,7 +72,7 @@ pub struct Description {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReplicaDescription {
     pub key: VoterKey,
-    /// The end of its log, if it has fetched.
+    /// The replica's log end offset, if it has fetched.
     pub log_end: Option<Offset>,
     /// The time of its last fetch, on this node's wall clock.
     pub last_fetch: Timestamp,
@@ -80,53 +81,56 @@ pub struct ReplicaDescription {
 }
 
 impl Replica {
-    pub(crate) fn new(begin_at: Monotonic) -> Self {
+    pub(crate) fn new(begin_epoch_deadline: Monotonic) -> Self {
         Self {
             end: None,
             last_fetch: None,
             leader_end: Offset::ZERO,
             directory: Uuid::ZERO,
             last_caught_up: None,
-            begin_at,
+            begin_epoch_deadline,
         }
     }
 }
 
 impl Leader {
-    /// When the leader must act next. Voters that are due for a BeginQuorumEpoch but cannot be sent one yet are left
-    /// out: their response, or the end of their pause, steps the machine.
+    /// The leader's next deadline. An overdue BeginQuorumEpoch is left out: it is waiting for a response or for the end
+    /// of a backoff, and both cause a step anyway.
     pub(crate) fn deadline(&self, now: Monotonic) -> Option<Monotonic> {
-        let parked = self.parked.values().map(|parked| parked.until).min();
-        let begin = self.voters.values().map(|replica| replica.begin_at).filter(|at| *at > now).min();
-        [self.check_quorum_at, self.drain_at, parked, begin].into_iter().flatten().min()
+        let delayed = self.delayed_fetches.values().map(|delayed| delayed.until).min();
+        let begin = self.voters.values().map(|replica| replica.begin_epoch_deadline).filter(|at| *at > now).min();
+        [self.check_quorum_deadline, self.linger_deadline, delayed, begin].into_iter().flatten().min()
     }
 
+    /// Whether the record that established the current voter set is committed.
     pub(crate) fn has_committed_voters(&self) -> bool {
-        self.high_watermark > Some(self.voters_since)
+        self.high_watermark > Some(self.voter_set_offset)
     }
 
-    /// Whether an observer has once reached the end of the log, and its node has not come back with another directory.
+    /// Whether an observer has caught up to the log end offset at some point, and its node has not fetched with another
+    /// directory id since.
     pub(crate) fn has_caught_up(&self, key: VoterKey) -> bool {
         let of_node = self.observers.iter().filter(|(observer, _)| observer.id == key.id);
         let latest = of_node.max_by_key(|(_, replica)| replica.last_fetch.map(|fetch| fetch.mono));
         latest.is_some_and(|(observer, replica)| *observer == key && replica.last_caught_up.is_some())
     }
 
+    /// The other voters in the order in which they should start an election: longest log first, then lowest id.
     pub(crate) fn successors(&self) -> Vec<NodeId> {
         let mut voters: Vec<_> = self.voters.iter().map(|(node, replica)| (replica.end, *node)).collect();
         voters.stable_sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
         voters.into_iter().map(|(_, node)| node).collect()
     }
 
-    /// The fetches that wait.
-    pub(crate) fn parked(&self) -> impl Iterator<Item = RequestId> {
-        self.parked.keys().copied().collect::<Vec<_>>().into_iter()
+    /// The request ids of the delayed fetches.
+    pub(crate) fn delayed_fetch_ids(&self) -> impl Iterator<Item = RequestId> {
+        self.delayed_fetches.keys().copied().collect::<Vec<_>>().into_iter()
     }
 
     pub(crate) fn check_invariants(&self, end: Offset) {
         let pending: i64 = self.pending.iter().map(|batch| batch.last.0 - batch.base.0 + 1).sum();
         assert_eq!(self.next_offset, end.plus(pending), "next offset of a leader");
-        assert_eq!(self.drain_at.is_some(), !self.pending.is_empty(), "linger");
+        assert_eq!(self.linger_deadline.is_some(), !self.pending.is_empty(), "linger");
         if let Some(high_watermark) = self.high_watermark {
             inject!(hw_at_epoch_start, return);
             assert!(high_watermark > self.epoch_start, "committed before its LeaderChange (KAFKA-12619)");

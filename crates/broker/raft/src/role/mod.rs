@@ -1,4 +1,4 @@
-//! The states of a node, and what it remembers in each of them.
+//! The roles of a node (Kafka's quorum states), and the data that it keeps in each.
 
 pub mod leader;
 
@@ -18,20 +18,20 @@ use protocol::{Monotonic, NodeId, Offset};
 
 use self::leader::Leader;
 
-/// The name of a state.
+/// A role without its data.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum RoleName {
-    /// Knows the epoch and perhaps its leader, and may have voted.
+    /// Is not following a leader. It knows the epoch, and may have voted in it.
     Unattached,
-    /// Asks the voters whether they would elect it (KIP-996).
+    /// Asks the voters for pre-votes, without starting a new epoch (KIP-996).
     Prospective,
-    /// Asks the voters to elect it.
+    /// Has started a new epoch and asks the voters to elect it.
     Candidate,
     /// Leads the epoch.
     Leader,
-    /// Copies the leader's log.
+    /// Replicates the leader's log.
     Follower,
-    /// Has led this epoch and given it up.
+    /// Was the leader of this epoch and has stepped down.
     Resigned,
 }
 
@@ -57,11 +57,11 @@ impl Role {
         }
     }
 
-    /// When the state must act at the latest, apart from nodes that are in a pause.
+    /// The role's next deadline. Request backoffs are tracked separately, in `Peers`.
     pub(crate) fn deadline(&self, now: Monotonic) -> Option<Monotonic> {
         match self {
             Self::Unattached(role) => role.deadline,
-            Self::Prospective(role) => Some(role.after_you.map_or(role.deadline, |until| until.min(role.deadline))),
+            Self::Prospective(role) => Some(role.yield_until.map_or(role.deadline, |until| until.min(role.deadline))),
             Self::Candidate(role) => Some(role.deadline),
             Self::Leader(role) => role.deadline(now),
             Self::Follower(role) => role.deadline,
@@ -72,60 +72,61 @@ impl Role {
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unattached {
-    /// When the voter stands for election. An observer never does.
+    /// When a voter becomes Prospective. An observer has no deadline.
     pub(crate) deadline: Option<Monotonic>,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Prospective {
     pub(crate) tally: Tally,
-    /// When the round ends.
+    /// When this round of pre-votes times out.
     pub(crate) deadline: Monotonic,
-    /// Until when this node lets another one that asks at the same time go first.
-    pub(crate) after_you: Option<Monotonic>,
+    /// The time until which this node does not become a candidate, so that another prospective voter can go first.
+    pub(crate) yield_until: Option<Monotonic>,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     pub(crate) tally: Tally,
-    /// When the election ends without a winner.
+    /// When the election times out.
     pub(crate) deadline: Monotonic,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Follower {
-    /// When the voter stands for election. Every valid response of the leader moves the deadline. An observer has none.
+    /// When a voter's fetch timeout expires. Every valid response from the leader resets it. An observer has no
+    /// deadline.
     pub(crate) deadline: Option<Monotonic>,
-    /// The length of the wait for the deadline, if the leader has resigned and named its successors.
-    pub(crate) succession_wait: Option<Duration>,
-    /// Whether the leader has responded to a valid fetch. The node then refuses pre-votes (KIP-996).
+    /// The backoff that `deadline` was set from, if the leader has resigned with EndQuorumEpoch.
+    pub(crate) election_backoff: Option<Duration>,
+    /// Whether a fetch from the leader has succeeded. If so, the node rejects pre-votes (KIP-996).
     pub(crate) has_fetched: bool,
-    /// The leader's last high watermark, which is applied when the log is settled.
+    /// The high watermark in the leader's last response. It is applied once the fetched records are written.
     pub(crate) leader_high_watermark: Option<Offset>,
-    /// The snapshot that the node fetches instead of records.
+    /// The snapshot that the node is fetching instead of records, if any.
     pub(crate) download: Option<Download>,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Download {
     pub(crate) snapshot: SnapshotId,
-    /// The position of the next piece.
+    /// The byte position of the next chunk.
     pub(crate) position: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Resigned {
-    /// When the node begins the next epoch itself; `None` while it shuts down.
+    /// When the node moves on to the next epoch, or `None` during shutdown.
     pub(crate) deadline: Option<Monotonic>,
-    /// The voters that have responded.
+    /// The voters that have responded to EndQuorumEpoch.
     pub(crate) acknowledged: SortedSet<NodeId>,
-    /// The voters that could not be reached at the last attempt.
-    pub(crate) gone: SortedSet<NodeId>,
-    /// The other voters, the one with the longest log first; empty after a restart.
+    /// The voters whose connection failed at the last attempt.
+    pub(crate) unreachable_voters: SortedSet<NodeId>,
+    /// The other voters, longest log first. The list is empty after a restart.
     pub(crate) successors: Vec<NodeId>,
 }
 
-/// The votes of one round.
+/// The votes or pre-votes that a node has received in one round.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     /// Invariant: no node is in both.
@@ -134,12 +135,12 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    /// A new round, in which the node has granted its own vote.
+    /// Starts a round in which `node` has voted for itself.
     pub(crate) fn begin(node: NodeId) -> Self {
         Self { granted: SortedSet::from([node]), refused: SortedSet::new() }
     }
 
-    /// Counts the first response of a node.
+    /// Records a voter's response, unless that voter has already responded.
     pub(crate) fn record(&mut self, node: NodeId, granted: bool) {
         if !self.granted.contains(&node) && !self.refused.contains(&node) {
             let side = if granted { &mut self.granted } else { &mut self.refused };
@@ -147,7 +148,7 @@ impl Tally {
         }
     }
 
-    /// Counts the latest response of a node that had refused.
+    /// Records a voter's response, replacing an earlier rejection.
     pub(crate) fn revise(&mut self, node: NodeId, granted: bool) {
         self.refused.remove(&node);
         self.record(node, granted);

@@ -1,7 +1,7 @@
-//! Candidate: the node has begun a new epoch with its own vote, which is durable before it asks for others.
+//! The Candidate role. The node starts a new epoch, persists its own vote, and then asks the other voters for theirs.
 //!
-//! A candidate that a majority refused still waits for its timeout. This keeps losing candidates from competing again
-//! at once.
+//! A candidate that a majority has rejected still waits for its election timeout. This keeps losing candidates from
+//! competing again immediately.
 
 use protocol::Now;
 
@@ -15,22 +15,22 @@ impl Quorum {
         self.enter_candidate(now, Election { epoch, leader: None, voted: Some(self.config.key()) }, out);
     }
 
-    /// A node that finds its own vote at its start continues the election in that epoch.
+    /// Continues the election of the current epoch, after a restarted node has found its own vote in `quorum-state`.
     pub(crate) fn resume_candidate(&mut self, now: Now, out: &mut Effects) {
         instrument::sometimes!("quorum_candidate_again");
         self.enter_candidate(now, self.election, out);
     }
 
     fn enter_candidate(&mut self, now: Now, election: Election, out: &mut Effects) {
-        assert!(self.may_stand(), "an observer stands for election");
+        assert!(self.can_start_election(), "an observer stands for election");
         instrument::sometimes!("quorum_candidate");
         let deadline = self.draw_election_deadline(now);
         let tally = Tally::begin(self.config.node);
-        self.enter(Role::Candidate(Candidate { tally, deadline }), election, out);
+        self.transition_to(Role::Candidate(Candidate { tally, deadline }), election, out);
         self.count_votes(now, out);
     }
 
-    pub(crate) fn drive_candidate(&mut self, now: Now, out: &mut Effects) {
+    pub(crate) fn poll_candidate(&mut self, now: Now, out: &mut Effects) {
         let Role::Candidate(role) = &self.role else { unreachable!("driven as candidate") };
         if role.deadline <= now.mono {
             if role.tally.refused.len() < self.config.majority() {
@@ -43,6 +43,7 @@ impl Quorum {
         }
     }
 
+    /// Becomes the leader if a majority has granted its vote.
     pub(crate) fn count_votes(&mut self, now: Now, out: &mut Effects) {
         let Role::Candidate(role) = &self.role else { return };
         if role.tally.granted.len() >= self.config.majority() {

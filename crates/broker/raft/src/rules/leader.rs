@@ -1,8 +1,9 @@
-//! Leader: the node appends what the host proposes, responds to fetches, and learns from them what is committed.
+//! The Leader role. The node appends the controller's records, answers fetches, and advances the high watermark from
+//! the voters' fetch offsets.
 //!
-//! A leader begins its epoch with a LeaderChange record, which the names of the voters follow if the log names them.
-//! Nothing is committed before this record is (KAFKA-12619). A leader resigns if a majority has not fetched for 1.5
-//! fetch timeouts (check-quorum).
+//! A leader starts its epoch with a LeaderChange record, followed by the voter set if that is stored in the log. It
+//! commits nothing until that record is committed (KAFKA-12619). It resigns if a majority has not fetched for 1.5 fetch
+//! timeouts (check-quorum).
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::log::LogMatch;
 use crate::message::{BeginRequest, ErrorCode, FetchRequest, FetchResponse, Records, Request, Response, VoterKey};
 use crate::quorum::Quorum;
 use crate::role::Role;
-use crate::role::leader::{Description, Leader, Parked, Replica, ReplicaDescription};
+use crate::role::leader::{DelayedFetch, Description, Leader, Replica, ReplicaDescription};
 
 impl Quorum {
     pub(crate) fn become_leader(&mut self, now: Now, granting: Vec<NodeId>, out: &mut Effects) {
@@ -27,23 +28,26 @@ impl Quorum {
         let leader = Leader {
             epoch_start,
             high_watermark: None,
-            voters_since: epoch_start,
-            check_quorum_at: self.next_check_quorum(now),
+            voter_set_offset: epoch_start,
+            check_quorum_deadline: self.next_check_quorum_deadline(now),
             voters,
             observers: SortedMap::new(),
-            fetched: SortedSet::new(),
-            parked: SortedMap::new(),
+            fetched_voters: SortedSet::new(),
+            delayed_fetches: SortedMap::new(),
             pending: Vec::new(),
             pending_bytes: 0,
-            drain_at: None,
+            linger_deadline: None,
             next_offset: epoch_start,
         };
         let election = Election { epoch, leader: Some(self.config.node), voted: None };
-        self.enter(Role::Leader(Box::new(leader)), election, out);
+        self.transition_to(Role::Leader(Box::new(leader)), election, out);
+
         if self.log.latest_epoch() < epoch {
             self.log.assign_epoch(epoch);
             out.push(Effect::AssignEpoch { epoch, start: epoch_start });
         }
+
+        // With dynamic voters, the first batch also has a KRaftVersionRecord and a VotersRecord, which the driver adds.
         let content = Content::LeaderChange {
             leader: self.config.node,
             voters: self.config.voters.iter().map(|voter| voter.id).collect(),
@@ -55,66 +59,73 @@ impl Quorum {
         self.leader().next_offset = last.plus(1);
     }
 
-    /// Until when a majority must have fetched. A lone voter needs no fetches.
-    pub(crate) fn next_check_quorum(&self, now: Now) -> Option<Monotonic> {
+    /// The time by which a majority must have fetched, or `None` if this node is the only voter.
+    pub(crate) fn next_check_quorum_deadline(&self, now: Now) -> Option<Monotonic> {
         inject!(no_check_quorum, return None);
         let has_other_voters = self.config.others().next().is_some();
         has_other_voters.then(|| now.mono + self.config.check_quorum_timeout())
     }
 
-    pub(crate) fn drive_leader(&mut self, now: Now, out: &mut Effects) {
-        // A removed leader passes on what it has committed before it resigns, since no other node reports that.
-        let has_passed_on = Some(self.replayed) >= self.high_watermark;
-        if !self.config.is_voter() && self.leader().has_committed_voters() && has_passed_on {
+    pub(crate) fn poll_leader(&mut self, now: Now, out: &mut Effects) {
+        // A leader that has removed itself resigns once the removal is committed. It first lets its controller replay
+        // the committed records, because no other node reports them to it.
+        let has_replayed_all = Some(self.replayed_offset) >= self.high_watermark;
+        if !self.config.is_voter() && self.leader().has_committed_voters() && has_replayed_all {
             instrument::sometimes!("quorum_leader_removed");
             return self.become_resigned(now, out);
         }
-        if self.leader().check_quorum_at.is_some_and(|at| at <= now.mono) {
+
+        if self.leader().check_quorum_deadline.is_some_and(|at| at <= now.mono) {
             instrument::sometimes!("quorum_check_quorum");
             return self.become_resigned(now, out);
         }
-        self.drain(now, out);
-        self.notify_voters(now, out);
-        self.respond_to_parked(now, out);
-        self.notify_host(out);
+
+        self.maybe_append_pending(now, out);
+        self.send_begin_quorum_epoch(now, out);
+        self.complete_delayed_fetches(now, out);
+        self.maybe_activate_controller(out);
+
         self.leader().observers.retain(|_, replica| {
-            replica.last_fetch.is_some_and(|fetch| now.mono.since(fetch.mono) < OBSERVER_REMEMBERED)
+            replica.last_fetch.is_some_and(|fetch| now.mono.since(fetch.mono) < OBSERVER_SESSION_TIMEOUT)
         });
     }
 
     /// Sends BeginQuorumEpoch to the voters that have not fetched for half a fetch timeout.
-    fn notify_voters(&mut self, now: Now, out: &mut Effects) {
-        let again = now.mono + self.config.fetch_timeout / 2;
+    fn send_begin_quorum_epoch(&mut self, now: Now, out: &mut Effects) {
+        let next_begin_epoch_deadline = now.mono + self.config.fetch_timeout / 2;
         let epoch = self.election.epoch;
         let leader = self.config.node;
         let others: Vec<_> = self.config.others().collect();
         for addressee in others {
             let ready = self.peers.is_ready(addressee.id, now.mono);
             let replica = self.leader().voters.get_mut(&addressee.id).expect("every other voter is known");
-            if replica.begin_at <= now.mono && ready {
-                replica.begin_at = again;
+            if replica.begin_epoch_deadline <= now.mono && ready {
+                replica.begin_epoch_deadline = next_begin_epoch_deadline;
                 self.peers.send(addressee.id, Request::Begin(BeginRequest { epoch, leader, addressee }), out);
             }
         }
     }
 
-    /// Reports to the host that it is elected, once it has replayed everything up to the first record of this epoch.
-    fn notify_host(&mut self, out: &mut Effects) {
+    /// Activates the controller once it has replayed the first record of this epoch, and therefore all earlier records.
+    fn maybe_activate_controller(&mut self, out: &mut Effects) {
         let epoch = self.election.epoch;
-        let replayed = self.replayed;
+        let replayed_offset = self.replayed_offset;
         let epoch_start = self.leader().epoch_start;
         let start = self.leader().next_offset;
-        inject!(elected_before_replay if self.elected.is_none() && self.leader().high_watermark.is_some(), {
-            self.elected = Some(epoch);
+
+        let is_inactive = self.active_controller_epoch.is_none();
+        inject!(elected_before_replay if is_inactive && self.leader().high_watermark.is_some(), {
+            self.active_controller_epoch = Some(epoch);
             return out.push(Effect::Elected { epoch, start });
         });
-        if self.elected.is_none() && replayed > epoch_start {
-            assert!(start == replayed, "records were written before the host was elected");
-            self.elected = Some(epoch);
+        if is_inactive && replayed_offset > epoch_start {
+            assert!(start == replayed_offset, "records were written before the host was elected");
+            self.active_controller_epoch = Some(epoch);
             out.push(Effect::Elected { epoch, start });
         }
     }
 
+    /// Assigns offsets to the controller's records, and queues them until the linger time ends.
     pub(crate) fn on_propose(
         &mut self,
         now: Now,
@@ -123,28 +134,30 @@ impl Quorum {
         records: Vec<Bytes>,
         out: &mut Effects,
     ) {
-        if self.elected != Some(epoch) || self.shutdown.is_some() {
+        if self.active_controller_epoch != Some(epoch) || self.shutdown_deadline.is_some() {
             out.push(Effect::Refused { ticket });
             return;
         }
         assert!(!records.is_empty(), "a proposal without records");
+
         let linger = now.mono + self.config.append_linger;
         let leader = self.leader();
         let base = leader.next_offset;
         let last = base.plus(i64::try_from(records.len()).expect("records fit into memory") - 1);
         leader.next_offset = last.plus(1);
         leader.pending_bytes += records.iter().map(Bytes::len).sum::<usize>();
-        leader.drain_at.get_or_insert(linger);
+        leader.linger_deadline.get_or_insert(linger);
         leader.pending.push(Batch { base, last, epoch, timestamp: now.wall, content: Content::Records(records) });
+
         out.push(Effect::Proposed { ticket, last });
     }
 
     /// Appends the pending batches to the log if they have waited long enough or are large enough.
-    fn drain(&mut self, now: Now, out: &mut Effects) {
+    fn maybe_append_pending(&mut self, now: Now, out: &mut Effects) {
         let bytes_max = self.config.pending_bytes_max;
         let batches_max = self.config.pending_batches_max;
         let leader = self.leader();
-        let due = leader.drain_at.is_some_and(|at| at <= now.mono);
+        let due = leader.linger_deadline.is_some_and(|at| at <= now.mono);
         if due || leader.pending_bytes >= bytes_max || leader.pending.len() >= batches_max {
             self.append_pending(out);
         }
@@ -153,7 +166,7 @@ impl Quorum {
     pub(crate) fn append_pending(&mut self, out: &mut Effects) {
         let leader = self.leader();
         if !leader.pending.is_empty() {
-            leader.drain_at = None;
+            leader.linger_deadline = None;
             leader.pending_bytes = 0;
             let batches = std::mem::take(&mut leader.pending);
             self.append(batches, out);
@@ -168,43 +181,56 @@ impl Quorum {
     }
 
     pub(crate) fn on_fetch(&mut self, now: Now, from: RequestId, request: &FetchRequest, out: &mut Effects) {
-        let sane = request.offset.0 >= 0 && request.last_epoch.0 >= 0 && request.last_epoch <= request.epoch;
-        if let Err(error) = self.check_fetch(request.replica, request.epoch, sane) {
-            out.push(Effect::Reply { to: from, response: self.fetch_refusal(error) });
+        let has_valid_fields =
+            request.offset.0 >= 0 && request.last_epoch.0 >= 0 && request.last_epoch <= request.epoch;
+        if let Err(error) = self.check_fetch(request.replica, request.epoch, has_valid_fields) {
+            out.push(Effect::Reply { to: from, response: self.fetch_error_response(error) });
             return;
         }
-        match self.log.compare(request.offset, request.last_epoch) {
-            LogMatch::Common => {}
-            elsewhere => {
-                match elsewhere {
-                    LogMatch::Below(_) => instrument::sometimes!("quorum_snapshot_answered"),
+
+        // A replica whose log is not a prefix of this one gets a diverging epoch or a snapshot id instead of records.
+        match self.log.validate_fetch(request.offset, request.last_epoch) {
+            LogMatch::Prefix => {}
+            mismatch => {
+                match mismatch {
+                    LogMatch::NeedsSnapshot(_) => instrument::sometimes!("quorum_snapshot_answered"),
                     _ => instrument::sometimes!("quorum_diverging_answered"),
                 }
-                out.push(Effect::Reply { to: from, response: self.fetch_response(None, elsewhere) });
+                out.push(Effect::Reply { to: from, response: self.fetch_response(None, mismatch) });
                 return;
             }
         }
+
         inject!(quorum_refuses_shorter_log, {
             let leader = self.leader();
             let known = leader.voters.get(&request.replica.id).or(leader.observers.get(&request.replica));
             if known.is_some_and(|known| known.end > Some(request.offset)) {
-                let response = self.fetch_refusal(ErrorCode::UnknownLeaderEpoch);
+                let response = self.fetch_error_response(ErrorCode::UnknownLeaderEpoch);
                 return out.push(Effect::Reply { to: from, response });
             }
         });
-        self.note_fetch(now, request.replica, Some(request.offset));
+
+        self.record_fetch(now, request.replica, Some(request.offset));
         self.update_leader_high_watermark(out);
+
+        // Every fetch is delayed first, and answered right away if there is already something to return.
         let until = now.mono + Duration::from_millis(request.max_wait_ms.into());
-        self.leader().parked.insert(from, Parked { request: *request, until });
-        self.respond_to_parked(now, out);
+        self.leader().delayed_fetches.insert(from, DelayedFetch { request: *request, until });
+        self.complete_delayed_fetches(now, out);
     }
 
-    /// Checks the fields that all fetches have. `sane` is whether the others are valid.
-    pub(crate) fn check_fetch(&self, replica: VoterKey, epoch: LeaderEpoch, sane: bool) -> Result<(), ErrorCode> {
-        if self.shutdown.is_some() {
+    /// Validates the fields that Fetch and FetchSnapshot have in common. `has_valid_fields` is the result for the
+    /// others.
+    pub(crate) fn check_fetch(
+        &self,
+        replica: VoterKey,
+        epoch: LeaderEpoch,
+        has_valid_fields: bool,
+    ) -> Result<(), ErrorCode> {
+        if self.shutdown_deadline.is_some() {
             return Err(ErrorCode::BrokerNotAvailable);
         }
-        if !sane || epoch.0 < 0 || replica.id == self.config.node {
+        if !has_valid_fields || epoch.0 < 0 || replica.id == self.config.node {
             return Err(ErrorCode::InvalidRequest);
         }
         if epoch < self.election.epoch {
@@ -220,21 +246,24 @@ impl Quorum {
         Ok(())
     }
 
-    /// Notes a valid fetch. The replica is alive and has everything below `offset`, which is `None` if it fetches a
-    /// snapshot.
-    pub(crate) fn note_fetch(&mut self, now: Now, key: VoterKey, offset: Option<Offset>) {
+    /// Records a valid fetch, which shows that the replica is alive and has all records below `offset`. The offset is
+    /// `None` for FetchSnapshot.
+    pub(crate) fn record_fetch(&mut self, now: Now, key: VoterKey, offset: Option<Offset>) {
         let end = self.log.end();
-        let begin_at = now.mono + self.config.fetch_timeout / 2;
+        let begin_epoch_deadline = now.mono + self.config.fetch_timeout / 2;
         let mut counts_itself = self.config.is_voter();
         inject!(check_quorum_counts_non_voter, counts_itself = true);
-        let needed = self.config.majority() - usize::from(counts_itself);
-        let check_quorum_at = now.mono + self.config.check_quorum_timeout();
+        let required_fetches = self.config.majority() - usize::from(counts_itself);
+        let check_quorum_deadline = now.mono + self.config.check_quorum_timeout();
+
         let voter = self.config.voter(key.id).filter(|voter| voter.matches(key));
         let leader = self.leader();
         let replica = match voter {
             Some(voter) => leader.voters.get_mut(&voter.id).expect("every other voter is known"),
-            None => leader.observers.entry(key).or_insert_with(|| Replica::new(begin_at)),
+            None => leader.observers.entry(key).or_insert_with(|| Replica::new(begin_epoch_deadline)),
         };
+
+        // A replica that has reached the log end offset of its previous fetch was caught up as of that fetch.
         if let Some(offset) = offset {
             if offset >= end {
                 replica.last_caught_up = Some(now.wall);
@@ -248,17 +277,20 @@ impl Quorum {
         }
         replica.last_fetch = Some(now);
         replica.directory = key.directory;
-        replica.begin_at = begin_at;
+        replica.begin_epoch_deadline = begin_epoch_deadline;
+
+        // Restart the check-quorum timer once a majority has fetched.
         if let Some(voter) = voter {
-            leader.fetched.insert(voter.id);
-            if leader.fetched.len() >= needed && leader.check_quorum_at.is_some() {
-                leader.fetched.clear();
-                leader.check_quorum_at = Some(check_quorum_at);
+            leader.fetched_voters.insert(voter.id);
+            if leader.fetched_voters.len() >= required_fetches && leader.check_quorum_deadline.is_some() {
+                leader.fetched_voters.clear();
+                leader.check_quorum_deadline = Some(check_quorum_deadline);
             }
         }
     }
 
-    /// Computes the offset up to which a majority of the voters has the log. This node counts only what it has flushed.
+    /// Advances the high watermark to the offset that a majority of the voters has reached. The leader counts only the
+    /// records that it has flushed, and does not count itself if it has been removed from the voter set.
     pub(crate) fn update_leader_high_watermark(&mut self, out: &mut Effects) {
         let Role::Leader(leader) = &self.role else { return };
         let mut ends: Vec<Offset> = leader.voters.values().map(|replica| replica.end.unwrap_or(Offset::NONE)).collect();
@@ -271,10 +303,15 @@ impl Quorum {
         ends.stable_sort_by(|a, b| b.cmp(a));
         let majority_end = ends[self.config.majority() - 1];
 
-        // KAFKA-12619: a majority that only reaches the epoch's start may still lose records of older epochs. It cannot
-        // once it has the first record of this epoch. New voters count in the same way, from the record that names
-        // them.
-        let mut can_commit = majority_end > leader.voters_since;
+        // Records of older epochs are not safe just because a majority has them (KAFKA-12619):
+        //
+        // 1. A majority has this leader's log up to the start of its epoch, and the leader fails.
+        // 2. A voter whose last record has a higher epoch than those records wins the next election.
+        // 3. The other voters truncate the records.
+        //
+        // That voter cannot win once a majority has the first record of this epoch. In the same way, a new voter set
+        // commits nothing until a majority of it has the VotersRecord.
+        let mut can_commit = majority_end > leader.voter_set_offset;
         inject!(hw_at_epoch_start, can_commit |= majority_end == leader.epoch_start);
         if can_commit && leader.high_watermark.is_none_or(|known| majority_end > known) {
             self.leader().high_watermark = Some(majority_end);
@@ -282,49 +319,56 @@ impl Quorum {
         }
     }
 
-    /// Responds to the fetches that need not wait any longer: there are records or news for them, or their time is up.
-    fn respond_to_parked(&mut self, now: Now, out: &mut Effects) {
-        let served_end = self.served_end();
+    /// Answers the delayed fetches for which there are new records or a higher high watermark, or whose wait time is
+    /// over.
+    fn complete_delayed_fetches(&mut self, now: Now, out: &mut Effects) {
+        let fetchable_end = self.fetchable_end();
         let leader = self.leader();
         let high_watermark = leader.high_watermark;
-        let is_ready = |parked: &Parked| {
-            let request = &parked.request;
-            request.offset < served_end
+        let is_ready = |delayed: &DelayedFetch| {
+            let request = &delayed.request;
+            request.offset < fetchable_end
                 || high_watermark.is_some_and(|ours| request.high_watermark.is_none_or(|theirs| theirs < ours))
-                || parked.until <= now.mono
+                || delayed.until <= now.mono
         };
-        let ready: Vec<_> =
-            leader.parked.iter().filter(|(_, parked)| is_ready(parked)).map(|(to, parked)| (*to, *parked)).collect();
-        for (to, parked) in ready {
-            self.leader().parked.remove(&to);
-            let response = self.fetch_response(Some(&parked.request), LogMatch::Common);
+
+        let ready: Vec<_> = leader
+            .delayed_fetches
+            .iter()
+            .filter(|(_, delayed)| is_ready(delayed))
+            .map(|(to, delayed)| (*to, *delayed))
+            .collect();
+        for (to, delayed) in ready {
+            self.leader().delayed_fetches.remove(&to);
+            let response = self.fetch_response(Some(&delayed.request), LogMatch::Prefix);
             out.push(Effect::Reply { to, response });
         }
     }
 
-    fn fetch_response(&self, request: Option<&FetchRequest>, place: LogMatch) -> Response {
+    /// Builds a successful Fetch response. It has records only if `request` is given.
+    fn fetch_response(&self, request: Option<&FetchRequest>, log_match: LogMatch) -> Response {
         let high_watermark = match &self.role {
             Role::Leader(leader) => leader.high_watermark,
             _ => None,
         };
-        let end = self.served_end();
+        let end = self.fetchable_end();
         let records = match request {
             Some(FetchRequest { offset, max_bytes, .. }) if *offset < end => {
                 Records::From { offset: *offset, end, max_bytes: *max_bytes }
             }
             _ => Records::None,
         };
-        let (diverging, snapshot) = match place {
-            LogMatch::Common => (None, None),
+        let (diverging, snapshot) = match log_match {
+            LogMatch::Prefix => (None, None),
             LogMatch::Diverging(end) => (Some(end), None),
-            LogMatch::Below(snapshot) => (None, Some(snapshot)),
+            LogMatch::NeedsSnapshot(snapshot) => (None, Some(snapshot)),
         };
         let header = self.header(None);
         let log_start = self.log.start().end;
         Response::Fetch(FetchResponse { header, high_watermark, diverging, snapshot, log_start, records })
     }
 
-    pub(crate) fn fetch_refusal(&self, error: ErrorCode) -> Response {
+    pub(crate) fn fetch_error_response(&self, error: ErrorCode) -> Response {
         Response::Fetch(FetchResponse {
             header: self.header(Some(error)),
             high_watermark: None,
@@ -335,7 +379,7 @@ impl Quorum {
         })
     }
 
-    /// The state of the quorum; `None` if this node is not its leader.
+    /// The response to DescribeQuorum, or `None` if this node is not the leader.
     pub fn describe(&self, now: Now) -> Option<Description> {
         let Role::Leader(leader) = &self.role else { return None };
         let describe = |key: VoterKey, replica: &Replica| ReplicaDescription {
@@ -350,6 +394,8 @@ impl Quorum {
             last_fetch: now.wall,
             last_caught_up: now.wall,
         };
+
+        // A static voter has no directory id in the configuration, so report the one from its fetches.
         let voters = self.config.voters.iter().map(|voter| match leader.voters.get(&voter.id) {
             Some(replica) if voter.directory.is_zero() => {
                 describe(VoterKey { directory: replica.directory, ..*voter }, replica)
@@ -361,6 +407,7 @@ impl Quorum {
         if !self.config.is_voter() {
             observers.push(me);
         }
+
         Some(Description {
             epoch: self.election.epoch,
             high_watermark: leader.high_watermark,
@@ -369,6 +416,7 @@ impl Quorum {
         })
     }
 
+    /// The leader state. Panics in any other role.
     pub(crate) fn leader(&mut self) -> &mut Leader {
         match &mut self.role {
             Role::Leader(leader) => leader,
@@ -377,5 +425,5 @@ impl Quorum {
     }
 }
 
-/// How long an observer that no longer fetches stays in the description.
-const OBSERVER_REMEMBERED: Duration = Duration::from_secs(300);
+/// How long DescribeQuorum still lists an observer after its last fetch.
+const OBSERVER_SESSION_TIMEOUT: Duration = Duration::from_secs(300);

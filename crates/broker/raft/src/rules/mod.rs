@@ -1,4 +1,4 @@
-//! What a node does in each state, how it votes, and how it handles snapshots and changes of the voters.
+//! The behaviour of a node in each role, and its handling of votes, snapshots and voter set changes.
 
 mod candidate;
 mod follower;

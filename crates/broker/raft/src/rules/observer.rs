@@ -1,6 +1,8 @@
-//! Observers are nodes that are not voters, usually brokers. They are Unattached or Follower, have no timeouts, need
-//! not flush before they fetch, and do not count for a majority. An observer leaves its leader only when a response
-//! names another one.
+//! Sending fetches, and how observers differ from voters.
+//!
+//! Observers are the nodes that are not voters, usually brokers. They are Unattached or Follower, have no timeouts,
+//! need not flush before they fetch, and do not count towards a majority. An observer leaves its leader only when a
+//! response names another one.
 
 use instrument::inject;
 use protocol::{NodeId, Now};
@@ -11,27 +13,27 @@ use crate::quorum::Quorum;
 use crate::role::Role;
 
 impl Quorum {
-    /// Whether this node can send a fetch, which tells the end of its log.
+    /// Whether this node can send a Fetch or FetchSnapshot now.
     pub(crate) fn may_fetch(&self) -> bool {
-        !self.storing && !self.peers.fetching() && self.log_is_settled()
+        !self.is_storing_chunk && !self.peers.has_fetch_in_flight() && self.has_finished_appends()
     }
 
-    /// Whether the end of the log is final, so that a fetch can report it. A voter must have flushed the log
-    /// (KAFKA-10533).
-    pub(crate) fn log_is_settled(&self) -> bool {
-        // KAFKA-10533: the fetch of a voter acknowledges all records below its offset, so they must be durable.
-        let mut settled = if self.flushes() { self.log.flushed() } else { self.log.appended() };
+    /// Whether all appends are done, so that a fetch can report the log end offset.
+    pub(crate) fn has_finished_appends(&self) -> bool {
+        // A voter's fetch acknowledges all records below its offset, so they must be durable first (KAFKA-10533).
+        let mut settled = if self.must_flush() { self.log.flushed() } else { self.log.appended() };
         inject!(no_flush_before_fetch, settled = self.log.appended());
         settled == self.log.end()
     }
 
-    /// Whether the node flushes what it copies. A leader may count a controller as a voter before that one knows it.
-    pub(crate) fn flushes(&self) -> bool {
+    /// Whether the node flushes the records that it fetches. Every controller does, because the leader may add it to
+    /// the voter set before it learns of that.
+    pub(crate) fn must_flush(&self) -> bool {
         self.is_controller || self.config.is_voter()
     }
 
-    /// An observer has no timeout, so a failed request ends its refusal of pre-votes. The others may need its vote, if
-    /// their logs name it as a voter already.
+    /// Lets an observer grant pre-votes again after a request to its leader has failed. It has no fetch timeout that
+    /// would do this, and the other nodes may need its vote if their logs already list it as a voter.
     pub(crate) fn on_request_failed(&mut self, node: NodeId) {
         if let Role::Follower(role) = &mut self.role
             && role.deadline.is_none()
@@ -41,18 +43,19 @@ impl Quorum {
         }
     }
 
-    /// Asks a bootstrap server for the leader. All voters that this node knows may have been replaced.
+    /// Fetches from a bootstrap server to discover the leader, in case all the voters that this node knows have been
+    /// replaced.
     pub(crate) fn fetch_from_bootstrap(&mut self, now: Now, out: &mut Effects) {
         if self.config.voters_in_log
             && self.may_fetch()
-            && let Some(node) = self.peers.any_ready(self.config.bootstrap.iter().copied(), now.mono, &mut self.rng)
+            && let Some(node) = self.peers.pick_ready(self.config.bootstrap.iter().copied(), now.mono, &mut self.rng)
         {
             self.send_fetch(node, out);
         }
     }
 
-    /// Fetches from any voter that can be sent a request, to find the leader.
-    pub(crate) fn fetch_from_anybody(&mut self, now: Now, out: &mut Effects) {
+    /// Fetches from a random ready voter to discover the leader. An observer also tries the bootstrap servers.
+    pub(crate) fn fetch_from_any_voter(&mut self, now: Now, out: &mut Effects) {
         if !self.may_fetch() {
             return;
         }
@@ -60,7 +63,7 @@ impl Quorum {
         if !self.config.is_voter() {
             others.extend(&self.config.bootstrap);
         }
-        if let Some(node) = self.peers.any_ready(others.into_iter(), now.mono, &mut self.rng) {
+        if let Some(node) = self.peers.pick_ready(others.into_iter(), now.mono, &mut self.rng) {
             self.send_fetch(node, out);
         }
     }

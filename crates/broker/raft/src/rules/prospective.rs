@@ -1,13 +1,13 @@
-//! Prospective: the node asks the voters whether they would elect it, in the current epoch and without disturbing a
-//! leader (KIP-996).
+//! The Prospective role (KIP-996). The node asks the voters whether they would elect it. It stays in the current epoch,
+//! so it does not disturb a working leader.
 //!
-//! The node writes nothing and keeps its leader, vote and high watermark, so that it can return to its former state if
-//! it loses. It repeats a refused pre-vote request within the same round. Two voters that lose their leader may notice
-//! this up to the wait time of a fetch apart, and the first one would otherwise wait for another whole round.
+//! The node persists nothing and keeps its leader, vote and high watermark, so it can return to its previous role if it
+//! loses. Two optimizations shorten elections compared with Kafka:
 //!
-//! Two nodes that ask at the same instant would both get pre-votes, both begin the next epoch and split its votes,
-//! which costs a whole election timeout. So one of them lets the other go first (`Quorum::give_way`). Kafka's voters do
-//! not.
+//! - A rejected pre-vote is retried within the same round. Two voters may notice the loss of their leader up to one
+//!   fetch wait time apart, and the first would otherwise have to wait for a whole new round.
+//! - If two nodes ask at the same time, one lets the other go first (`Quorum::maybe_yield_to`). Otherwise both would
+//!   get their pre-votes, start the next epoch and split its votes, which costs a whole election timeout.
 
 use std::cmp::Reverse;
 
@@ -21,21 +21,24 @@ use crate::role::{Prospective, Role, Tally};
 
 impl Quorum {
     pub(crate) fn become_prospective(&mut self, now: Now, out: &mut Effects) {
-        assert!(self.may_stand(), "an observer stands for election");
+        assert!(self.can_start_election(), "an observer stands for election");
         let deadline = self.draw_election_deadline(now);
         let tally = Tally::begin(self.config.node);
-        self.enter(Role::Prospective(Prospective { tally, deadline, after_you: None }), self.election, out);
+        self.transition_to(Role::Prospective(Prospective { tally, deadline, yield_until: None }), self.election, out);
         self.count_pre_votes(now, out);
     }
 
-    pub(crate) fn drive_prospective(&mut self, now: Now, out: &mut Effects) {
+    pub(crate) fn poll_prospective(&mut self, now: Now, out: &mut Effects) {
         let Role::Prospective(role) = &mut self.role else { unreachable!("driven as prospective") };
         if role.deadline <= now.mono {
             return self.lose_pre_vote(now, out);
         }
-        if role.after_you.take_if(|until| *until <= now.mono).is_some() {
+
+        // The other voter has had its turn, so use the pre-votes that have arrived in the meantime.
+        if role.yield_until.take_if(|until| *until <= now.mono).is_some() {
             self.count_pre_votes(now, out);
         }
+
         if let Role::Prospective(role) = &self.role {
             let tally = role.tally.clone();
             self.request_votes(now, &tally, true, out);
@@ -43,12 +46,13 @@ impl Quorum {
         }
     }
 
+    /// Becomes a candidate if a majority has granted its pre-vote, and gives up if a majority has rejected it.
     pub(crate) fn count_pre_votes(&mut self, now: Now, out: &mut Effects) {
         let Role::Prospective(role) = &self.role else { return };
         let mut has_majority = role.tally.granted.len() >= self.config.majority();
         inject!(no_prevote, has_majority = true);
         if has_majority {
-            if role.after_you.is_none() {
+            if role.yield_until.is_none() {
                 self.become_candidate(now, out);
             }
         } else if role.tally.refused.len() >= self.config.majority() {
@@ -57,21 +61,21 @@ impl Quorum {
         }
     }
 
-    /// Lets another voter that asks for pre-votes at the same time go first for a short time, if its log is longer or,
-    /// with equal logs, if its id is lower.
-    pub(crate) fn give_way(&mut self, now: Now, request: &VoteRequest) {
+    /// Lets another voter that is asking for pre-votes at the same time go first for a short while. That voter must
+    /// have the more up-to-date log or, if the logs are equal, the lower id.
+    pub(crate) fn maybe_yield_to(&mut self, now: Now, request: &VoteRequest) {
         let theirs = (request.last_epoch, request.last_offset, Reverse(request.candidate.id));
         let own = (self.log.last_epoch(), self.log.end(), Reverse(self.config.node));
-        let moment = self.config.pre_vote_backoff();
+        let backoff = self.config.pre_vote_backoff();
         if let Role::Prospective(role) = &mut self.role
             && theirs > own
         {
             instrument::sometimes!("quorum_gave_way");
-            role.after_you.get_or_insert(now.mono + moment);
+            role.yield_until.get_or_insert(now.mono + backoff);
         }
     }
 
-    /// Returns to the known leader, or waits on without one, in the same epoch.
+    /// Returns to Follower if the epoch has a known leader, and otherwise to Unattached.
     fn lose_pre_vote(&mut self, now: Now, out: &mut Effects) {
         let epoch = self.election.epoch;
         match self.election.leader {

@@ -1,7 +1,8 @@
-//! Unattached: the node knows the epoch but not its leader, and looks for it by fetching from any voter.
+//! The Unattached role. The node knows the epoch but is not following a leader, and fetches from random voters to find
+//! one.
 //!
-//! A voter stands for election when its time is up. The deadline stays when the node enters this state again, so that
-//! news of higher and higher epochs cannot keep it from an election for ever.
+//! A voter becomes Prospective when its election timeout expires. Entering Unattached again keeps the deadline, so that
+//! a series of ever higher epochs cannot postpone the node's own election forever.
 
 use protocol::{LeaderEpoch, Monotonic, NodeId, Now};
 
@@ -10,7 +11,7 @@ use crate::quorum::Quorum;
 use crate::role::{Role, Unattached};
 
 impl Quorum {
-    /// Keeps the vote if the epoch stays the same.
+    /// Enters Unattached. The node keeps its vote if the epoch stays the same.
     pub(crate) fn become_unattached(
         &mut self,
         now: Now,
@@ -20,30 +21,32 @@ impl Quorum {
     ) {
         let deadline = self.unattached_deadline(now);
         let voted = if epoch == self.election.epoch { self.election.voted } else { None };
-        self.enter(Role::Unattached(Unattached { deadline }), Election { epoch, leader, voted }, out);
+        self.transition_to(Role::Unattached(Unattached { deadline }), Election { epoch, leader, voted }, out);
     }
 
-    /// The deadline of the former state. It is new after a lost pre-vote, and if the former state had none.
+    /// The election deadline of the previous role. A new one is drawn if a majority has rejected the pre-vote, or if
+    /// the previous role had no election deadline.
     fn unattached_deadline(&mut self, now: Now) -> Option<Monotonic> {
-        if !self.may_stand() {
+        if !self.can_start_election() {
             return None;
         }
-        let left = match &self.role {
+
+        let inherited = match &self.role {
             Role::Unattached(role) => role.deadline,
             Role::Candidate(role) => Some(role.deadline),
             Role::Resigned(role) => role.deadline,
             Role::Prospective(role) if role.tally.refused.len() < self.config.majority() => Some(role.deadline),
             Role::Prospective(_) | Role::Leader(_) | Role::Follower(_) => None,
         };
-        Some(left.unwrap_or_else(|| self.draw_election_deadline(now)))
+        Some(inherited.unwrap_or_else(|| self.draw_election_deadline(now)))
     }
 
-    pub(crate) fn drive_unattached(&mut self, now: Now, out: &mut Effects) {
+    pub(crate) fn poll_unattached(&mut self, now: Now, out: &mut Effects) {
         let Role::Unattached(role) = &self.role else { unreachable!("driven as unattached") };
         if role.deadline.is_some_and(|deadline| deadline <= now.mono) {
             self.become_prospective(now, out);
         } else {
-            self.fetch_from_anybody(now, out);
+            self.fetch_from_any_voter(now, out);
         }
     }
 }

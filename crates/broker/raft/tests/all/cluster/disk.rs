@@ -12,28 +12,29 @@ pub struct Entry {
     pub value: u64,
 }
 
-const NAMES_VOTERS: u64 = 1 << 62;
+/// The bit that marks an entry's value as a voter set. The low bits are then the ids of the voters.
+const VOTER_SET_FLAG: u64 = 1 << 62;
 
 impl Entry {
-    pub fn naming(header: BatchHeader, voters: &[VoterKey]) -> Self {
-        Self { header, value: voters.iter().fold(NAMES_VOTERS, |bits, voter| bits | 1 << voter.id.0) }
+    pub fn for_voters(header: BatchHeader, voters: &[VoterKey]) -> Self {
+        Self { header, value: voters.iter().fold(VOTER_SET_FLAG, |bits, voter| bits | 1 << voter.id.0) }
     }
 
     pub fn voters(&self) -> Option<Vec<NodeId>> {
-        (self.value & NAMES_VOTERS != 0).then(|| (1..10).filter(|id| self.value & 1 << id != 0).map(NodeId).collect())
+        (self.value & VOTER_SET_FLAG != 0).then(|| (1..10).filter(|id| self.value & 1 << id != 0).map(NodeId).collect())
     }
 }
 
 #[derive(Debug)]
 pub struct Disk {
     pub election: Option<Election>,
-    /// What a process would read.
+    /// The log as a process would read it, including what is not flushed yet.
     pub file: Vec<Entry>,
-    /// The content at the last flush.
+    /// The log as of the last flush.
     pub durable: Vec<Entry>,
-    /// The length of the common prefix of both.
+    /// The length of the common prefix of `file` and `durable`.
     common: usize,
-    /// The start of both.
+    /// The log start offset.
     pub start: Offset,
     /// Complete and durable snapshots, oldest first.
     pub snapshots: Vec<Snapshot>,
@@ -47,7 +48,7 @@ impl Disk {
         Self { election: None, file, durable, common: 0, start: Offset::ZERO, snapshots }
     }
 
-    /// The end of the file.
+    /// The log end offset.
     pub fn end(&self) -> Offset {
         self.file.last().map_or(self.start, |last| last.header.last.plus(1))
     }
@@ -59,14 +60,14 @@ impl Disk {
     }
 
     /// Adds a complete and durable snapshot.
-    pub fn keep(&mut self, snapshot: Snapshot) {
+    pub fn add_snapshot(&mut self, snapshot: Snapshot) {
         if !self.snapshots.contains(&snapshot) {
             self.snapshots.push(snapshot);
             self.snapshots.sort_unstable();
         }
     }
 
-    /// Empties the log, which then begins at the end of a snapshot.
+    /// Empties the log and starts it at the end offset of a snapshot.
     pub fn reset(&mut self, start: SnapshotId) {
         self.file = Vec::new();
         self.durable = Vec::new();
@@ -75,17 +76,17 @@ impl Disk {
         self.snapshots.retain(|snapshot| snapshot.id.end >= start.end);
     }
 
-    /// Removes some of the durable records below a snapshot, as whole segments would be.
+    /// Removes a random prefix of the durable records below a snapshot, as deleting whole segments would.
     pub fn trim(&mut self, start: SnapshotId, rng: &mut ChaCha8Rng) {
         self.snapshots.retain(|snapshot| snapshot.id.end >= start.end);
         let below = self.file[..self.common].partition_point(|entry| entry.header.last < start.end);
-        let gone = rng.random_range(0..below + 1);
-        if let Some(last) = self.file[..gone].last() {
+        let removed = rng.random_range(0..below + 1);
+        if let Some(last) = self.file[..removed].last() {
             self.start = last.header.last.plus(1);
         }
-        self.file.drain(..gone);
-        self.durable.drain(..gone);
-        self.common -= gone;
+        self.file.drain(..removed);
+        self.durable.drain(..removed);
+        self.common -= removed;
     }
 
     pub fn append(&mut self, entries: Vec<Entry>) {
@@ -95,15 +96,15 @@ impl Disk {
         }
     }
 
-    /// Cuts whole batches, as a log does, and returns the new end.
+    /// Removes whole batches from the end, as a real log does, and returns the new end offset.
     pub fn truncate(&mut self, to: Offset) -> Offset {
         self.file.truncate(self.file.partition_point(|entry| entry.header.last < to));
         self.common = self.common.min(self.file.len());
         self.end()
     }
 
-    /// Makes the first `entries` of the file durable, as far as they are still there. Returns their end.
-    pub fn flushed(&mut self, entries: usize) -> Offset {
+    /// Makes the first `entries` of the log durable, unless they were truncated. Returns the end of the durable log.
+    pub fn complete_flush(&mut self, entries: usize) -> Offset {
         let entries = entries.min(self.file.len());
         self.durable.truncate(self.common.min(entries));
         self.durable.extend_from_slice(&self.file[self.durable.len()..entries]);
@@ -111,7 +112,8 @@ impl Disk {
         self.durable.last().map_or(self.start, |last| last.header.last.plus(1))
     }
 
-    /// A part of what was not flushed survives: of an append its beginning, and of a truncation perhaps nothing.
+    /// Simulates a power failure. A random prefix of the unflushed appends survives, and an unflushed truncation may be
+    /// undone.
     pub fn power_loss(&mut self, rng: &mut ChaCha8Rng) {
         let common = self.common;
         if common == self.durable.len() {

@@ -1,14 +1,13 @@
-//! A quorum that is simulated with one queue of events. Messages between voters and observers are delayed, lost and
-//! reordered. Disks are slow. Nodes are disconnected and killed, and lose power. The promises of the quorum are checked
-//! after every event.
+//! A quorum that is simulated with a single event queue. Messages are delayed, lost and reordered, and disks are slow.
+//! Nodes are disconnected, are killed and lose power. The safety invariants are checked after every event.
 //!
-//! [`Cluster::run`] is one run: faults first, then the end of all faults and a check for progress. A broken promise is
-//! an `Err` with its name, so that runs which find an injected bug can be counted.
+//! [`Cluster::run`] injects faults for a while, then ends them and checks that the quorum makes progress. A violation
+//! is returned as an `Err`, so that a test can count the runs that detect an injected bug.
 
 mod disk;
 mod faults;
+mod invariants;
 mod process;
-mod promises;
 mod violation;
 mod voters;
 
@@ -26,21 +25,21 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use disk::{Disk, Entry};
-use promises::Promises;
+use invariants::InvariantChecker;
 use violation::Verdict;
 pub use violation::Violation;
 
-/// A run in which a promise was broken.
+/// A run in which an invariant was violated.
 #[derive(Debug, thiserror::Error)]
-#[error("seed {seed} at {at:?}: {violation}; {life:?}")]
+#[error("seed {seed} at {at:?}: {violation}; {parameters:?}")]
 pub struct FailedRun {
     seed: u64,
     at: Monotonic,
     pub violation: Violation,
-    life: Life,
+    parameters: RunParameters,
 }
 
-/// Who waits for the response to a request.
+/// The sender of a request that has not been answered yet.
 struct Requester {
     node: NodeId,
     incarnation: u64,
@@ -49,31 +48,31 @@ struct Requester {
 
 /// The parameters of a run.
 #[derive(Clone, Copy, Debug)]
-pub struct Life {
+pub struct RunParameters {
     pub voters: i32,
     pub observers: i32,
-    pub chaos: Duration,
-    /// Lost messages out of a thousand.
-    pub lost: u32,
+    pub fault_period: Duration,
+    /// How many of a thousand messages are lost.
+    pub lost_per_mille: u32,
     /// The average time between two faults; `None` for no faults.
     pub fault_every: Option<Duration>,
     /// Whether nodes lose power. Otherwise faults only end processes.
-    pub power: bool,
+    pub power_failures: bool,
     /// The number of records between two snapshots of a node, which keeps two or three of them; `None` for no
     /// snapshots.
     pub snapshots: Option<u64>,
     /// Whether leaders remove voters and add them again.
-    pub changes: bool,
+    pub changes_voters: bool,
 }
 
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "most are the large one")]
-enum Happening {
+enum ScheduledEvent {
     /// An event for one incarnation of a node.
     To {
         node: NodeId,
         incarnation: u64,
-        what: Input,
+        input: Input,
     },
     Restart(NodeId),
     Heal(NodeId, NodeId),
@@ -90,13 +89,13 @@ enum Input {
         correlation: u64,
         request: Request,
     },
-    /// The disk has finished the barrier.
+    /// The disk has completed the barrier effect.
     Barrier,
     /// An append or flush has reached the disk.
     Disk(DiskDone),
-    /// A snapshot or a piece of one was written.
+    /// A snapshot or a chunk of one was written.
     Snapshot(Option<Snapshot>, fn(Option<Snapshot>) -> Event),
-    /// The host and the image have replayed everything below.
+    /// The controller and the metadata image have replayed all records below this offset.
     Replayed(Offset),
     Propose,
 }
@@ -110,19 +109,19 @@ enum DiskDone {
 struct Process {
     quorum: Quorum,
     voters: Vec<raft::VoterKey>,
-    /// Whether its disk may name other voters than these.
-    has_news_of_voters: bool,
+    /// Whether the voter set on the node's disk may differ from `voters`.
+    may_have_new_voters: bool,
     incarnation: u64,
-    /// The barrier that is being carried out, and the effects behind it.
+    /// The barrier effect that is in progress, and the effects that wait for it.
     barrier: Option<(Effect, VecDeque<Effect>)>,
-    /// Events that arrived since then.
+    /// The events that have arrived while the barrier is in progress.
     held: VecDeque<Event>,
-    /// The received requests by their number.
-    asked: BTreeMap<u64, Requester>,
+    /// The unanswered requests by their id.
+    unanswered: BTreeMap<u64, Requester>,
     next_request: u64,
-    /// The epoch that the host leads.
-    leads: Option<LeaderEpoch>,
-    /// The image has replayed everything below.
+    /// The epoch in which the node's controller is active.
+    active_epoch: Option<LeaderEpoch>,
+    /// The offset below which the metadata image has replayed all records.
     image: Offset,
     tick_at: Option<Monotonic>,
     fatal: bool,
@@ -137,74 +136,77 @@ struct Node {
 }
 
 pub struct Cluster {
-    life: Life,
+    parameters: RunParameters,
     rng: ChaCha8Rng,
     now: Monotonic,
     queue: BinaryHeap<Reverse<(Monotonic, u64, usize)>>,
-    happenings: Vec<Option<Happening>>,
+    scheduled_events: Vec<Option<ScheduledEvent>>,
     nodes: BTreeMap<NodeId, Node>,
-    /// The directions in which messages are lost.
-    cut: BTreeSet<(NodeId, NodeId)>,
-    chaos: bool,
+    /// The pairs of sender and receiver between which all messages are lost.
+    blocked_links: BTreeSet<(NodeId, NodeId)>,
+    has_faults: bool,
     next_value: u64,
-    promises: Promises,
+    invariants: InvariantChecker,
 }
 
 impl Cluster {
-    /// Runs a cluster.
-    pub fn run(seed: u64, life: Life) -> Result<(), Box<FailedRun>> {
-        let mut cluster = Self::new(seed, life);
-        cluster.live().map_err(|violation| Box::new(FailedRun { seed, at: cluster.now, violation, life }))
+    /// Runs one simulation.
+    pub fn run(seed: u64, parameters: RunParameters) -> Result<(), Box<FailedRun>> {
+        let mut cluster = Self::new(seed, parameters);
+        cluster.simulate().map_err(|violation| Box::new(FailedRun { seed, at: cluster.now, violation, parameters }))
     }
 
-    fn new(seed: u64, life: Life) -> Self {
-        let ids = (1..=life.voters).chain(101..101 + life.observers).map(NodeId);
+    fn new(seed: u64, parameters: RunParameters) -> Self {
+        let ids = (1..=parameters.voters).chain(101..101 + parameters.observers).map(NodeId);
         let node = || Node { disk: Disk::new(), process: None, incarnations: 0, disk_free: Monotonic(0) };
         Self {
-            life,
+            parameters,
             rng: ChaCha8Rng::seed_from_u64(seed),
             now: Monotonic(1_000_000),
             queue: BinaryHeap::new(),
-            happenings: Vec::new(),
+            scheduled_events: Vec::new(),
             nodes: ids.map(|id| (id, node())).collect(),
-            cut: BTreeSet::new(),
-            chaos: true,
+            blocked_links: BTreeSet::new(),
+            has_faults: true,
             next_value: 0,
-            promises: Promises::new((1..=life.voters).map(NodeId).collect()),
+            invariants: InvariantChecker::new((1..=parameters.voters).map(NodeId).collect()),
         }
     }
 
-    fn live(&mut self) -> Verdict {
+    fn simulate(&mut self) -> Verdict {
         let ids: Vec<NodeId> = self.nodes.keys().copied().collect();
         for id in &ids {
             self.start(*id)?;
         }
-        if let Some(every) = self.life.fault_every {
-            let first = self.around(every);
-            self.at(first, Happening::Fault);
+
+        if let Some(every) = self.parameters.fault_every {
+            let first = self.random_duration(every);
+            self.schedule_after(first, ScheduledEvent::Fault);
         }
-        let end = self.now + self.life.chaos;
+        let end = self.now + self.parameters.fault_period;
         self.run_until(end)?;
+
         // All faults end: every node runs, and no message is lost.
-        self.chaos = false;
-        self.cut.clear();
+        self.has_faults = false;
+        self.blocked_links.clear();
         for id in &ids {
             if self.nodes[id].process.is_none() {
                 self.start(*id)?;
             }
         }
-        let committed = self.promises.committed_end();
+        let committed = self.invariants.committed_end();
         let end = self.now + Duration::from_secs(20);
         self.run_until(end)?;
-        self.demand_progress(committed)
+        self.check_progress(committed)
     }
 
-    fn demand_progress(&self, before: Offset) -> Verdict {
+    /// Checks that there is one leader, and that every node has seen records committed beyond `before`.
+    fn check_progress(&self, before: Offset) -> Verdict {
         let leaders: Vec<_> = self.views().filter(|(_, view)| view.role == RoleName::Leader).collect();
         if leaders.len() != 1 {
             return Err(Violation::NotOneLeader { leaders: leaders.len() });
         }
-        if self.promises.committed_end() <= before {
+        if self.invariants.committed_end() <= before {
             return Err(Violation::NothingCommitted { before });
         }
         for (id, view) in self.views() {
@@ -229,28 +231,29 @@ impl Cluster {
             }
             self.queue.pop();
             self.now = at;
-            let happening = self.happenings[index].take().expect("happens once");
-            self.happen(happening)?;
+            let scheduled = self.scheduled_events[index].take().expect("happens once");
+            self.handle_scheduled(scheduled)?;
         }
         self.now = end;
         Ok(())
     }
 
-    fn at(&mut self, delay: Duration, happening: Happening) {
-        self.at_instant(self.now + delay, happening);
+    fn schedule_after(&mut self, delay: Duration, scheduled: ScheduledEvent) {
+        self.schedule_at(self.now + delay, scheduled);
     }
 
-    fn at_instant(&mut self, at: Monotonic, happening: Happening) {
-        let index = self.happenings.len();
-        self.happenings.push(Some(happening));
+    fn schedule_at(&mut self, at: Monotonic, scheduled: ScheduledEvent) {
+        let index = self.scheduled_events.len();
+        self.scheduled_events.push(Some(scheduled));
         self.queue.push(Reverse((at, index as u64, index)));
     }
 
-    fn around(&mut self, mean: Duration) -> Duration {
+    /// A random duration between zero and twice the mean.
+    fn random_duration(&mut self, mean: Duration) -> Duration {
         Duration::from_nanos(self.rng.random_range(0..2 * mean.as_nanos() as u64 + 1))
     }
 
-    fn micros(&mut self, range: std::ops::Range<u64>) -> Duration {
+    fn random_micros(&mut self, range: std::ops::Range<u64>) -> Duration {
         Duration::from_micros(self.rng.random_range(range))
     }
 
@@ -258,65 +261,72 @@ impl Cluster {
         Now { mono: self.now, wall: Timestamp((self.now.0 / 1_000_000) as i64) }
     }
 
-    fn happen(&mut self, happening: Happening) -> Verdict {
-        match happening {
-            Happening::To { node, incarnation, what } => {
+    fn handle_scheduled(&mut self, scheduled: ScheduledEvent) -> Verdict {
+        match scheduled {
+            ScheduledEvent::To { node, incarnation, input } => {
                 let alive = |process: &Process| process.incarnation == incarnation && !process.fatal;
                 if self.nodes[&node].process.as_ref().is_some_and(alive) {
-                    self.deliver(node, what)?;
+                    self.deliver(node, input)?;
                 }
                 Ok(())
             }
-            Happening::Restart(node) => {
+            ScheduledEvent::Restart(node) => {
                 if self.nodes[&node].process.is_none() {
                     self.start(node)
                 } else {
                     Ok(())
                 }
             }
-            Happening::Heal(from, to) => {
-                self.cut.remove(&(from, to));
+            ScheduledEvent::Heal(from, to) => {
+                self.blocked_links.remove(&(from, to));
                 Ok(())
             }
-            Happening::Fault => self.fault(),
+            ScheduledEvent::Fault => self.inject_fault(),
         }
     }
 
-    fn arrives(&mut self, from: NodeId, to: NodeId) -> bool {
-        let lost = self.chaos && self.rng.random_range(0..1000) < self.life.lost;
-        !lost && !self.cut.contains(&(from, to))
+    fn is_delivered(&mut self, from: NodeId, to: NodeId) -> bool {
+        let lost = self.has_faults && self.rng.random_range(0..1000) < self.parameters.lost_per_mille;
+        !lost && !self.blocked_links.contains(&(from, to))
     }
 
     fn latency(&mut self) -> Duration {
-        if self.chaos && self.rng.random_bool(0.02) { self.micros(1_000..400_000) } else { self.micros(50..2_000) }
+        if self.has_faults && self.rng.random_bool(0.02) {
+            self.random_micros(1_000..400_000)
+        } else {
+            self.random_micros(50..2_000)
+        }
     }
 
     fn send(&mut self, from: NodeId, to: NodeId, correlation: u64, request: Request) {
-        // The bootstrap server -n is node n.
+        // A negative id is a bootstrap address; -n reaches node n.
         let to = NodeId(to.0.abs());
         let incarnation = self.process(from).incarnation;
-        // The connection fails after this time. If the response arrives first, the failure is ignored.
+
+        // Always schedule a timeout. If the response arrives first, the node ignores the timeout.
         let failure = Event::Response { correlation, result: Err(Failure::TimedOut) };
         let at = self.now + Duration::from_millis(600);
-        self.input_at(from, at, Input::Event(failure));
-        if self.arrives(from, to) {
+        self.schedule_input(from, at, Input::Event(failure));
+
+        if self.is_delivered(from, to) {
             let delay = self.latency();
             if let Some(process) = &self.nodes[&to].process {
                 let target = process.incarnation;
-                let what = Input::Request { from, incarnation, correlation, request };
-                self.at(delay, Happening::To { node: to, incarnation: target, what });
+                let input = Input::Request { from, incarnation, correlation, request };
+                self.schedule_after(delay, ScheduledEvent::To { node: to, incarnation: target, input });
             } else {
                 let refused = Event::Response { correlation, result: Err(Failure::Disconnected) };
                 let at = self.now + delay;
-                self.input_at(from, at, Input::Event(refused));
+                self.schedule_input(from, at, Input::Event(refused));
             }
         }
     }
 
     fn reply(&mut self, id: NodeId, to: u64, mut response: Response) -> Verdict {
         let Requester { node, incarnation, correlation } =
-            self.process(id).asked.remove(&to).expect("asked, and answered once");
-        self.promises.replied(id, node, &response)?;
+            self.process(id).unanswered.remove(&to).expect("asked, and answered once");
+        self.invariants.check_reply(id, node, &response)?;
+
         if let Response::Fetch(fetch) = &mut response
             && let Records::From { offset, end, .. } = fetch.records
         {
@@ -327,10 +337,11 @@ impl Cluster {
         {
             fetch.piece = Piece::Bytes(Chunks::from(vec![0; len as usize]));
         }
-        if self.arrives(id, node) {
+
+        if self.is_delivered(id, node) {
             let delay = self.latency();
-            let what = Input::Event(Event::Response { correlation, result: Ok(response) });
-            self.at(delay, Happening::To { node, incarnation, what });
+            let input = Input::Event(Event::Response { correlation, result: Ok(response) });
+            self.schedule_after(delay, ScheduledEvent::To { node, incarnation, input });
         }
         Ok(())
     }
@@ -340,7 +351,7 @@ fn is_barrier(effect: &Effect) -> bool {
     matches!(effect, Effect::Persist(_) | Effect::Truncate { .. } | Effect::Reset { .. })
 }
 
-/// Each record is a segment of one byte.
+/// Treats an entry as a log segment of one byte, for retention.
 fn segment(entry: &Entry) -> (Offset, u64) {
     (entry.header.last.plus(1), 1)
 }

@@ -1,22 +1,22 @@
-//! The processes of the nodes: they start, handle events, and carry out effects.
+//! The driver of a simulated node: it starts the process, delivers its events, and executes its effects.
 
 use super::*;
 
 impl Cluster {
     pub(super) fn config(&self, id: NodeId) -> Config {
-        let mut config = Config::new(id, (1..=self.life.voters).map(NodeId));
+        let mut config = Config::new(id, (1..=self.parameters.voters).map(NodeId));
         config.election_timeout = Duration::from_millis(300);
         config.fetch_timeout = Duration::from_millis(600);
         config.append_linger = Duration::from_millis(5);
         config.election_backoff_max = Duration::from_millis(300);
-        config.snapshot_bytes = self.life.snapshots.unwrap_or(u64::MAX);
+        config.snapshot_bytes = self.parameters.snapshots.unwrap_or(u64::MAX);
         config.snapshot_fetch_bytes_max = SNAPSHOT_BYTES as u32 / 3;
         config.retention.bytes = 2 * SNAPSHOT_BYTES as i64;
-        if self.life.changes {
+        if self.parameters.changes_voters {
             config.voters = self.voters_on_disk(id);
             config.voters_in_log = true;
             config.bootstrap =
-                (1..=self.life.voters).filter(|other| *other != id.0).map(|other| NodeId(-other)).collect();
+                (1..=self.parameters.voters).filter(|other| *other != id.0).map(|other| NodeId(-other)).collect();
         }
         config
     }
@@ -29,25 +29,26 @@ impl Cluster {
         node.incarnations += 1;
         let mut out = Effects::new();
         let voters = config.voters.clone();
-        let start = if id.0 <= self.life.voters { Quorum::of_controller } else { Quorum::new };
+        let start = if id.0 <= self.parameters.voters { Quorum::of_controller } else { Quorum::new };
         let quorum = start(config, node.disk.restored(), rng, clock, &mut out);
+
         node.disk_free = self.now;
         node.process = Some(Process {
             quorum,
             voters,
-            has_news_of_voters: false,
+            may_have_new_voters: false,
             incarnation: node.incarnations,
             barrier: None,
             held: VecDeque::new(),
-            asked: BTreeMap::new(),
+            unanswered: BTreeMap::new(),
             next_request: 0,
-            leads: None,
+            active_epoch: None,
             image: Offset::ZERO,
             tick_at: None,
             fatal: false,
         });
-        self.promises.started(id);
-        self.carry_out(id, out.into())
+        self.invariants.on_started(id);
+        self.execute_effects(id, out.into())
     }
 
     pub(super) fn stop(&mut self, id: NodeId, power: bool) {
@@ -61,8 +62,8 @@ impl Cluster {
         self.nodes.get_mut(&id).and_then(|node| node.process.as_mut()).expect("runs")
     }
 
-    pub(super) fn deliver(&mut self, id: NodeId, what: Input) -> Verdict {
-        let event = match what {
+    pub(super) fn deliver(&mut self, id: NodeId, input: Input) -> Verdict {
+        let event = match input {
             Input::Tick => {
                 let now = self.now;
                 let process = self.process(id);
@@ -76,16 +77,16 @@ impl Cluster {
                 let process = self.process(id);
                 let number = process.next_request;
                 process.next_request += 1;
-                process.asked.insert(number, Requester { node: from, incarnation, correlation });
+                process.unanswered.insert(number, Requester { node: from, incarnation, correlation });
                 Event::Request { from: number, request }
             }
             Input::Barrier => {
-                self.process(id).has_news_of_voters = true;
+                self.process(id).may_have_new_voters = true;
                 let (done, rest) = self.process(id).barrier.take().expect("a barrier is up");
                 let node = self.nodes.get_mut(&id).expect("known");
                 match done {
                     Effect::Persist(election) => {
-                        self.promises.persisted(id, election)?;
+                        self.invariants.on_persisted(id, election)?;
                         node.disk.election = Some(election);
                     }
                     Effect::Truncate { to } => {
@@ -95,7 +96,8 @@ impl Cluster {
                     Effect::Reset { start } => node.disk.reset(start),
                     other => unreachable!("{other:?} is no barrier"),
                 }
-                self.carry_out(id, rest)?;
+
+                self.execute_effects(id, rest)?;
                 while let Some(event) = self.next_held(id) {
                     self.step(id, event)?;
                 }
@@ -106,16 +108,16 @@ impl Cluster {
                 match done {
                     DiskDone::Appended { generation, end } => Event::Appended { generation, end },
                     DiskDone::Flushed { generation, entries } => {
-                        let end = node.disk.flushed(entries);
+                        let end = node.disk.complete_flush(entries);
                         Event::Flushed { generation, end }
                     }
                 }
             }
             Input::Snapshot(snapshot, event) => {
-                self.process(id).has_news_of_voters = true;
+                self.process(id).may_have_new_voters = true;
                 let disk = &mut self.nodes.get_mut(&id).expect("known").disk;
                 if let Some(snapshot) = snapshot {
-                    disk.keep(snapshot);
+                    disk.add_snapshot(snapshot);
                 }
                 self.step_or_hold(id, event(snapshot))?;
                 if self.nodes[&id].process.is_none() {
@@ -134,6 +136,7 @@ impl Cluster {
         self.step_or_hold(id, event)
     }
 
+    /// Passes an event to a node, or holds it back while a barrier is in progress.
     pub(super) fn step_or_hold(&mut self, id: NodeId, event: Event) -> Verdict {
         if self.process(id).barrier.is_some() {
             self.process(id).held.push_back(event);
@@ -150,34 +153,35 @@ impl Cluster {
     pub(super) fn step(&mut self, id: NodeId, event: Event) -> Verdict {
         let clock = self.clock();
         let mut out = Effects::new();
-        if self.life.changes && !matches!(event, Event::Truncated { .. }) {
-            self.notice_voters(id, &mut out);
+        if self.parameters.changes_voters && !matches!(event, Event::Truncated { .. }) {
+            self.report_new_voters(id, &mut out);
         }
         let process = self.process(id);
         process.quorum.step(clock, event, &mut out);
         if !out.iter().any(|effect| matches!(effect, Effect::Fatal { .. })) {
             process.quorum.check_invariants();
         }
-        self.carry_out(id, out.into())
+        self.execute_effects(id, out.into())
     }
 
-    /// Carries out effects in order up to a barrier, like a driver.
-    pub(super) fn carry_out(&mut self, id: NodeId, mut effects: VecDeque<Effect>) -> Verdict {
+    /// Executes effects in order until one is a barrier, as the real driver does.
+    pub(super) fn execute_effects(&mut self, id: NodeId, mut effects: VecDeque<Effect>) -> Verdict {
         while let Some(effect) = effects.pop_front() {
             if is_barrier(&effect) {
-                let done = self.disk_time(id, 100..20_000);
+                let done = self.reserve_disk(id, 100..20_000);
                 let process = self.process(id);
                 process.barrier = Some((effect, effects));
-                self.input_at(id, done, Input::Barrier);
+                self.schedule_input(id, done, Input::Barrier);
                 break;
             }
-            self.do_one(id, effect)?;
+            self.execute_effect(id, effect)?;
             if self.nodes[&id].process.is_none() {
                 return Ok(());
             }
         }
+
         let view = self.process(id).quorum.view();
-        self.promises.seen(id, view)?;
+        self.invariants.check_view(id, view)?;
         self.schedule_tick(id);
         Ok(())
     }
@@ -189,23 +193,24 @@ impl Cluster {
             && process.tick_at.is_none_or(|known| at < known)
         {
             process.tick_at = Some(at);
-            self.input_at(id, at.max(now), Input::Tick);
+            self.schedule_input(id, at.max(now), Input::Tick);
         }
     }
 
-    pub(super) fn input_at(&mut self, id: NodeId, at: Monotonic, what: Input) {
+    pub(super) fn schedule_input(&mut self, id: NodeId, at: Monotonic, input: Input) {
         let incarnation = self.process(id).incarnation;
-        self.at_instant(at, Happening::To { node: id, incarnation, what });
+        self.schedule_at(at, ScheduledEvent::To { node: id, incarnation, input });
     }
 
-    pub(super) fn disk_time(&mut self, id: NodeId, micros: std::ops::Range<u64>) -> Monotonic {
-        let takes = self.micros(micros);
+    /// Queues a disk operation of random duration, and returns the time at which it completes.
+    pub(super) fn reserve_disk(&mut self, id: NodeId, micros: std::ops::Range<u64>) -> Monotonic {
+        let takes = self.random_micros(micros);
         let node = self.nodes.get_mut(&id).expect("known");
         node.disk_free = node.disk_free.max(self.now) + takes;
         node.disk_free
     }
 
-    pub(super) fn do_one(&mut self, id: NodeId, effect: Effect) -> Verdict {
+    pub(super) fn execute_effect(&mut self, id: NodeId, effect: Effect) -> Verdict {
         match effect {
             Effect::Persist(_) | Effect::Truncate { .. } | Effect::Reset { .. } => {
                 unreachable!("barriers are handled before")
@@ -217,7 +222,7 @@ impl Cluster {
             }
             Effect::WriteSnapshot => {
                 let image = self.process(id).image;
-                let snapshot = self.promises.snapshot(image);
+                let snapshot = self.invariants.snapshot(image);
                 self.store(id, snapshot, |snapshot| Event::SnapshotWritten { snapshot });
             }
             Effect::StorePiece { snapshot, position, bytes, last } => {
@@ -246,9 +251,9 @@ impl Cluster {
                 self.append(id, generation, entries.collect());
             }
             Effect::Flush { generation } => {
-                let done = self.disk_time(id, 500..30_000);
+                let done = self.reserve_disk(id, 500..30_000);
                 let entries = self.nodes[&id].disk.file.len();
-                self.input_at(id, done, Input::Disk(DiskDone::Flushed { generation, entries }));
+                self.schedule_input(id, done, Input::Disk(DiskDone::Flushed { generation, entries }));
             }
             Effect::Send { node, correlation, request } => self.send(id, node, correlation, request),
             Effect::Reply { to, response } => self.reply(id, to, response)?,
@@ -257,13 +262,13 @@ impl Cluster {
                 if start != end {
                     return Err(Violation::WrongEpochStart { id, start, end });
                 }
-                self.process(id).leads = Some(epoch);
-                let delay = self.micros(0..5_000);
+                self.process(id).active_epoch = Some(epoch);
+                let delay = self.random_micros(0..5_000);
                 let at = self.now + delay;
-                self.input_at(id, at, Input::Propose);
+                self.schedule_input(id, at, Input::Propose);
             }
             Effect::Lost { epoch } => {
-                if self.process(id).leads.take() != Some(epoch) {
+                if self.process(id).active_epoch.take() != Some(epoch) {
                     return Err(Violation::LostUnledEpoch { id, epoch });
                 }
             }
@@ -271,10 +276,10 @@ impl Cluster {
             Effect::Stopped => self.stop(id, false),
             Effect::Committed { offset } => {
                 let logs: BTreeMap<NodeId, &Disk> = self.nodes.iter().map(|(id, node)| (*id, &node.disk)).collect();
-                self.promises.committed(id, offset, &logs)?;
-                let takes = self.micros(0..3_000);
+                self.invariants.check_commit(id, offset, &logs)?;
+                let takes = self.random_micros(0..3_000);
                 let at = self.now + takes;
-                self.input_at(id, at, Input::Replayed(offset));
+                self.schedule_input(id, at, Input::Replayed(offset));
             }
             Effect::Fatal { why } => {
                 self.process(id).fatal = true;
@@ -285,20 +290,21 @@ impl Cluster {
     }
 
     pub(super) fn append(&mut self, id: NodeId, generation: u64, entries: Vec<Entry>) {
-        let done = self.disk_time(id, 10..2_000);
-        self.process(id).has_news_of_voters |= entries.iter().any(|entry| entry.voters().is_some());
+        let done = self.reserve_disk(id, 10..2_000);
+        self.process(id).may_have_new_voters |= entries.iter().any(|entry| entry.voters().is_some());
         let end = entries.last().expect("an append has batches").header.last.plus(1);
         self.nodes.get_mut(&id).expect("known").disk.append(entries);
-        self.input_at(id, done, Input::Disk(DiskDone::Appended { generation, end }));
+        self.schedule_input(id, done, Input::Disk(DiskDone::Appended { generation, end }));
     }
 
     pub(super) fn store(&mut self, id: NodeId, snapshot: Option<Snapshot>, event: fn(Option<Snapshot>) -> Event) {
-        let done = self.disk_time(id, 100..20_000);
-        self.input_at(id, done, Input::Snapshot(snapshot, event));
+        let done = self.reserve_disk(id, 100..20_000);
+        self.schedule_input(id, done, Input::Snapshot(snapshot, event));
     }
 
+    /// Lets an active controller propose a few batches, and schedules its next proposal.
     pub(super) fn propose(&mut self, id: NodeId) -> Verdict {
-        let Some(epoch) = self.process(id).leads else { return Ok(()) };
+        let Some(epoch) = self.process(id).active_epoch else { return Ok(()) };
         for _ in 0..self.rng.random_range(1..4) {
             self.next_value += 1;
             let value = Bytes::copy_from_slice(&self.next_value.to_le_bytes());
@@ -307,12 +313,14 @@ impl Cluster {
             let event = Event::Propose { epoch, ticket, records };
             self.step_or_hold(id, event)?;
         }
-        if self.life.changes && self.chaos && self.rng.random_bool(0.3) {
+
+        if self.parameters.changes_voters && self.has_faults && self.rng.random_bool(0.3) {
             self.change_voters(id, epoch)?;
         }
-        let delay = self.micros(1_000..100_000);
+
+        let delay = self.random_micros(1_000..100_000);
         let at = self.now + delay;
-        self.input_at(id, at, Input::Propose);
+        self.schedule_input(id, at, Input::Propose);
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! The ways in which a quorum can break its promises.
+//! The invariants that a simulated quorum can violate.
 
 use protocol::{LeaderEpoch, NodeId, Offset};
 use raft::View;
@@ -7,7 +7,7 @@ use super::disk::Entry;
 
 pub type Verdict = Result<(), Violation>;
 
-/// A broken promise.
+/// A violated invariant.
 #[derive(Debug, thiserror::Error)]
 pub enum Violation {
     #[error("node {node}: epoch {epoch} after {before}")]

@@ -1,4 +1,4 @@
-//! One machine with its clock, and short functions for its events.
+//! One quorum node under test, with its clock and helpers that send it events.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub fn offset(offset: i64) -> Offset {
     Offset(offset)
 }
 
-/// A durable log whose epochs begin at these offsets.
+/// A durable log that ends at `end`. Each pair in `epochs` is an epoch and its start offset.
 pub fn log(epochs: &[(i32, i64)], end: i64) -> RestoredLog {
     let mut cache = LeaderEpochCache::new();
     for (epoch, start) in epochs {
@@ -37,6 +37,7 @@ pub fn log(epochs: &[(i32, i64)], end: i64) -> RestoredLog {
     RestoredLog { end: Some(offset(end)), flushed: Some(offset(end)), epochs: cache, ..RestoredLog::default() }
 }
 
+/// The content of `quorum-state`. An id of 0 means no leader or no vote.
 pub fn election(epoch: i32, leader: i32, voted: i32) -> Election {
     let known = |id: i32| (id > 0).then_some(NodeId(id));
     Election { epoch: LeaderEpoch(epoch), leader: known(leader), voted: known(voted).map(VoterKey::of) }
@@ -57,7 +58,7 @@ impl Node {
     }
 
     /// A lone voter with this retention.
-    pub fn start_keeping(retention: Retention, log: RestoredLog) -> Self {
+    pub fn start_with_retention(retention: Retention, log: RestoredLog) -> Self {
         Self::start_with(Config { retention, ..Config::new(NodeId(1), [NodeId(1)]) }, None, log)
     }
 
@@ -74,18 +75,18 @@ impl Node {
     /// One of three voters, which was elected in epoch 1 with an empty log and has flushed everything.
     pub fn leader() -> Self {
         let mut node = Self::start(1..=3, None, log(&[], 0));
-        node.wait(2_000);
-        node.respond_to_all(|request| vote(request, true));
-        node.respond_to_all(|request| vote(request, true));
+        node.advance_ms(2_000);
+        node.respond_to_all(|request| vote_response(request, true));
+        node.respond_to_all(|request| vote_response(request, true));
         assert_eq!(node.role(), RoleName::Leader);
-        node.disk(1);
+        node.complete_writes(1);
         node
     }
 
     /// One of three voters, which follows node 2 in epoch 3 and has fetched from it.
     pub fn follower(end: i64, high_watermark: i64) -> Self {
         let mut node = Self::start(1..=3, Some(election(3, 2, 0)), log(&[(1, 0), (3, 10)], end));
-        node.respond_to_fetch(fetched(3, 2, Some(high_watermark), None, Records::None));
+        node.respond_to_fetch(fetch_response(3, 2, Some(high_watermark), None, Records::None));
         assert_eq!(node.role(), RoleName::Follower);
         node
     }
@@ -103,13 +104,14 @@ impl Node {
         &self.out
     }
 
-    /// Asserts that the last step has stopped the node, for a reason with these words.
+    /// Asserts that the last step has stopped the node with a fatal error that contains `words`.
     #[track_caller]
-    pub fn has_stopped(&self, words: &str) {
-        position(&self.out, |effect| matches!(effect, Effect::Fatal { why } if why.contains(words)));
+    pub fn assert_fatal_error(&self, words: &str) {
+        index_of_effect(&self.out, |effect| matches!(effect, Effect::Fatal { why } if why.contains(words)));
     }
 
-    pub fn wait(&mut self, ms: u64) -> &Effects {
+    /// Advances the clock by `ms` milliseconds and sends a tick.
+    pub fn advance_ms(&mut self, ms: u64) -> &Effects {
         self.now.mono = self.now.mono + Duration::from_millis(ms);
         self.step(Event::Tick)
     }
@@ -130,8 +132,8 @@ impl Node {
         self.out.iter().filter_map(reply).collect()
     }
 
-    /// The requests of the last step.
-    pub fn sent(&self) -> Vec<(NodeId, u64, Request)> {
+    /// The requests that the last step has sent, each with its receiver and correlation id.
+    pub fn sent_requests(&self) -> Vec<(NodeId, u64, Request)> {
         let send = |effect: &Effect| match effect {
             Effect::Send { node, correlation, request } => Some((*node, *correlation, request.clone())),
             _ => None,
@@ -142,7 +144,7 @@ impl Node {
     /// Responds to all requests of the last step.
     pub fn respond_to_all(&mut self, respond: impl Fn(&Request) -> Response) {
         let mut all = Effects::new();
-        for (_, correlation, request) in self.sent() {
+        for (_, correlation, request) in self.sent_requests() {
             let result = Ok(respond(&request));
             self.quorum.step(self.now, Event::Response { correlation, result }, &mut all);
         }
@@ -150,13 +152,13 @@ impl Node {
     }
 
     pub fn respond_to_fetch(&mut self, response: Response) -> &Effects {
-        let sent = self.sent();
+        let sent = self.sent_requests();
         let (_, correlation, _) = sent.into_iter().find(|(_, _, request)| is_fetch(request)).expect("a fetch was sent");
         self.step(Event::Response { correlation, result: Ok(response) })
     }
 
-    /// Everything below `end` is written and durable.
-    pub fn disk(&mut self, end: i64) {
+    /// Reports that all records below `end` are written and flushed.
+    pub fn complete_writes(&mut self, end: i64) {
         for event in
             [Event::Appended { generation: 0, end: offset(end) }, Event::Flushed { generation: 0, end: offset(end) }]
         {
@@ -164,6 +166,7 @@ impl Node {
         }
     }
 
+    /// Sends this node a fetch from replica `node` at offset `at`. Returns `None` if the fetch is delayed.
     pub fn fetch(&mut self, node: i32, at: i64, last_epoch: i32) -> Option<Response> {
         let view = self.quorum.view();
         self.call(Request::Fetch(FetchRequest {
@@ -177,7 +180,8 @@ impl Node {
         }))
     }
 
-    pub fn vote(&mut self, of: i32, in_epoch: i32, last: (i32, i64), pre_vote: bool) -> VoteResponse {
+    /// Asks this node to vote for candidate `of`. `last` is the last epoch and the end offset of the candidate's log.
+    pub fn request_vote(&mut self, of: i32, in_epoch: i32, last: (i32, i64), pre_vote: bool) -> VoteResponse {
         let request = VoteRequest {
             epoch: epoch(in_epoch),
             candidate: VoterKey::of(NodeId(of)),
@@ -197,12 +201,14 @@ fn is_fetch(request: &Request) -> bool {
     matches!(request, Request::Fetch(_) | Request::FetchSnapshot(_))
 }
 
-pub fn vote(request: &Request, granted: bool) -> Response {
+/// The response to a Vote request.
+pub fn vote_response(request: &Request, granted: bool) -> Response {
     let Request::Vote(request) = request else { panic!("asked for a vote: {request:?}") };
     Response::Vote(VoteResponse { header: Header { error: None, epoch: request.epoch, leader: None }, granted })
 }
 
-pub fn fetched(
+/// A successful Fetch response. `diverging` is an epoch and its end offset.
+pub fn fetch_response(
     in_epoch: i32,
     leader: i32,
     high_watermark: Option<i64>,
@@ -219,6 +225,7 @@ pub fn fetched(
     })
 }
 
+/// Records for a Fetch response. Each batch is its base offset, last offset and epoch.
 pub fn batches(list: &[(i64, i64, i32)]) -> Records {
     let header = |(base, last, of): &(i64, i64, i32)| BatchHeader {
         base: offset(*base),
@@ -229,6 +236,7 @@ pub fn batches(list: &[(i64, i64, i32)]) -> Records {
     Records::Batches { batches: list.iter().map(header).collect(), bytes: Chunks::from(vec![0; list.len()]) }
 }
 
-pub fn position(effects: &Effects, what: impl Fn(&Effect) -> bool) -> usize {
+/// The index of the first effect that matches. Panics if there is none.
+pub fn index_of_effect(effects: &Effects, what: impl Fn(&Effect) -> bool) -> usize {
     effects.iter().position(what).unwrap_or_else(|| panic!("not among {effects:?}"))
 }

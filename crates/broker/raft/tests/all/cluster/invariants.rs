@@ -1,4 +1,4 @@
-//! The promises of a quorum, checked against what the nodes report and what is on their disks.
+//! The safety invariants of a quorum, checked against what the nodes report and what is on their disks.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use raft::{Election, Response, RoleName, Snapshot, SnapshotId, View};
 use super::disk::{Disk, Entry};
 use super::violation::{Verdict, Violation};
 
-pub struct Promises {
-    /// The committed voters, by the offset of their entry.
+pub struct InvariantChecker {
+    /// The committed voter sets, by the offset of their record.
     voters: BTreeMap<Offset, Vec<NodeId>>,
     leaders: BTreeMap<LeaderEpoch, NodeId>,
     votes: BTreeMap<(NodeId, LeaderEpoch), NodeId>,
@@ -19,11 +19,11 @@ pub struct Promises {
     views: BTreeMap<NodeId, View>,
     /// Everything that any node has reported as committed.
     committed: Vec<Entry>,
-    /// Up to where the log of each process is known to match it.
+    /// The offset up to which each process's log has been compared with `committed`.
     agreed: BTreeMap<NodeId, Offset>,
 }
 
-impl Promises {
+impl InvariantChecker {
     pub fn new(voters: Vec<NodeId>) -> Self {
         Self {
             voters: BTreeMap::from([(Offset::NONE, voters)]),
@@ -40,7 +40,7 @@ impl Promises {
         self.committed.last().map_or(Offset::ZERO, |last| last.header.last.plus(1))
     }
 
-    /// The snapshot of an image that has replayed everything below `end`.
+    /// The snapshot of a metadata image that has replayed all records below `end`.
     pub fn snapshot(&self, end: Offset) -> Option<Snapshot> {
         let last = self.committed.iter().find(|entry| entry.header.last.plus(1) == end)?;
         let id = SnapshotId { end, epoch: last.header.epoch };
@@ -51,17 +51,17 @@ impl Promises {
         self.voters.range(..end).next_back().expect("the first voters").1.clone()
     }
 
-    pub fn started(&mut self, node: NodeId) {
+    pub fn on_started(&mut self, node: NodeId) {
         self.views.remove(&node);
         self.agreed.remove(&node);
     }
 
-    /// Notes that a node's disk is empty.
-    pub fn forgets(&mut self, node: NodeId) {
+    /// Records that a node has lost its disk.
+    pub fn on_disk_lost(&mut self, node: NodeId) {
         self.persisted.remove(&node);
     }
 
-    pub fn persisted(&mut self, node: NodeId, election: Election) -> Verdict {
+    pub fn on_persisted(&mut self, node: NodeId, election: Election) -> Verdict {
         if let Some(before) = self.persisted.insert(node, election)
             && election.epoch < before.epoch
         {
@@ -70,17 +70,19 @@ impl Promises {
         Ok(())
     }
 
-    pub fn seen(&mut self, node: NodeId, view: View) -> Verdict {
+    pub fn check_view(&mut self, node: NodeId, view: View) -> Verdict {
         let durable = self.persisted.get(&node).map_or(LeaderEpoch(0), |election| election.epoch);
         if view.epoch < durable {
             return Err(Violation::EpochForgotten { node, durable, epoch: view.epoch });
         }
+
         if let Some(before) = self.views.insert(node, view)
             && (view.epoch < before.epoch || view.high_watermark < before.high_watermark)
         {
             return Err(Violation::WentBack { node, before: Box::new(before), view: Box::new(view) });
         }
-        // A lone voter leads at once in its memory, but does nothing before its vote is durable.
+
+        // The only voter becomes leader in memory immediately, but does nothing until its vote is durable.
         if view.role == RoleName::Leader && view.epoch == durable {
             let leader = *self.leaders.entry(view.epoch).or_insert(node);
             if leader != node {
@@ -90,7 +92,7 @@ impl Promises {
         Ok(())
     }
 
-    pub fn replied(&mut self, voter: NodeId, candidate: NodeId, response: &Response) -> Verdict {
+    pub fn check_reply(&mut self, voter: NodeId, candidate: NodeId, response: &Response) -> Verdict {
         let Response::Vote(vote) = response else { return Ok(()) };
         // A granted vote must be durable; a granted pre-vote changes nothing.
         let voted = self.persisted.get(&voter).is_some_and(|election| {
@@ -105,8 +107,8 @@ impl Promises {
         Ok(())
     }
 
-    /// `node` reports that everything below `offset` is committed.
-    pub fn committed(&mut self, node: NodeId, offset: Offset, disks: &BTreeMap<NodeId, &Disk>) -> Verdict {
+    /// Checks a node's report that all records below `offset` are committed.
+    pub fn check_commit(&mut self, node: NodeId, offset: Offset, disks: &BTreeMap<NodeId, &Disk>) -> Verdict {
         let disk = &disks[&node];
         let log = &disk.file;
         let from = self.agreed.get(&node).copied().unwrap_or(Offset::ZERO);
@@ -125,15 +127,16 @@ impl Promises {
                 None => return Err(Violation::Misplaced { node, entry: *entry }),
             }
         }
+
         if disk.end() < offset {
             return Err(Violation::WatermarkBeyondLog { node, offset });
         }
         self.agreed.insert(node, offset);
-        self.majority_has(offset, disks)
+        self.check_durable_on_majority(offset, disks)
     }
 
     /// Checks that everything below `offset` is durable on a majority of the voters.
-    fn majority_has(&self, offset: Offset, disks: &BTreeMap<NodeId, &Disk>) -> Verdict {
+    fn check_durable_on_majority(&self, offset: Offset, disks: &BTreeMap<NodeId, &Disk>) -> Verdict {
         let Some(last) = self.committed.iter().rfind(|entry| entry.header.last < offset) else { return Ok(()) };
         let voters = self.voters_below(self.committed_end());
         let have = voters.iter().filter(|voter| disks[voter].has_durably(last)).count();
