@@ -2,16 +2,19 @@
 //!
 //! - [`Partition`] is one replica, either leader or follower. It tracks the ISR and the high watermark. It consumes
 //!   [`Event`]s, produces [`Effect`]s and exposes its state as a [`View`]. Start reading there.
-//! - [`Fetcher`] is the follower's side of replication. A broker has one for each broker that it replicates from.
+//! - [`Fetcher`] decides what a follower fetches, like Kafka's `ReplicaFetcherThread`. There is one for each source
+//!   broker.
 //! - [`Repair`] decides when and from whom a corrupt replica is repaired.
 //! - [`SessionCache`] holds the leader's fetch sessions (KIP-227).
-//! - [`ProduceGather`] and [`FetchGather`] let a *request* wait for all of its partitions.
+//! - [`ProduceGather`] and [`FetchGather`] let a request wait for all of its partitions, like Kafka's `DelayedProduce`
+//!   and `DelayedFetch`.
 //!
 //! For example, a follower's fetch tells the leader how far that follower has replicated. Once the whole ISR has a
 //! batch, the leader advances the high watermark, and a Produce request that waits for the batch can complete.
 //!
-//! Time is an argument, and IO results come back as events. This crate deliberately sees only batch metadata, never
-//! records. It does not decide transactions: it only reads their outcomes from batches.
+//! The *driver* is the code in the `broker` crate that owns these state machines and does their IO. It passes in the
+//! time, executes the effects, and reports their results as events. This crate sees only batch metadata, never records.
+//! It does not decide the outcome of transactions; it only reads their markers.
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 

@@ -7,7 +7,7 @@ mod simulation;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
 
 #[test]
-fn the_simulation_finds_hw_uses_committed_isr() {
+fn simulation_detects_a_high_watermark_that_ignores_a_pending_isr_expansion() {
     instrument::plant("hw_uses_committed_isr");
     let config = Config { cases: 4_000, max_shrink_iters: 0, failure_persistence: None, ..Config::default() };
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
@@ -16,8 +16,8 @@ fn the_simulation_finds_hw_uses_committed_isr() {
     match outcome {
         Err(TestError::Fail(why, _)) => {
             let why = why.message().to_owned();
-            assert!(why.starts_with("C-"), "a promise must break, not a machine: {why}");
+            assert!(why.starts_with("C-"), "expected a violated invariant, not a panic: {why}");
         }
-        other => panic!("no schedule broke a promise: {other:?}"),
+        other => panic!("no schedule violated an invariant: {other:?}"),
     }
 }

@@ -7,7 +7,7 @@ mod simulation;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
 
 #[test]
-fn the_simulation_finds_trunc_to_hw() {
+fn simulation_detects_a_follower_that_truncates_to_its_high_watermark() {
     instrument::plant("trunc_to_hw");
     let config = Config { cases: 4_000, max_shrink_iters: 0, failure_persistence: None, ..Config::default() };
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
@@ -16,8 +16,8 @@ fn the_simulation_finds_trunc_to_hw() {
     match outcome {
         Err(TestError::Fail(why, _)) => {
             let why = why.message().to_owned();
-            assert!(why.starts_with("C-"), "a promise must break, not a machine: {why}");
+            assert!(why.starts_with("C-"), "expected a violated invariant, not a panic: {why}");
         }
-        other => panic!("no schedule broke a promise: {other:?}"),
+        other => panic!("no schedule violated an invariant: {other:?}"),
     }
 }

@@ -1,19 +1,20 @@
-//! [`Fetcher`], the client side of replication: which partitions to fetch from one source broker, and when.
+//! [`Fetcher`] is the client side of replication. It decides which partitions to fetch from one source broker, and
+//! when.
 //!
-//! | a partition is | until |
+//! | state of a partition | what ends it |
 //! |---|---|
-//! | busy | its log has completed the last append. No Fetch is sent while a partition is busy, because the leader might delay the response without this partition |
-//! | ready | it is fetched, in turn |
-//! | resting after an error or a failed request | `replica.fetch.backoff.ms` has passed |
-//! | out of range, or without a fetch offset | the range of the leader's log is known |
-//! | failed because it is fenced, its storage failed, or the leader's responses are invalid | it has a new leader epoch |
+//! | busy with an append or a truncation | the log completes the operation |
+//! | ready | the partition is fetched |
+//! | delayed, after an error or a failed request | `replica.fetch.backoff.ms` has passed |
+//! | out of range, or without a fetch offset | the leader's log start and end offsets are known |
+//! | failed, after an invalid response or an error such as FENCED_LEADER_EPOCH | the partition gets a new leader epoch |
 //!
-//! Only one Fetch is in flight at a time. Partitions that returned data move to the end of the order, so that every
-//! partition gets its turn.
+//! Only one Fetch is in flight at a time, and none is sent while a partition is busy. The request would leave that
+//! partition out, and the leader might hold it for the maximum wait time. Partitions that returned data move to the end
+//! of the fetch order, so that a size limit cannot starve the others.
 //!
-//! Within a session (KIP-227) a Fetch lists only partitions whose position differs from that in the leader's session,
-//! and those to forget. Partitions that do not change cost nothing here. The leader's side is
-//! [`SessionCache`](crate::SessionCache).
+//! In a fetch session (KIP-227), a Fetch lists only the partitions whose position has changed and those that the leader
+//! should forget. Unchanged partitions cost no work here. The leader's side is [`SessionCache`](crate::SessionCache).
 
 mod order;
 mod session;
@@ -30,11 +31,11 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now};
 use crate::partition::FetchPosition;
 use crate::session::SessionId;
 pub use order::{FetchOrder, FetchPart};
-use session::Session;
+use session::ClientSession;
 
-const BACKOFF: Timer =
+const BACKOFF_TIMER: Timer =
     Timer::of(TimerKind::Repeat, "replica.fetch.backoff.ms", "a follower's next fetch after an error");
-const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "replication throttling");
+const THROTTLE_TIMER: Timer = Timer::fixed(TimerKind::Delay, "replication throttling");
 
 /// The configuration of a fetcher.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -46,110 +47,113 @@ pub struct FetcherConfig {
 /// The result of a Fetch for a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FetchOutcome {
-    /// No records.
+    /// The response has no records.
     Empty,
-    /// Records.
+    /// The response has records.
     Data,
-    /// The logs differ. The response tells where.
+    /// The response has a diverging epoch.
     Diverging,
-    /// The partition was refused.
+    /// The response has an error code for the partition.
     Error(ErrorCode),
 }
 
-/// What a fetcher receives.
+/// An input to a fetcher.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FetcherEvent<K> {
-    /// A partition is copied from this broker, or its position changed. This sends nothing yet: a
-    /// [`FetcherEvent::Tick`] must follow when all changes of an instant are told.
+    /// Start fetching a partition from this broker, or update its position. No request is sent until the driver has
+    /// reported all simultaneous changes and sends [`FetcherEvent::Tick`].
     Follow {
         partition: K,
-        /// The leader epoch in which it is copied.
+        /// The current leader epoch of the partition.
         leader_epoch: LeaderEpoch,
-        /// The position of the next record; `None` while the log is busy.
+        /// The position of the next fetch, or `None` while the log is busy.
         position: Option<FetchPosition>,
     },
-    /// A partition is no longer copied from this broker.
+    /// Stop fetching a partition from this broker.
     Unfollow { partition: K },
-    /// The response to the Fetch arrived. Partitions that it does not contain have nothing new.
+    /// The Fetch response has arrived. Partitions that it leaves out are unchanged.
     Answered {
-        /// The session in the response; 0 for none.
+        /// The session id in the response, or 0 if there is no session.
         session: SessionId,
-        /// The results of the partitions in the response, which may include others than were fetched.
+        /// The result for each partition in the response. A faulty leader may include partitions that were not
+        /// requested.
         answers: Vec<(K, FetchOutcome)>,
     },
-    /// The whole Fetch was refused.
+    /// The Fetch response has a top-level error code.
     Refused(ErrorCode),
-    /// The Fetch failed: no connection, a timeout.
+    /// The Fetch got no response, because of a connection failure or a timeout.
     Failed,
-    /// The log now fits the leader's range, or the request for the range failed.
+    /// The request of [`FetcherEffect::AskRange`] has finished.
     Ranged {
         partition: K,
-        /// Whether the range is known.
+        /// True if the log was adjusted to the leader's offsets, and false if the request failed.
         known: bool,
     },
-    /// A partition cannot be appended to now. It is fetched again after a pause.
+    /// An append to the partition has failed. Delay its next fetch by the backoff time.
     Rest { partition: K },
-    /// The leader's responses for a partition are invalid.
+    /// The leader's response for a partition was invalid. Stop fetching it until its leader epoch changes.
     Mistrusted { partition: K },
-    /// The deadline has come, or all changes of an instant were told.
+    /// The time of [`Fetcher::deadline`] has come, or the driver has finished a series of `Follow` events.
     Tick,
 }
 
-/// What the driver must do.
+/// A request that the driver must send to the source broker.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FetcherEffect<K> {
     /// Send a Fetch.
     Send(FetchOrder<K>),
-    /// Ask the leader for the range of its log with ListOffsets.
+    /// Ask for the leader's log start and end offsets with ListOffsets.
     AskRange(FetchPart<K>),
 }
 
-/// The fetcher of one source broker. `K` names a partition.
+/// The fetcher for one source broker. `K` identifies a partition.
 #[derive(Clone, Debug)]
 pub struct Fetcher<K> {
     config: FetcherConfig,
-    partitions: SortedMap<K, Followed>,
+    partitions: SortedMap<K, FetchState>,
     next_rank: u64,
-    /// The leader's session after the Fetch in flight.
-    session: Session<K>,
+    /// The state that the leader's fetch session has once the Fetch in flight is processed.
+    session: ClientSession<K>,
     in_flight: bool,
-    /// The partitions that the next Fetch lists, by rank. Invariant: those whose position differs from that in
-    /// `session`.
+    /// The partitions that the next Fetch lists, by rank. Invariant: these are the ready partitions whose position
+    /// differs from that in `session`.
     listed: SortedMap<u64, K>,
-    /// The partitions that the next Fetch forgets. Invariant: those in `session` that are not to be fetched.
+    /// The partitions that the next Fetch removes from the session. Invariant: these are the partitions in `session`
+    /// that are not ready.
     forgotten: SortedSet<K>,
-    /// Invariant: the number of partitions in [`State::Fetching`] without a position.
-    busy: usize,
-    /// Invariant: the partitions in [`State::RestingUntil`].
-    resting: SortedSet<(Monotonic, K)>,
-    /// The last rest that a throttle has demanded.
+    /// Invariant: the number of partitions in [`Status::Fetching`] without a position.
+    busy_count: usize,
+    /// Invariant: the partitions in [`Status::DelayedUntil`], ordered by the end of the delay.
+    delayed: SortedSet<(Monotonic, K)>,
+    /// The period of the last delay that replication throttling caused.
     throttled: Option<Range<Monotonic>>,
 }
 
+/// The fetcher's state for one partition.
 #[derive(Clone, Copy, Debug)]
-struct Followed {
+struct FetchState {
     leader_epoch: LeaderEpoch,
     position: Option<FetchPosition>,
-    state: State,
-    /// Its place in the order. Invariant: unique.
+    status: Status,
+    /// The partition's place in the fetch order. Invariant: no two partitions have the same rank.
     rank: u64,
 }
 
-impl Followed {
+impl FetchState {
     fn is_busy(&self) -> bool {
-        self.state == State::Fetching && self.position.is_none()
+        self.status == Status::Fetching && self.position.is_none()
     }
 
-    /// The position from which it is to be fetched.
-    fn wanted(&self) -> Option<FetchPosition> {
-        if self.state == State::Fetching { self.position } else { None }
+    /// The position to fetch from, or `None` if the partition is not ready.
+    fn ready_position(&self) -> Option<FetchPosition> {
+        if self.status == Status::Fetching { self.position } else { None }
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum State {
+enum Status {
     Fetching,
-    RestingUntil(Monotonic),
+    DelayedUntil(Monotonic),
     OutOfRange,
     Failed,
 }
@@ -161,12 +165,12 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
             config,
             partitions: SortedMap::new(),
             next_rank: 0,
-            session: Session::new(),
+            session: ClientSession::new(),
             in_flight: false,
             listed: SortedMap::new(),
             forgotten: SortedSet::new(),
-            busy: 0,
-            resting: SortedSet::new(),
+            busy_count: 0,
+            delayed: SortedSet::new(),
             throttled: None,
         }
     }
@@ -174,85 +178,92 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     pub fn step(&mut self, now: Now, event: FetcherEvent<K>, out: &mut Vec<FetcherEffect<K>>) {
         match event {
             FetcherEvent::Follow { partition, leader_epoch, position } => {
-                // Other changes may follow at the same instant, and the next Fetch should contain all of them.
-                return self.follow(partition, leader_epoch, position);
+                // More partitions may change at the same instant. Do not send yet, so that one Fetch has them all.
+                return self.add_or_update_partition(partition, leader_epoch, position);
             }
             FetcherEvent::Unfollow { partition } => {
-                self.change(partition, |followed| followed.state = State::Failed);
+                // Mark the partition as failed first, which removes it from the counters and from the session.
+                self.update_partition(partition, |fetch_state| fetch_state.status = Status::Failed);
                 self.partitions.remove(&partition);
             }
             FetcherEvent::Answered { session, answers } => self.on_response(now, session, answers, out),
-            FetcherEvent::Refused(error) => self.refused(now, error),
+            FetcherEvent::Refused(error) => self.on_top_level_error(now, error),
             FetcherEvent::Failed => {
                 self.in_flight = false;
-                // The leader may or may not have processed the Fetch.
-                let requested = self.session.reopen();
-                self.all_rest(now, requested);
+                // The leader may or may not have processed the Fetch, so the session's state is unknown.
+                let requested = self.session.reset_to_full_fetch();
+                self.delay_partitions(now, requested);
             }
             FetcherEvent::Ranged { partition, known } => {
-                let state = if known { State::Fetching } else { State::RestingUntil(now.mono + self.config.backoff) };
-                self.change(partition, |followed| {
-                    if followed.state == State::OutOfRange {
-                        followed.state = state;
+                let status =
+                    if known { Status::Fetching } else { Status::DelayedUntil(now.mono + self.config.backoff) };
+                self.update_partition(partition, |fetch_state| {
+                    if fetch_state.status == Status::OutOfRange {
+                        fetch_state.status = status;
                     }
                 });
             }
             FetcherEvent::Rest { partition } => self.rest_until(partition, now.mono + self.config.backoff),
-            FetcherEvent::Mistrusted { partition } => self.change(partition, |followed| followed.state = State::Failed),
+            FetcherEvent::Mistrusted { partition } => {
+                self.update_partition(partition, |fetch_state| fetch_state.status = Status::Failed);
+            }
             FetcherEvent::Tick => self.report_timer(now.mono),
         }
-        self.maybe_send(now, out);
+
+        self.maybe_send_fetch(now, out);
     }
 
-    /// Leaves a partition out of the requests before this time.
+    /// Leaves a partition out of all Fetch requests until the given time.
     pub fn rest_until(&mut self, partition: K, until: Monotonic) {
-        self.change(partition, |followed| {
-            if followed.state == State::Fetching {
-                followed.state = State::RestingUntil(until);
+        self.update_partition(partition, |fetch_state| {
+            if fetch_state.status == Status::Fetching {
+                fetch_state.status = Status::DelayedUntil(until);
             }
         });
     }
 
-    /// The same from `now` on, because replication exceeds its rate.
+    /// Like [`Self::rest_until`], for a delay that is caused by replication throttling.
     pub fn throttle(&mut self, partition: K, now: Monotonic, until: Monotonic) {
         self.throttled = Some(now..until);
         self.rest_until(partition, until);
     }
 
-    /// Ends the rest of a partition early. A [`FetcherEvent::Tick`] must follow.
+    /// Ends the delay of a partition early. A [`FetcherEvent::Tick`] must follow.
     pub fn wake(&mut self, partition: K) {
-        self.change(partition, |followed| {
-            if matches!(followed.state, State::RestingUntil(_)) {
-                followed.state = State::Fetching;
+        self.update_partition(partition, |fetch_state| {
+            if matches!(fetch_state.status, Status::DelayedUntil(_)) {
+                fetch_state.status = Status::Fetching;
             }
         });
     }
 
+    /// Tells the instrumentation which kind of delay has expired. This does not affect the fetcher.
     fn report_timer(&self, now: Monotonic) {
         match (self.deadline(), &self.throttled) {
-            (Some(due), Some(rest)) if due <= now && due == rest.end => THROTTLE.ran_out(now.since(rest.start)),
-            (Some(due), _) if due <= now => BACKOFF.ran_out(now.since(due) + self.config.backoff),
+            (Some(due), Some(throttle)) if due <= now && due == throttle.end => {
+                THROTTLE_TIMER.ran_out(now.since(throttle.start));
+            }
+            (Some(due), _) if due <= now => BACKOFF_TIMER.ran_out(now.since(due) + self.config.backoff),
             _ => {}
         }
     }
 
-    /// Whether a Fetch is in flight. Until its end a [`FetcherEvent::Tick`] changes nothing.
+    /// Whether a Fetch is in flight. If so, a [`FetcherEvent::Tick`] has no effect.
     pub const fn awaits_answer(&self) -> bool {
         self.in_flight
     }
 
-    /// When [`FetcherEvent::Tick`] is due.
+    /// The time at which the driver must send the next [`FetcherEvent::Tick`].
     pub fn deadline(&self) -> Option<Monotonic> {
-        if self.in_flight { None } else { self.resting.first().map(|(at, _)| *at) }
+        if self.in_flight { None } else { self.delayed.first().map(|(at, _)| *at) }
     }
 
-    /// The position from which the Fetch in flight reads a partition, listed in this Fetch or in an earlier one of the
-    /// session.
+    /// The position from which the Fetch in flight reads a partition. An earlier Fetch of the session may have set it.
     pub fn asked(&self, partition: K) -> Option<FetchPosition> {
         if self.in_flight { self.session.position(partition) } else { None }
     }
 
-    /// Whether no partition is copied from this broker.
+    /// Whether no partitions are fetched from this broker.
     pub fn is_empty(&self) -> bool {
         self.partitions.is_empty()
     }
@@ -262,44 +273,53 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     /// # Panics
     /// If an invariant does not hold.
     pub fn check_invariants(&self) {
-        let mut ranks: Vec<u64> = self.partitions.values().map(|followed| followed.rank).collect();
+        let mut ranks: Vec<u64> = self.partitions.values().map(|fetch_state| fetch_state.rank).collect();
         ranks.stable_sort();
         ranks.dedup();
         assert_eq!(ranks.len(), self.partitions.len(), "two partitions have the same place: {self:?}");
-        let busy = self.partitions.values().filter(|followed| followed.is_busy()).count();
-        assert_eq!(self.busy, busy, "busy partitions are miscounted: {self:?}");
-        let resting = self.partitions.iter().filter_map(|(partition, followed)| match followed.state {
-            State::RestingUntil(at) => Some((at, *partition)),
+
+        let busy_count = self.partitions.values().filter(|fetch_state| fetch_state.is_busy()).count();
+        assert_eq!(self.busy_count, busy_count, "busy partitions are miscounted: {self:?}");
+
+        let delayed = self.partitions.iter().filter_map(|(partition, fetch_state)| match fetch_state.status {
+            Status::DelayedUntil(at) => Some((at, *partition)),
             _ => None,
         });
-        assert_eq!(self.resting, resting.collect(), "resting partitions are miscounted");
-        let differs = |(partition, followed): (&K, &Followed)| {
-            let wanted = followed.wanted()?;
-            (self.session.position(*partition) != Some(wanted)).then_some((followed.rank, *partition))
+        assert_eq!(self.delayed, delayed.collect(), "resting partitions are miscounted");
+
+        let differs = |(partition, fetch_state): (&K, &FetchState)| {
+            let ready_position = fetch_state.ready_position()?;
+            (self.session.position(*partition) != Some(ready_position)).then_some((fetch_state.rank, *partition))
         };
         assert_eq!(self.listed, self.partitions.iter().filter_map(differs).collect(), "what is listed is wrong");
-        let unwanted = |partition: &K| self.partitions.get(partition).and_then(Followed::wanted).is_none();
-        let forgotten: SortedSet<K> = self.session.partitions().filter(unwanted).collect();
+
+        let is_not_ready =
+            |partition: &K| self.partitions.get(partition).and_then(FetchState::ready_position).is_none();
+        let forgotten: SortedSet<K> = self.session.partitions().filter(is_not_ready).collect();
         assert_eq!(self.forgotten, forgotten, "what is to be forgotten is wrong");
     }
 
-    fn follow(&mut self, partition: K, leader_epoch: LeaderEpoch, position: Option<FetchPosition>) {
+    fn add_or_update_partition(&mut self, partition: K, leader_epoch: LeaderEpoch, position: Option<FetchPosition>) {
         let known = self.partitions.get(&partition);
         if known.is_some_and(|known| (known.leader_epoch, known.position) == (leader_epoch, position)) {
             return;
         }
+
         if known.is_none() {
-            let rank = self.rank();
-            // The following change updates the counters.
-            self.partitions.insert(partition, Followed { leader_epoch, position: None, state: State::Failed, rank });
-            self.change(partition, |followed| followed.state = State::Fetching);
+            let rank = self.allocate_rank();
+            // Insert the partition as failed, which no counter includes. The update then counts it.
+            self.partitions
+                .insert(partition, FetchState { leader_epoch, position: None, status: Status::Failed, rank });
+            self.update_partition(partition, |fetch_state| fetch_state.status = Status::Fetching);
         }
-        self.change(partition, |followed| {
-            followed.position = position;
-            if leader_epoch > followed.leader_epoch {
+
+        self.update_partition(partition, |fetch_state| {
+            fetch_state.position = position;
+            // A new leader epoch ends any delay or failure.
+            if leader_epoch > fetch_state.leader_epoch {
                 inject!(fetcher_not_updated, return);
-                followed.leader_epoch = leader_epoch;
-                followed.state = State::Fetching;
+                fetch_state.leader_epoch = leader_epoch;
+                fetch_state.status = Status::Fetching;
             }
         });
     }
@@ -314,119 +334,134 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         if !std::mem::take(&mut self.in_flight) {
             return;
         }
-        let mut is_session_wrong = self.session.is_full() && responses.len() < self.session.len();
+
+        // The response to a full Fetch must contain every requested partition, and no response may contain others.
+        let mut has_session_mismatch = self.session.is_full() && responses.len() < self.session.len();
         for (partition, response) in responses {
             let Some(position) = self.session.position(partition) else {
-                is_session_wrong = true;
+                has_session_mismatch = true;
                 continue;
             };
+
             match response {
                 FetchOutcome::Empty | FetchOutcome::Diverging => {}
                 FetchOutcome::Data => {
-                    let rank = self.rank();
-                    self.change(partition, |followed| followed.rank = rank);
+                    // Move the partition to the end of the fetch order.
+                    let rank = self.allocate_rank();
+                    self.update_partition(partition, |fetch_state| fetch_state.rank = rank);
                 }
                 FetchOutcome::Error(ErrorCode::OffsetOutOfRange) => {
-                    if self.outcome(partition, position, State::OutOfRange) {
+                    if self.set_status_after_response(partition, position, Status::OutOfRange) {
                         out.push(FetcherEffect::AskRange(FetchPart { partition, position }));
                     }
                 }
                 FetchOutcome::Error(error) => {
-                    let mut state = if is_final(error) {
-                        State::Failed
+                    let mut status = if needs_new_leader_epoch(error) {
+                        Status::Failed
                     } else {
-                        State::RestingUntil(now.mono + self.config.backoff)
+                        Status::DelayedUntil(now.mono + self.config.backoff)
                     };
-                    inject!(fetcher_ends_at_bad_read if error == ErrorCode::CorruptMessage, state = State::Failed);
-                    inject!(fetcher_ends_at_bad_read if error == ErrorCode::KafkaStorageError, state = State::Failed);
+                    inject!(fetcher_ends_at_bad_read if error == ErrorCode::CorruptMessage, status = Status::Failed);
+                    inject!(fetcher_ends_at_bad_read if error == ErrorCode::KafkaStorageError, status = Status::Failed);
                     inject!(follower_rests_after_error if error == ErrorCode::UnknownLeaderEpoch, {
-                        state = State::RestingUntil(now.mono + std::time::Duration::from_secs(5));
+                        status = Status::DelayedUntil(now.mono + std::time::Duration::from_secs(5));
                     });
-                    self.outcome(partition, position, state);
+                    self.set_status_after_response(partition, position, status);
                 }
             }
         }
-        if is_session_wrong {
-            // The leader's session has other partitions than this side expects.
+
+        if has_session_mismatch {
+            // The two sides disagree about the session's partitions, so start again with a full Fetch.
             instrument::sometimes!("fetch_session_mistrusted");
-            self.session.reopen();
+            self.session.reset_to_full_fetch();
         } else if self.session.on_response(session) {
             return;
         }
-        self.list_all();
+        self.prepare_full_fetch();
     }
 
-    /// Handles a refused Fetch. If the leader's session does not match, a new one begins at once.
-    fn refused(&mut self, now: Now, error: ErrorCode) {
+    /// Handles a top-level error. After a session error the fetcher immediately sends a full Fetch; after any other
+    /// error it backs off.
+    fn on_top_level_error(&mut self, now: Now, error: ErrorCode) {
         if !std::mem::take(&mut self.in_flight) {
             return;
         }
+
         match error {
             ErrorCode::FetchSessionIdNotFound => {
-                self.session.lost();
+                self.session.discard();
             }
             ErrorCode::InvalidFetchSessionEpoch | ErrorCode::FetchSessionTopicIdError => {
-                self.session.reopen();
+                self.session.reset_to_full_fetch();
             }
             _ => {
-                let requested = self.session.reopen();
-                return self.all_rest(now, requested);
+                let requested = self.session.reset_to_full_fetch();
+                return self.delay_partitions(now, requested);
             }
         }
+
         instrument::sometimes!("full_fetch_after_error");
-        self.list_all();
+        self.prepare_full_fetch();
     }
 
-    /// All fetched partitions pause, because the broker has a problem.
-    fn all_rest(&mut self, now: Now, requested: SortedMap<K, FetchPosition>) {
+    /// Delays all `requested` partitions by the backoff time, because the source broker has a problem.
+    fn delay_partitions(&mut self, now: Now, requested: SortedMap<K, FetchPosition>) {
         let until = now.mono + self.config.backoff;
-        self.list_all();
+        self.prepare_full_fetch();
         for (partition, position) in requested {
-            self.outcome(partition, position, State::RestingUntil(until));
+            self.set_status_after_response(partition, position, Status::DelayedUntil(until));
         }
     }
 
-    /// Lists all partitions again, because the leader's session is empty.
-    fn list_all(&mut self) {
+    /// Prepares a full Fetch, which lists all partitions that are ready.
+    fn prepare_full_fetch(&mut self) {
         self.forgotten.clear();
-        let wanted = self.partitions.iter().filter(|(_, followed)| followed.wanted().is_some());
-        self.listed = wanted.map(|(partition, followed)| (followed.rank, *partition)).collect();
+        let ready = self.partitions.iter().filter(|(_, fetch_state)| fetch_state.ready_position().is_some());
+        self.listed = ready.map(|(partition, fetch_state)| (fetch_state.rank, *partition)).collect();
     }
 
-    /// Sets the state of a fetched partition, unless the partition has got a new leader epoch since the request.
+    /// Sets the state of a partition after a response, unless its leader epoch has changed since the request was sent.
     /// Returns whether the state was set.
-    fn outcome(&mut self, partition: K, requested: FetchPosition, state: State) -> bool {
-        let current = self.partitions.get(&partition).is_some_and(|known| known.leader_epoch == requested.leader_epoch);
-        if current {
-            self.change(partition, |followed| followed.state = state);
+    fn set_status_after_response(&mut self, partition: K, requested: FetchPosition, status: Status) -> bool {
+        let is_same_epoch =
+            self.partitions.get(&partition).is_some_and(|known| known.leader_epoch == requested.leader_epoch);
+        if is_same_epoch {
+            self.update_partition(partition, |fetch_state| fetch_state.status = status);
         }
-        inject!(old_answer_fails_partition if !current, self.change(partition, |followed| followed.state = state));
-        current
+        inject!(old_answer_fails_partition if !is_same_epoch, {
+            self.update_partition(partition, |fetch_state| fetch_state.status = status);
+        });
+        is_same_epoch
     }
 
-    /// Changes a partition and updates the sets and counters.
-    fn change(&mut self, partition: K, change: impl FnOnce(&mut Followed)) {
-        let Some(followed) = self.partitions.get_mut(&partition) else { return };
-        let before = *followed;
-        change(followed);
-        let after = *followed;
-        self.busy = self.busy + usize::from(after.is_busy()) - usize::from(before.is_busy());
-        if before.state != after.state {
-            if let State::RestingUntil(at) = before.state {
-                self.resting.remove(&(at, partition));
+    /// Applies `change` to a partition, and keeps the counters and sets that are derived from it up to date.
+    fn update_partition(&mut self, partition: K, change: impl FnOnce(&mut FetchState)) {
+        let Some(fetch_state) = self.partitions.get_mut(&partition) else { return };
+        let before = *fetch_state;
+        change(fetch_state);
+        let after = *fetch_state;
+
+        self.busy_count = self.busy_count + usize::from(after.is_busy()) - usize::from(before.is_busy());
+        if before.status != after.status {
+            if let Status::DelayedUntil(at) = before.status {
+                self.delayed.remove(&(at, partition));
             }
-            if let State::RestingUntil(at) = after.state {
-                self.resting.insert((at, partition));
+            if let Status::DelayedUntil(at) = after.status {
+                self.delayed.insert((at, partition));
             }
         }
-        if before.rank == after.rank && before.wanted() == after.wanted() {
+
+        // The next Fetch lists the partition if the leader does not know its position, and removes it from the session
+        // if it is not ready.
+        if before.rank == after.rank && before.ready_position() == after.ready_position() {
             return;
         }
         self.listed.remove(&before.rank);
-        match (after.wanted(), self.session.position(partition)) {
-            (Some(wanted), known) => {
+        match (after.ready_position(), self.session.position(partition)) {
+            (Some(ready_position), known) => {
                 self.forgotten.remove(&partition);
-                if known != Some(wanted) {
+                if known != Some(ready_position) {
                     self.listed.insert(after.rank, partition);
                 }
             }
@@ -437,51 +472,58 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         }
     }
 
-    fn rank(&mut self) -> u64 {
+    /// Returns a rank at the end of the fetch order.
+    fn allocate_rank(&mut self) -> u64 {
         self.next_rank += 1;
         self.next_rank
     }
 
-    /// Asks for the range of the leader's log for each partition that has no fetch offset, instead of fetching it.
-    fn ask_for_ranges(&mut self, out: &mut Vec<FetcherEffect<K>>) {
+    /// Requests the leader's log start and end offsets for each partition that has no fetch offset, instead of fetching
+    /// it.
+    fn request_leader_offsets(&mut self, out: &mut Vec<FetcherEffect<K>>) {
         let without_offset = |partition: &K| {
-            let position = self.partitions[partition].wanted().filter(|position| position.offset.is_none())?;
+            let position = self.partitions[partition].ready_position().filter(|position| position.offset.is_none())?;
             Some(FetchPart { partition: *partition, position })
         };
         let parts: Vec<FetchPart<K>> = self.listed.values().filter_map(without_offset).collect();
         for part in parts {
-            self.change(part.partition, |followed| followed.state = State::OutOfRange);
+            self.update_partition(part.partition, |fetch_state| fetch_state.status = Status::OutOfRange);
             out.push(FetcherEffect::AskRange(part));
         }
     }
 
-    fn maybe_send(&mut self, now: Now, out: &mut Vec<FetcherEffect<K>>) {
+    fn maybe_send_fetch(&mut self, now: Now, out: &mut Vec<FetcherEffect<K>>) {
         if self.in_flight {
             return;
         }
-        while let Some((at, partition)) = self.resting.first().copied()
+
+        // Resume the partitions whose delay has ended.
+        while let Some((at, partition)) = self.delayed.first().copied()
             && at <= now.mono
         {
-            self.change(partition, |followed| followed.state = State::Fetching);
+            self.update_partition(partition, |fetch_state| fetch_state.status = Status::Fetching);
         }
-        self.ask_for_ranges(out);
-        // Every partition that is ready is listed or in the session.
-        if self.busy > 0 || self.listed.is_empty() && self.session.len() == 0 {
+        self.request_leader_offsets(out);
+
+        // A partition that is ready is either listed or already in the session. If both are empty, there is nothing to
+        // fetch.
+        if self.busy_count > 0 || self.listed.is_empty() && self.session.len() == 0 {
             return;
         }
-        // The map keeps its memory for the next Fetch.
+
+        // Pop the entries instead of taking the map, so that its allocation is reused for the next Fetch.
         let mut parts = Vec::with_capacity(self.listed.len());
         let listed = std::iter::from_fn(|| self.listed.pop_first());
-        let position = |partition: &K| self.partitions[partition].wanted().expect("it is listed");
+        let position = |partition: &K| self.partitions[partition].ready_position().expect("it is listed");
         parts.extend(listed.map(|(_, partition)| FetchPart { partition, position: position(&partition) }));
-        let order = self.session.order(parts, &mut self.forgotten);
+        let order = self.session.build_request(parts, &mut self.forgotten);
         self.in_flight = true;
         out.push(FetcherEffect::Send(order));
     }
 }
 
-/// Whether only a new leader epoch can end the error.
-const fn is_final(error: ErrorCode) -> bool {
+/// Whether a partition with this error stays failed until its leader epoch changes, instead of being retried.
+const fn needs_new_leader_epoch(error: ErrorCode) -> bool {
     !matches!(
         error,
         ErrorCode::UnknownLeaderEpoch

@@ -1,4 +1,4 @@
-//! A Fetch that the driver must send.
+//! The content of a Fetch request that the driver must send.
 
 use crate::partition::FetchPosition;
 use crate::session::SessionId;
@@ -7,19 +7,19 @@ use crate::session::SessionId;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FetchPart<K> {
     pub partition: K,
-    /// The position of the next record.
+    /// The position to fetch from.
     pub position: FetchPosition,
 }
 
-/// A Fetch to send.
+/// A Fetch request to send.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FetchOrder<K> {
-    /// The session; 0 if there is none.
+    /// The session id, or 0 if there is no session.
     pub session: SessionId,
-    /// Its epoch; 0 for a full Fetch.
+    /// The session epoch, or 0 for a full Fetch.
     pub epoch: i32,
-    /// The listed partitions, in this order.
+    /// The partitions to list in the request, in fetch order.
     pub parts: Vec<FetchPart<K>>,
-    /// The partitions that the session must forget.
+    /// The partitions to remove from the session.
     pub forgotten: Vec<K>,
 }

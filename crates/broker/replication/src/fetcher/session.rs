@@ -1,5 +1,5 @@
-//! The client's side of a fetch session (KIP-227): the partitions in the leader's session, and the number of the next
-//! Fetch.
+//! The client's side of a fetch session (KIP-227), like Kafka's `FetchSessionHandler`: the partitions that the leader
+//! has cached, and the epoch of the next Fetch.
 
 use collections::{SortedMap, SortedSet};
 
@@ -7,76 +7,77 @@ use super::order::{FetchOrder, FetchPart};
 use crate::partition::FetchPosition;
 use crate::session::{INITIAL_EPOCH, SessionId, next_epoch};
 
-/// A session at one leader, or the request for one.
+/// A fetch session with one leader, which may not have been established yet.
 #[derive(Clone, Debug)]
-pub(super) struct Session<K> {
-    /// 0 if there is none.
+pub(super) struct ClientSession<K> {
+    /// The session id, or 0 if there is no session.
     id: SessionId,
     /// The epoch of the next Fetch.
     epoch: i32,
-    /// The leader's partitions after the last Fetch.
-    has: SortedMap<K, FetchPosition>,
+    /// The partitions and positions that the leader has cached after the last Fetch.
+    positions: SortedMap<K, FetchPosition>,
     /// Whether the last Fetch was a full one.
-    full: bool,
+    is_full: bool,
 }
 
-impl<K: Copy + Ord> Session<K> {
+impl<K: Copy + Ord> ClientSession<K> {
     pub(super) const fn new() -> Self {
-        Self { id: 0, epoch: INITIAL_EPOCH, has: SortedMap::new(), full: true }
+        Self { id: 0, epoch: INITIAL_EPOCH, positions: SortedMap::new(), is_full: true }
     }
 
     pub(super) fn position(&self, partition: K) -> Option<FetchPosition> {
-        self.has.get(&partition).copied()
+        self.positions.get(&partition).copied()
     }
 
     pub(super) fn partitions(&self) -> impl Iterator<Item = K> {
-        self.has.keys().copied()
+        self.positions.keys().copied()
     }
 
     pub(super) fn len(&self) -> usize {
-        self.has.len()
+        self.positions.len()
     }
 
-    /// Whether the Fetch in flight is a full one. The response to it contains each of its partitions.
+    /// Whether the Fetch in flight is a full one, whose response must contain all of its partitions.
     pub(super) const fn is_full(&self) -> bool {
-        self.full
+        self.is_full
     }
 
-    pub(super) fn order(&mut self, parts: Vec<FetchPart<K>>, forgotten: &mut SortedSet<K>) -> FetchOrder<K> {
-        // The set keeps its memory for the next Fetch.
+    /// Builds the next Fetch and records its changes to the session. This empties `forgotten`.
+    pub(super) fn build_request(&mut self, parts: Vec<FetchPart<K>>, forgotten: &mut SortedSet<K>) -> FetchOrder<K> {
+        // Pop the entries instead of taking the set, so that its allocation is reused for the next Fetch.
         let forgotten: Vec<K> = std::iter::from_fn(|| forgotten.pop_first()).collect();
         for partition in &forgotten {
-            self.has.remove(partition);
+            self.positions.remove(partition);
         }
-        self.has.extend(parts.iter().map(|part| (part.partition, part.position)));
-        self.full = self.epoch == INITIAL_EPOCH;
+        self.positions.extend(parts.iter().map(|part| (part.partition, part.position)));
+
+        self.is_full = self.epoch == INITIAL_EPOCH;
         FetchOrder { session: self.id, epoch: self.epoch, parts, forgotten }
     }
 
-    /// Handles a response with session `id`. Returns whether this session continues; otherwise the leader has no
-    /// partitions of it.
+    /// Handles the session id of a successful response. Returns `false` if the leader keeps no session, so that the
+    /// next Fetch must be a full one.
     pub(super) fn on_response(&mut self, id: SessionId) -> bool {
         if id == 0 {
-            self.lost();
+            self.discard();
             return false;
         }
-        if self.full {
+        if self.is_full {
             self.id = id;
         }
         self.epoch = next_epoch(self.epoch);
         true
     }
 
-    /// Ends a session that the leader does not know. Returns the partitions that it was expected to have.
-    pub(super) fn lost(&mut self) -> SortedMap<K, FetchPosition> {
+    /// Forgets a session that the leader does not have. Returns the partitions that were in it.
+    pub(super) fn discard(&mut self) -> SortedMap<K, FetchPosition> {
         self.id = 0;
-        self.reopen()
+        self.reset_to_full_fetch()
     }
 
-    /// Makes the next Fetch a full one, which ends any session. Returns the partitions that the leader was expected to
-    /// have.
-    pub(super) fn reopen(&mut self) -> SortedMap<K, FetchPosition> {
+    /// Makes the next Fetch a full one, which replaces the current session. Returns the partitions that were in it.
+    pub(super) fn reset_to_full_fetch(&mut self) -> SortedMap<K, FetchPosition> {
         self.epoch = INITIAL_EPOCH;
-        std::mem::take(&mut self.has)
+        std::mem::take(&mut self.positions)
     }
 }

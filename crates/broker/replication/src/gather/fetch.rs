@@ -1,36 +1,36 @@
-//! [`FetchGather`]: a fetch request waits until its partitions have enough to read, or its time is over.
+//! [`FetchGather`] delays a Fetch request until its partitions have `min_bytes` to read or its maximum wait time has
+//! passed, like Kafka's `DelayedFetch`.
 //!
-//! | phase | ends when |
-//! |---|---|
-//! | first reads | every partition was read once. The response is sent at once if there are enough bytes, an error or a divergence, or if the request does not wait |
-//! | parked | a watch reports enough bytes or a change, or the time is over. All partitions are then read again |
-//! | last reads | every partition was read again. The response is sent |
+//! 1. Every partition is read once. The response is sent immediately if there are enough bytes, an error or a diverging
+//!    epoch, or if the request does not wait.
+//! 2. Otherwise the request waits until a partition reports enough bytes or a change, or until the deadline.
+//! 3. Every partition is read again, and the response is sent.
 //!
-//! A partition sets its watch in the same step as its first read, so that no change in between is missed.
+//! A partition starts watching its offset in the same step as its first read, so that no change is missed.
 
 use protocol::{Monotonic, Now};
 use smallvec::SmallVec;
 
-/// Whether the read of a partition lets the request wait.
+/// Whether the result of reading a partition allows the request to be delayed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FetchEnd {
-    /// The request may wait for more.
+    /// The request may wait for more data.
     Waits,
-    /// The response must be sent at once: the read failed, the epochs diverge, or the readable end lies in a later
-    /// segment.
+    /// The response must be sent immediately: the read failed, the logs diverge, or the readable records continue in a
+    /// later segment.
     AtOnce,
 }
 
-/// The result of reading a partition. The bytes themselves are kept elsewhere.
+/// A summary of the read of one partition. The driver keeps the records themselves.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PartRead {
     /// Whether the request may wait.
     pub end: FetchEnd,
-    /// The readable bytes up to the reader's end, at most the partition's limit.
+    /// The number of bytes that the reader may read, capped at the partition's `max_bytes`.
     pub readable: usize,
 }
 
-/// What a gather receives.
+/// An input to a [`FetchGather`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FetchGatherEvent {
     /// A partition was read.
@@ -39,11 +39,11 @@ pub enum FetchGatherEvent {
         part: usize,
         read: PartRead,
     },
-    /// The reader's end has moved. The watch of the partition is renewed.
+    /// The offset up to which the reader may read has advanced. The partition keeps watching it.
     Moved {
         /// The index of the partition in the request.
         part: usize,
-        /// The bytes that are readable now, at most the partition's limit.
+        /// The number of bytes that are readable now, capped at the partition's `max_bytes`.
         readable: usize,
     },
     /// The role, the epoch or the log of a partition has changed, or the partition was deleted.
@@ -52,10 +52,10 @@ pub enum FetchGatherEvent {
     Tick,
 }
 
-/// What the driver must do.
+/// The action that the driver must take for a Fetch request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FetchGatherEffect {
-    /// Read all partitions again, without watches.
+    /// Read all partitions again, this time without watching them.
     ReadAnew,
     /// Respond with the results of the last reads.
     Answer,
@@ -69,42 +69,45 @@ pub struct FetchGather {
     phase: Phase,
     parts: SmallVec<ReadState, 2>,
     /// Invariant: the number of `parts` that have not been read in this phase.
-    unread: usize,
+    unread_count: usize,
     /// Invariant: the sum of the readable bytes of `parts`.
     readable: usize,
-    at_once: bool,
-    changed: bool,
+    /// Whether the request must complete without waiting for `min_bytes`.
+    must_complete: bool,
+    /// Whether a partition has changed since its first read, so that the records read then are out of date.
+    has_changed: bool,
 }
 
 #[derive(Clone, Copy, Default, Debug)]
 struct ReadState {
     /// The last known number of readable bytes.
     readable: usize,
-    /// Whether it has been read in this phase.
+    /// Whether the partition has been read in the current phase.
     read: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     FirstReads,
-    Parked,
+    Delayed,
     LastReads,
     Answered,
 }
 
 impl FetchGather {
-    /// Waits until `parts` partitions have `min_bytes`, at the latest until `deadline`. For a request that does not
-    /// wait, the deadline has passed. Without partitions it waits for [`FetchGatherEvent::Changed`].
+    /// Creates the state for a request that waits until its `parts` partitions have `min_bytes`, or until `deadline`.
+    /// For a request that must not wait, pass a deadline that has passed. A request without partitions to read waits
+    /// for [`FetchGatherEvent::Changed`].
     pub fn new(parts: usize, min_bytes: usize, deadline: Monotonic) -> Self {
         Self {
             min_bytes,
             deadline,
-            phase: if parts > 0 { Phase::FirstReads } else { Phase::Parked },
+            phase: if parts > 0 { Phase::FirstReads } else { Phase::Delayed },
             parts: std::iter::repeat_n(ReadState::default(), parts).collect(),
-            unread: parts,
+            unread_count: parts,
             readable: 0,
-            at_once: false,
-            changed: false,
+            must_complete: false,
+            has_changed: false,
         }
     }
 
@@ -113,65 +116,67 @@ impl FetchGather {
             FetchGatherEvent::Read { part, read } => {
                 let part = &mut self.parts[part];
                 if !std::mem::replace(&mut part.read, true) {
-                    self.unread -= 1;
+                    self.unread_count -= 1;
                 }
                 self.readable += read.readable.saturating_sub(part.readable);
                 part.readable = part.readable.max(read.readable);
-                self.at_once |= read.end == FetchEnd::AtOnce;
+                self.must_complete |= read.end == FetchEnd::AtOnce;
             }
             FetchGatherEvent::Moved { part, readable } => {
                 let part = &mut self.parts[part];
-                self.changed |= part.read && readable > part.readable;
+                self.has_changed |= part.read && readable > part.readable;
                 self.readable = self.readable - part.readable + readable;
                 part.readable = readable;
             }
             FetchGatherEvent::Changed => {
-                self.at_once = true;
-                self.changed = true;
+                self.must_complete = true;
+                self.has_changed = true;
             }
             FetchGatherEvent::Tick => {}
         }
-        let ends = self.at_once || self.has_enough() || now.mono >= self.deadline;
+
+        let can_complete = self.must_complete || self.has_min_bytes() || now.mono >= self.deadline;
         match self.phase {
-            Phase::FirstReads if self.unread > 0 => None,
-            Phase::FirstReads if !ends => {
-                self.phase = Phase::Parked;
+            Phase::FirstReads if self.unread_count > 0 => None,
+            Phase::FirstReads if !can_complete => {
+                self.phase = Phase::Delayed;
                 None
             }
-            // The bytes that were read are all that is readable, so a second read is not necessary.
-            Phase::FirstReads if !self.changed => self.respond(),
-            Phase::FirstReads | Phase::Parked if ends => {
-                if !self.at_once && !self.has_enough() {
+            // Nothing has changed since the first reads, so their results can be sent without reading again.
+            Phase::FirstReads if !self.has_changed => self.respond(),
+            Phase::FirstReads | Phase::Delayed if can_complete => {
+                if !self.must_complete && !self.has_min_bytes() {
                     instrument::sometimes!("fetch_timed_out");
                 }
+
                 self.phase = Phase::LastReads;
                 for part in &mut self.parts {
                     part.read = false;
                 }
-                self.unread = self.parts.len();
+                self.unread_count = self.parts.len();
                 Some(FetchGatherEffect::ReadAnew)
             }
-            Phase::LastReads if self.unread == 0 => self.respond(),
+            Phase::LastReads if self.unread_count == 0 => self.respond(),
             _ => None,
         }
     }
 
-    /// After [`FetchGatherEffect::ReadAnew`]: sets the number of partitions that are read now, which must be at least
-    /// one. They may be others than before.
+    /// Replaces the set of partitions after [`FetchGatherEffect::ReadAnew`]. `parts` is the number of partitions that
+    /// the driver reads this time, which must be at least one.
     pub fn read_others(&mut self, parts: usize) {
         assert_eq!(self.phase, Phase::LastReads, "other partitions before the last reads");
         self.parts.clear();
         self.parts.resize(parts, ReadState::default());
-        self.unread = parts;
+        self.unread_count = parts;
         self.readable = 0;
     }
 
-    /// When [`FetchGatherEvent::Tick`] is due; `None` if the request no longer waits.
+    /// The time at which the driver must send [`FetchGatherEvent::Tick`], or `None` if the request is not waiting.
     pub fn deadline(&self) -> Option<Monotonic> {
-        (self.phase == Phase::Parked).then_some(self.deadline)
+        (self.phase == Phase::Delayed).then_some(self.deadline)
     }
 
-    const fn has_enough(&self) -> bool {
+    const fn has_min_bytes(&self) -> bool {
         self.readable >= self.min_bytes
     }
 
@@ -181,34 +186,35 @@ impl FetchGather {
     }
 }
 
-/// The bytes that are left for the partitions of a response.
+/// Divides a Fetch response's `max_bytes` among its partitions (KIP-74).
 #[derive(Clone, Copy, Debug)]
 pub struct ResponseRoom {
-    left: usize,
-    given_any: bool,
+    remaining_bytes: usize,
+    has_records: bool,
 }
 
 impl ResponseRoom {
-    /// The room of a response with at most `max_bytes` of records.
+    /// Starts a response that may contain `max_bytes` of records.
     pub const fn new(max_bytes: usize) -> Self {
-        Self { left: max_bytes, given_any: false }
+        Self { remaining_bytes: max_bytes, has_records: false }
     }
 
-    /// How many of the `bytes` that were read the next partition may return.
+    /// Returns how many of the `bytes` that were read from the next partition go into the response.
     ///
-    /// Each partition returns at most its `limit` and what is left. The first partition with data returns at least its
-    /// whole first batch, even beyond the limits. A later one whose first batch does not fit returns nothing. Data
-    /// behind the first batch may be cut at any byte.
+    /// A partition gets at most its own `limit` and the space that is left. To guarantee progress, the first partition
+    /// with data gets its whole first batch even if that exceeds the limits. A later partition gets nothing if its
+    /// first batch does not fit. After the first batch, the data may be cut off at any byte.
     pub fn give(&mut self, bytes: usize, first_batch: usize, limit: usize) -> usize {
-        let fits = bytes.min(limit).min(self.left);
-        let given = match (bytes, self.given_any) {
+        let fits = bytes.min(limit).min(self.remaining_bytes);
+        let given = match (bytes, self.has_records) {
             (0, _) => 0,
             (_, false) => fits.max(first_batch.min(bytes)),
             (_, true) if fits >= first_batch => fits,
             (_, true) => 0,
         };
-        self.given_any |= given > 0;
-        self.left = self.left.saturating_sub(given);
+
+        self.has_records |= given > 0;
+        self.remaining_bytes = self.remaining_bytes.saturating_sub(given);
         given
     }
 }
@@ -227,7 +233,7 @@ mod tests {
 
     use super::*;
 
-    fn at(ms: u64) -> Now {
+    fn at_ms(ms: u64) -> Now {
         Now { mono: Monotonic(ms * 1_000_000), wall: Timestamp(0) }
     }
 
@@ -235,78 +241,78 @@ mod tests {
         FetchGatherEvent::Read { part, read: PartRead { end: FetchEnd::Waits, readable } }
     }
 
-    fn parked(parts: usize, min_bytes: usize) -> FetchGather {
-        let mut gather = FetchGather::new(parts, min_bytes, at(500).mono);
+    fn delayed_fetch(parts: usize, min_bytes: usize) -> FetchGather {
+        let mut gather = FetchGather::new(parts, min_bytes, at_ms(500).mono);
         for part in 0..parts {
-            assert_eq!(gather.step(at(0), read(part, 0)), None);
+            assert_eq!(gather.step(at_ms(0), read(part, 0)), None);
         }
         gather
     }
 
     #[test]
-    fn enough_bytes_need_no_second_read() {
-        let mut gather = FetchGather::new(2, 10, at(500).mono);
-        assert_eq!(gather.step(at(0), read(1, 6)), None);
-        assert_eq!(gather.step(at(0), read(0, 4)), Some(FetchGatherEffect::Answer));
+    fn fetch_is_answered_without_a_second_read_if_the_first_has_min_bytes() {
+        let mut gather = FetchGather::new(2, 10, at_ms(500).mono);
+        assert_eq!(gather.step(at_ms(0), read(1, 6)), None);
+        assert_eq!(gather.step(at_ms(0), read(0, 4)), Some(FetchGatherEffect::Answer));
     }
 
     #[test]
-    fn min_bytes_zero_never_waits() {
-        let mut gather = FetchGather::new(1, 0, at(500).mono);
-        assert_eq!(gather.step(at(0), read(0, 0)), Some(FetchGatherEffect::Answer));
+    fn fetch_with_min_bytes_zero_is_answered_immediately() {
+        let mut gather = FetchGather::new(1, 0, at_ms(500).mono);
+        assert_eq!(gather.step(at_ms(0), read(0, 0)), Some(FetchGatherEffect::Answer));
     }
 
     #[test]
-    fn a_parked_fetch_adds_up_its_partitions() {
-        let mut gather = parked(2, 10);
-        assert_eq!(gather.deadline(), Some(at(500).mono));
-        assert_eq!(gather.step(at(1), FetchGatherEvent::Moved { part: 0, readable: 4 }), None);
+    fn delayed_fetch_completes_when_its_partitions_together_have_min_bytes() {
+        let mut gather = delayed_fetch(2, 10);
+        assert_eq!(gather.deadline(), Some(at_ms(500).mono));
+        assert_eq!(gather.step(at_ms(1), FetchGatherEvent::Moved { part: 0, readable: 4 }), None);
         assert_eq!(
-            gather.step(at(2), FetchGatherEvent::Moved { part: 1, readable: 6 }),
+            gather.step(at_ms(2), FetchGatherEvent::Moved { part: 1, readable: 6 }),
             Some(FetchGatherEffect::ReadAnew)
         );
-        assert_eq!(gather.step(at(3), read(0, 4)), None);
-        assert_eq!(gather.step(at(3), read(1, 6)), Some(FetchGatherEffect::Answer));
+        assert_eq!(gather.step(at_ms(3), read(0, 4)), None);
+        assert_eq!(gather.step(at_ms(3), read(1, 6)), Some(FetchGatherEffect::Answer));
     }
 
     #[test]
-    fn a_move_between_first_reads_is_not_lost() {
-        let mut gather = FetchGather::new(2, 1, at(500).mono);
-        assert_eq!(gather.step(at(0), read(0, 0)), None);
-        assert_eq!(gather.step(at(1), FetchGatherEvent::Moved { part: 0, readable: 9 }), None);
-        assert_eq!(gather.step(at(2), read(1, 0)), Some(FetchGatherEffect::ReadAnew));
+    fn data_that_arrives_during_the_first_reads_causes_a_second_read() {
+        let mut gather = FetchGather::new(2, 1, at_ms(500).mono);
+        assert_eq!(gather.step(at_ms(0), read(0, 0)), None);
+        assert_eq!(gather.step(at_ms(1), FetchGatherEvent::Moved { part: 0, readable: 9 }), None);
+        assert_eq!(gather.step(at_ms(2), read(1, 0)), Some(FetchGatherEffect::ReadAnew));
     }
 
     #[test]
-    fn errors_and_time_end_the_wait() {
-        let mut gather = FetchGather::new(2, 1, at(500).mono);
-        assert_eq!(gather.step(at(0), read(0, 0)), None);
+    fn fetch_completes_on_a_partition_error_a_timeout_or_a_partition_change() {
+        let mut gather = FetchGather::new(2, 1, at_ms(500).mono);
+        assert_eq!(gather.step(at_ms(0), read(0, 0)), None);
         let error = FetchGatherEvent::Read { part: 1, read: PartRead { end: FetchEnd::AtOnce, readable: 0 } };
-        assert_eq!(gather.step(at(0), error), Some(FetchGatherEffect::Answer));
+        assert_eq!(gather.step(at_ms(0), error), Some(FetchGatherEffect::Answer));
 
-        let mut gather = parked(1, 1);
-        assert_eq!(gather.step(at(499), FetchGatherEvent::Tick), None);
-        assert_eq!(gather.step(at(500), FetchGatherEvent::Tick), Some(FetchGatherEffect::ReadAnew));
-        assert_eq!(gather.step(at(500), read(0, 0)), Some(FetchGatherEffect::Answer));
+        let mut gather = delayed_fetch(1, 1);
+        assert_eq!(gather.step(at_ms(499), FetchGatherEvent::Tick), None);
+        assert_eq!(gather.step(at_ms(500), FetchGatherEvent::Tick), Some(FetchGatherEffect::ReadAnew));
+        assert_eq!(gather.step(at_ms(500), read(0, 0)), Some(FetchGatherEffect::Answer));
 
-        let mut gather = parked(1, 1);
-        assert_eq!(gather.step(at(1), FetchGatherEvent::Changed), Some(FetchGatherEffect::ReadAnew));
+        let mut gather = delayed_fetch(1, 1);
+        assert_eq!(gather.step(at_ms(1), FetchGatherEvent::Changed), Some(FetchGatherEffect::ReadAnew));
     }
 
     #[test]
-    fn the_first_batch_is_returned_beyond_all_limits() {
+    fn first_batch_of_a_response_is_returned_even_if_it_exceeds_the_size_limits() {
         assert_eq!(share_out(0, [(0, 0, 0), (100, 100, 0), (100, 100, 0)]), [0, 100, 0]);
     }
 
     #[test]
-    fn later_batches_must_fit() {
+    fn later_partition_returns_nothing_if_its_first_batch_does_not_fit() {
         assert_eq!(share_out(250, [(100, 100, 1000), (400, 200, 1000), (90, 60, 1000)]), [100, 0, 90]);
         assert_eq!(share_out(250, [(100, 100, 1000), (400, 120, 1000), (9, 9, 1000)]), [100, 150, 0]);
     }
 
     proptest! {
         #[test]
-        fn limits_apply_except_to_the_first_batch(
+        fn response_respects_the_size_limits_except_for_its_first_batch(
             max in 0..500usize,
             parts in prop::collection::vec((0..300usize, 1..100usize, 0..300usize), 0..6),
         ) {

@@ -1,4 +1,5 @@
-//! Machines that wait for all partitions of a *request*, so that partitions need not know of requests.
+//! Delayed requests. Each state machine here collects the results of all partitions of one request, so that a partition
+//! does not have to know about the rest of the request.
 
 mod fetch;
 mod produce;

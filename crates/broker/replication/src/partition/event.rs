@@ -7,12 +7,12 @@ use std::time::Duration;
 use log::{BatchSpan, LeaderEpochCache, OpenTransactions};
 use protocol::{BrokerEpoch, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch};
 
-/// The name of a wait, such as that of one partition in a request. The driver chooses a new one for each wait.
+/// Identifies a request that is waiting on a partition. The driver chooses a new token for each wait.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Token(pub u64);
 
 impl Token {
-    /// No request waits.
+    /// Stands for no request, as in a follower's append.
     pub const NONE: Self = Self(u64::MAX);
 }
 
@@ -25,14 +25,15 @@ pub struct PartitionConfig {
     pub lag_time_max: Duration,
 }
 
-/// The state of an opened log.
+/// The state of a log at the time when it is opened.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LogFacts {
     pub log_start_offset: Offset,
     pub log_end_offset: Offset,
-    /// The value in `replication-offset-checkpoint`, or 0. The partition limits it to the ends of the log.
+    /// The value in `replication-offset-checkpoint`, or 0. The partition limits it to the log's offset range.
     pub high_watermark: Offset,
     pub epochs: LeaderEpochCache,
+    /// The transactions that have no commit or abort marker yet.
     pub open: OpenTransactions,
 }
 
@@ -50,7 +51,7 @@ pub struct PartitionState {
 /// What a leader must know about a broker before it adds it to the ISR.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BrokerState {
-    /// The epoch of its registration.
+    /// The broker epoch of the broker's current registration.
     pub epoch: BrokerEpoch,
     pub fenced: bool,
     pub shutting_down: bool,
@@ -59,43 +60,44 @@ pub struct BrokerState {
 /// All registered brokers.
 pub type Brokers = BTreeMap<NodeId, BrokerState>;
 
-/// The facts about a batch that the machine needs. The bytes are kept elsewhere.
+/// The header fields of a record batch that replication needs. The driver keeps the batch itself.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchFacts {
     pub base: Offset,
     pub last: Offset,
-    /// The leader epoch in its header.
+    /// The partition leader epoch in the batch header.
     pub leader_epoch: LeaderEpoch,
 }
 
-/// Where a leader's log and that of a reader diverge (KIP-320, KIP-595).
+/// The diverging epoch of a fetch response, which tells the reader where to truncate (KIP-320, KIP-595).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Diverging {
     /// The largest epoch that both logs may have.
     pub epoch: LeaderEpoch,
-    /// The end of this epoch in the leader's log.
+    /// The end offset of this epoch in the leader's log.
     pub end: Offset,
 }
 
-/// What the valid fetch of a replica proves to the leader. It is made once for each request, after the read was planned
-/// ([`Partition::plan_fetch`](super::Partition::plan_fetch)), when the request arrives (KAFKA-13141).
+/// The progress that a follower reports with a valid fetch. The driver passes it on once per request, after
+/// [`Partition::plan_fetch`](super::Partition::plan_fetch) has validated the fetch on arrival, and not again when a
+/// delayed fetch completes (KAFKA-13141).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FollowerFetch {
     pub replica: NodeId,
-    /// Its registration; [`BrokerEpoch::NONE`] before version 15 of Fetch.
+    /// The follower's broker epoch, or [`BrokerEpoch::NONE`] before Fetch version 15.
     pub broker_epoch: BrokerEpoch,
-    /// The fetch offset, which is the end of its log.
+    /// The fetch offset, which is the follower's log end offset.
     pub offset: Offset,
-    /// The start of its log.
+    /// The follower's log start offset.
     pub log_start_offset: Offset,
 }
 
-/// The leader's response for this partition, if it is not an error.
+/// The leader's successful fetch response for this partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fetched {
-    /// The offset of the fetch.
+    /// The fetch offset of the request.
     pub offset: Offset,
-    /// The leader epoch of the fetch.
+    /// The current leader epoch of the request.
     pub leader_epoch: LeaderEpoch,
     pub high_watermark: Offset,
     pub log_start_offset: Offset,
@@ -113,40 +115,41 @@ pub enum AlterResponse {
     /// INELIGIBLE_REPLICA, OPERATION_NOT_ATTEMPTED: the change was certainly not committed.
     NotDone,
     /// UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, FENCED_LEADER_EPOCH, INVALID_UPDATE_VERSION, INVALID_REQUEST,
-    /// NEW_LEADER_ELECTED: newer metadata will decide.
+    /// NEW_LEADER_ELECTED: the controller has a newer state, which the leader will get from the metadata log.
     Superseded,
     /// Another error, a timeout or a lost connection: the result is unknown.
     Unknown,
 }
 
-/// What a watch waits for.
+/// The offset of a partition that a waiting request is watching.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum WatchKind {
-    /// The high watermark reaches the offset, for an append with acks=all.
+    /// The high watermark, for a Produce request with acks=all.
     Replicated,
-    /// The high watermark reaches the offset, for a fetch that reads up to it.
+    /// The high watermark, for a `read_uncommitted` consumer's fetch.
     HighWatermark,
-    /// The last stable offset reaches the offset, for a fetch that reads up to it.
+    /// The last stable offset, for a `read_committed` consumer's fetch.
     LastStable,
-    /// The log's end reaches the offset, for a fetch that reads up to it.
+    /// The log end offset, for a follower's fetch.
     LogEnd,
-    /// The low watermark reaches the offset, for a deletion of records.
+    /// The low watermark, for a DeleteRecords request.
     LowWatermark,
 }
 
-/// What a partition receives.
+/// An input to a partition.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Event {
-    /// The state of this partition from the metadata log. An older state than the known one is ignored, and an equal
-    /// one is applied.
+    /// The state of this partition from the metadata log. It is ignored if it is older than the known state, but
+    /// applied if it has the same epochs.
     Metadata(PartitionState),
-    /// The known brokers have changed.
+    /// The broker registrations have changed.
     Brokers(Arc<Brokers>),
     /// The configuration of the topic or the broker has changed.
     Configured(PartitionConfig),
 
-    /// A producer's valid batch. [`Effect::Append`](super::Effect::Append) or [`Effect::Refuse`](super::Effect::Refuse)
-    /// follows at once, and after an append later [`Effect::Fire`](super::Effect::Fire).
+    /// A validated batch from a producer. The partition immediately returns [`Effect::Refuse`](super::Effect::Refuse)
+    /// or [`Effect::Append`](super::Effect::Append). After an append, [`Effect::Fire`](super::Effect::Fire) completes
+    /// the request later.
     Produce {
         token: Token,
         /// `acks` of the request: -1, 0 or 1.
@@ -161,8 +164,8 @@ pub enum Event {
         /// The offset below which records are deleted; `None` for the high watermark.
         before: Option<Offset>,
     },
-    /// A producer repeats a batch that is in the log or is being appended (KIP-98). The repeat is acknowledged together
-    /// with the first batch. The effects are those of [`Event::Produce`], but nothing is appended.
+    /// An idempotent producer has retried a batch that is in the log or is being appended (KIP-98). The duplicate is
+    /// acknowledged together with the original. The effects are those of [`Event::Produce`], but nothing is appended.
     Repeat {
         token: Token,
         /// `acks` of the request: -1, 0 or 1.
@@ -170,13 +173,12 @@ pub enum Event {
         /// The offset after the batch.
         next: Offset,
     },
-    /// The batches that belong to transactions or end one, among the appends that the next [`Event::Appended`]
-    /// completes.
+    /// The transactional batches and transaction markers among the appends that the next [`Event::Appended`] completes.
     Transactional {
-        /// In the order of the log.
+        /// The batches in offset order.
         batches: Vec<BatchSpan>,
     },
-    /// The log has completed all appends below `end`, and made them durable first if it is configured so.
+    /// The log has completed all appends below `end`. It has also flushed them if its configuration requires that.
     Appended { end: Offset },
     /// The disk had no space for an append. It and all later ones have failed; the earlier ones will complete.
     AppendFailed {
@@ -185,32 +187,33 @@ pub enum Event {
     },
     /// The leader epoch of an [`Effect::AssignEpoch`](super::Effect::AssignEpoch) is durable.
     EpochAssigned { epoch: LeaderEpoch },
-    /// The log was truncated or emptied as requested. Only whole batches are cut, so the end may be lower than
+    /// The log was truncated or emptied as requested. It removes only whole batches, so `end` may be lower than
     /// requested.
     Truncated {
         end: Offset,
         /// The transactions that are open in the rest of the log.
         open: OpenTransactions,
     },
-    /// The start of the log has risen, because of retention, DeleteRecords or a request of this machine.
+    /// The log start offset has advanced, because of retention, DeleteRecords or
+    /// [`Effect::RaiseLogStart`](super::Effect::RaiseLogStart).
     LogStart { offset: Offset },
     /// The log can no longer be used.
     LogFailed,
     /// The topic was deleted, or this broker no longer has the replica.
     Deleted,
 
-    /// At a leader: the fetch of a replica was planned and read.
+    /// On a leader: a follower has sent a valid fetch.
     FollowerFetch(FollowerFetch),
-    /// At a leader: a replica in a fetch session (KIP-227) has repeated its fetch from the log's end since the fetch
-    /// was planned.
+    /// On a leader: a follower has kept fetching from the log end offset in a fetch session (KIP-227). These fetches
+    /// skipped the partition, because it had not changed.
     StillFetched {
         replica: NodeId,
-        /// The epoch of its registration.
+        /// The follower's broker epoch.
         broker_epoch: BrokerEpoch,
-        /// The time of the last repeat.
+        /// The time of the latest such fetch.
         at: Monotonic,
     },
-    /// At a leader: the controller's response to an [`AlterPartition`](super::AlterPartition).
+    /// On a leader: the controller's response to an [`AlterPartition`](super::AlterPartition).
     Altered {
         /// The leader epoch of the request.
         leader_epoch: LeaderEpoch,
@@ -219,27 +222,28 @@ pub enum Event {
         answer: AlterResponse,
     },
 
-    /// At a follower: the leader's response to a fetch.
+    /// On a follower: the leader's response to a fetch.
     Fetched(Fetched),
-    /// At a follower: the range of the leader's log, which was requested after OFFSET_OUT_OF_RANGE.
+    /// On a follower: the leader's log start and end offsets, which the follower asks for after OFFSET_OUT_OF_RANGE or
+    /// when it has no fetch offset.
     LeaderRange {
         /// The leader epoch of the request.
         leader_epoch: LeaderEpoch,
-        /// The start of the leader's log.
+        /// The leader's log start offset.
         start: Offset,
-        /// The end of the leader's log.
+        /// The leader's log end offset.
         end: Offset,
     },
 
-    /// A request waits.
+    /// A request starts waiting for an offset. [`Effect::Fire`](super::Effect::Fire) ends the wait.
     Watch {
         token: Token,
         kind: WatchKind,
-        /// The offset that it waits for.
+        /// The value that the watched offset must reach.
         offset: Offset,
     },
-    /// A request no longer waits.
+    /// A request has stopped waiting, for example because it timed out.
     Unwatch { token: Token },
-    /// The deadline has come.
+    /// The time of [`Partition::deadline`](super::Partition::deadline) has come.
     Tick,
 }

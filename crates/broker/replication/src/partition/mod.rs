@@ -1,15 +1,17 @@
 //! One replica of one partition: its role, the in-sync replicas, and the high watermark.
 //!
-//! [`Partition`] handles [`Event`]s and lists [`Effect`]s, which a driver carries out in order. The roles:
+//! [`Partition`] handles [`Event`]s and returns [`Effect`]s, which the driver executes in order. Its role changes as
+//! follows, whatever the previous role was:
 //!
-//! | from | event | to |
-//! |---|---|---|
-//! | any | metadata name this node as leader | `Leader`; serves once its log is idle and the epoch's start is durable |
-//! | any | metadata name another leader, or none | `Follower`; copies once its log is idle |
-//! | any | the replica is deleted, or its log fails | `Offline`, for good |
+//! | event | new role |
+//! |---|---|
+//! | the metadata names this node as leader | `Leader`; serves once its log is idle and the epoch's start offset is durable |
+//! | the metadata names another leader, or none | `Follower`; fetches once its log is idle |
+//! | the replica is deleted, or its log fails | `Offline`, permanently |
 //!
-//! There are *two ends* of a log: `next_offset` moves when an append is assigned, and `log_end_offset` when it has
-//! completed. Only the latter is visible to others. A log is *idle* if both are equal and no truncation is under way.
+//! Appends are asynchronous, so a log has two end offsets. `next_offset` advances when a batch is assigned its offsets,
+//! and `log_end_offset` advances when the write completes. Clients and followers see only `log_end_offset`. A log is
+//! *idle* if the two are equal and no truncation is in progress.
 
 mod effect;
 mod event;
@@ -59,9 +61,10 @@ enum RoleState {
 }
 
 impl Partition {
-    /// The replica on the node `id`, with an opened log. It has no role until metadata give it one.
+    /// Creates the replica on node `id` for a log that has been opened. It is offline until metadata gives it a role.
     pub fn new(id: NodeId, config: PartitionConfig, brokers: Arc<Brokers>, log: LogFacts) -> Self {
         assert!(log.log_start_offset <= log.log_end_offset, "a log ends before its start: {log:?}");
+
         let mut partition = Self {
             replica: Replica {
                 id,
@@ -70,7 +73,7 @@ impl Partition {
                 log_start_offset: log.log_start_offset,
                 log_end_offset: log.log_end_offset,
                 next_offset: log.log_end_offset,
-                truncating: false,
+                is_truncating: false,
                 high_watermark: log.high_watermark.clamp(log.log_start_offset, log.log_end_offset),
                 high_watermark_after_crash: None,
                 unconfirmed_from: None,
@@ -85,34 +88,36 @@ impl Partition {
                 isr: Arc::new([]),
                 elr: Vec::new(),
                 appends: VecDeque::new(),
-                repeats: Vec::new(),
+                duplicates: Vec::new(),
                 watches: Watches::default(),
             },
             role: RoleState::Offline,
         };
-        partition.replica.last_stable_offset = partition.replica.find_last_stable();
+        partition.replica.last_stable_offset = partition.replica.compute_last_stable_offset();
+
         partition
     }
 
-    /// Handles one event. The effects must be carried out in order.
+    /// Handles one event and adds the resulting effects to `out`. The caller must execute them in order.
     pub fn step(&mut self, now: Now, event: Event, out: &mut Effects) {
-        self.take(now, event, out);
-        self.replica.stable_moved(out);
+        self.handle_event(now, event, out);
+        self.replica.update_last_stable_offset(out);
     }
 
-    fn take(&mut self, now: Now, event: Event, out: &mut Effects) {
+    fn handle_event(&mut self, now: Now, event: Event, out: &mut Effects) {
         let replica = &mut self.replica;
         match event {
-            Event::Metadata(state) => self.metadata(now, state, out),
+            Event::Metadata(state) => self.on_metadata(now, state, out),
             Event::Brokers(brokers) => {
                 replica.brokers = brokers;
                 if let RoleState::Leader(leader) = &self.role {
-                    leader.low_watermark_moved(replica, out);
+                    leader.complete_deletions(replica, out);
                 }
             }
             Event::Configured(config) => replica.config = config,
+
             Event::Produce { token, acks, records } => match &mut self.role {
-                RoleState::Leader(leader) => leader.produce(replica, token, acks, records, out),
+                RoleState::Leader(leader) => leader.on_produce(replica, token, acks, records, out),
                 _ => out.push(Effect::Refuse { token, error: ErrorCode::NotLeaderOrFollower }),
             },
             Event::DeleteRecords { token, before } => match &self.role {
@@ -120,59 +125,65 @@ impl Partition {
                 _ => out.push(Effect::Refuse { token, error: ErrorCode::NotLeaderOrFollower }),
             },
             Event::Repeat { token, acks, next } => match &mut self.role {
-                RoleState::Leader(leader) => leader.repeat(replica, now, PendingAppend { token, acks, next }, out),
+                RoleState::Leader(leader) => {
+                    leader.on_duplicate_batch(replica, now, PendingAppend { token, acks, next }, out);
+                }
                 _ => out.push(Effect::Refuse { token, error: ErrorCode::NotLeaderOrFollower }),
             },
+
             Event::Transactional { batches } => {
                 for span in batches.iter() {
                     replica.undecided.take(span);
                 }
             }
-            Event::Appended { end } => self.appended(now, end, out),
-            Event::AppendFailed { from } => self.append_failed(now, from, out),
+            Event::Appended { end } => self.on_appended(now, end, out),
+            Event::AppendFailed { from } => self.on_append_failed(now, from, out),
             Event::EpochAssigned { epoch } => {
                 if let RoleState::Leader(leader) = &mut self.role {
-                    leader.epoch_assigned(replica, now, epoch, out);
+                    leader.on_epoch_assigned(replica, now, epoch, out);
                 }
             }
             Event::Truncated { end, open } => {
                 replica.undecided = Undecided::new(open);
-                self.truncated(now, end, out);
+                self.on_truncated(now, end, out);
             }
             Event::LogStart { offset } => {
                 replica.raise_log_start(offset);
                 if let RoleState::Leader(leader) = &self.role {
-                    leader.low_watermark_moved(replica, out);
+                    leader.complete_deletions(replica, out);
                 }
             }
             Event::LogFailed => self.go_offline(Fired::Storage, out),
             Event::Deleted => self.go_offline(Fired::Deleted, out),
+
             Event::FollowerFetch(fetch) => {
                 if let RoleState::Leader(leader) = &mut self.role {
-                    leader.follower_fetch(replica, now, fetch, out);
+                    leader.on_follower_fetch(replica, now, fetch, out);
                 }
             }
             Event::StillFetched { replica: id, broker_epoch, at } => {
                 if let RoleState::Leader(leader) = &mut self.role {
-                    leader.still_fetched(replica, id, broker_epoch, at);
+                    leader.on_idle_fetch(replica, id, broker_epoch, at);
                 }
             }
             Event::Altered { leader_epoch, partition_epoch, answer } => {
                 if let RoleState::Leader(leader) = &mut self.role {
-                    leader.altered(replica, now, (leader_epoch, partition_epoch), answer, out);
+                    leader.on_alter_partition_response(replica, now, (leader_epoch, partition_epoch), answer, out);
                 }
             }
+
             Event::Fetched(fetched) => {
                 if let RoleState::Follower(follower) = &mut self.role {
-                    follower.fetched(replica, fetched, out);
+                    follower.on_fetch_response(replica, fetched, out);
                 }
             }
             Event::LeaderRange { leader_epoch, start, end } => {
                 if let RoleState::Follower(follower) = &mut self.role {
-                    follower.leader_range(replica, leader_epoch, start, end, out);
+                    follower.on_leader_offsets(replica, leader_epoch, start, end, out);
                 }
             }
-            Event::Watch { token, kind, offset } => self.watch(token, kind, offset, out),
+
+            Event::Watch { token, kind, offset } => self.add_watch(token, kind, offset, out),
             Event::Unwatch { token } => replica.watches.remove(token),
             Event::Tick => {
                 if let RoleState::Leader(leader) = &mut self.role {
@@ -182,36 +193,38 @@ impl Partition {
         }
     }
 
-    /// Notes the eligible leader replicas (KIP-966). The [`Event::Metadata`] of the same state must follow.
+    /// Sets the eligible leader replicas (KIP-966). The [`Event::Metadata`] of the same partition state must follow.
     pub fn note_elr(&mut self, elr: &[NodeId]) {
         elr.clone_into(&mut self.replica.elr);
     }
 
-    /// Notes that the log was opened after a crash, so that its high watermark may be seconds old.
+    /// Records that the log was opened after an unclean shutdown. Its high watermark comes from the last checkpoint,
+    /// which may be seconds old.
     pub const fn note_crash(&mut self) {
         self.replica.high_watermark_after_crash = Some(self.replica.high_watermark);
     }
 
-    /// Notes that recovery doubts the batches from `offset` on. A follower fetches them again before it joins the ISR.
+    /// Records that log recovery could not verify the batches from `offset` on: a gap in their offsets may be due to
+    /// compaction or to a corrupt base offset. A follower fetches these batches again before it joins the ISR.
     pub const fn note_unconfirmed(&mut self, offset: Offset) {
         self.replica.unconfirmed_from = Some(offset);
     }
 
-    /// The log end offset, without the batches that recovery doubts.
+    /// The log end offset, excluding the batches that log recovery could not verify.
     pub fn confirmed_end(&self) -> Offset {
         self.replica.unconfirmed_from.unwrap_or(self.replica.log_end_offset)
     }
 
-    /// Notes that this leader cannot serve a follower's fetch from `offset`, because the batch there is corrupt.
+    /// Records that this leader cannot serve a follower's fetch from `offset`, because the batch there is corrupt.
     pub fn note_unreadable(&mut self, follower: NodeId, offset: Offset) {
         if let RoleState::Leader(leader) = &mut self.role
             && let Some(follower) = leader.followers.get_mut(&follower)
         {
-            follower.blocked_at = Some(offset);
+            follower.corrupt_batch_offset = Some(offset);
         }
     }
 
-    /// When [`Event::Tick`] is due.
+    /// The time at which the driver must send the next [`Event::Tick`].
     pub fn deadline(&self) -> Option<Monotonic> {
         match &self.role {
             RoleState::Leader(leader) => leader.deadline(),
@@ -219,7 +232,7 @@ impl Partition {
         }
     }
 
-    /// The offset of the last fetch of a follower that this leader has counted.
+    /// A follower's log end offset as this leader knows it: the offset of its last fetch that counted as progress.
     pub fn follower_end(&self, id: NodeId) -> Option<Offset> {
         let RoleState::Leader(leader) = &self.role else { return None };
         leader.followers.get(&id)?.log_end_offset
@@ -231,8 +244,8 @@ impl Partition {
         leader.pending_isr_change()
     }
 
-    /// Whether this leader's high watermark may wait for a follower: it is in the ISR, or is about to join it because
-    /// it has recently caught up.
+    /// Whether this leader's high watermark may have to wait for a follower. That is the case if the follower is in the
+    /// maximal ISR, or has recently caught up and is about to join the ISR.
     pub fn may_wait_for(&self, now: Now, id: NodeId) -> bool {
         let RoleState::Leader(leader) = &self.role else { return false };
         leader.may_wait_for(&self.replica, now, id)
@@ -264,6 +277,7 @@ impl Partition {
             min_isr: replica.min_isr(),
             fetch: None,
         };
+
         match &self.role {
             RoleState::Leader(leader) => {
                 view.role = Role::Leader;
@@ -277,6 +291,7 @@ impl Partition {
             }
             RoleState::Offline => {}
         }
+
         view
     }
 
@@ -289,29 +304,38 @@ impl Partition {
         assert!(replica.log_start_offset <= replica.high_watermark, "high watermark below the log start: {replica:?}");
         assert!(replica.high_watermark <= replica.log_end_offset, "high watermark above the log end: {replica:?}");
         assert!(replica.log_end_offset <= replica.next_offset, "completed more than was assigned: {replica:?}");
+
         let mut end = replica.log_end_offset;
         for append in &replica.appends {
             assert!(end < append.next, "appends out of order: {replica:?}");
             end = append.next;
         }
         assert_eq!(end, replica.next_offset, "pending appends do not lead from the end to the next offset");
-        for repeat in &replica.repeats {
-            assert!(repeat.next > replica.log_end_offset, "a repeat waits for what is there: {replica:?}");
+
+        for duplicate in &replica.duplicates {
+            assert!(duplicate.next > replica.log_end_offset, "a repeat waits for what is there: {replica:?}");
         }
+
         replica.undecided.check_invariants();
-        assert_eq!(replica.last_stable_offset, replica.find_last_stable(), "what is stable has moved: {replica:?}");
+        assert_eq!(
+            replica.last_stable_offset,
+            replica.compute_last_stable_offset(),
+            "what is stable has moved: {replica:?}"
+        );
         replica.watches.check_invariants();
         if let RoleState::Leader(leader) = &self.role {
             leader.check_invariants(replica);
         }
     }
 
-    fn metadata(&mut self, now: Now, state: PartitionState, out: &mut Effects) {
+    fn on_metadata(&mut self, now: Now, state: PartitionState, out: &mut Effects) {
+        // A response to AlterPartition can be ahead of the metadata log, so the state may be older than the known one.
         let mut has_old_partition_epoch = state.partition_epoch < self.replica.partition_epoch;
         inject!(old_partition_state_applied, has_old_partition_epoch = false);
-        if has_old_partition_epoch || state.leader_epoch < self.replica.leader_epoch || self.is_offline_for_good() {
+        if has_old_partition_epoch || state.leader_epoch < self.replica.leader_epoch || self.is_permanently_offline() {
             return;
         }
+
         inject!(same_leader_no_truncation if state.leader == self.replica.leader, {
             let has_missed_epoch = state.leader_epoch > self.replica.leader_epoch.next();
             self.apply_state(now, state, out);
@@ -323,123 +347,141 @@ impl Partition {
         self.apply_state(now, state, out);
     }
 
-    /// Applies a state from the controller, and takes the role that the state gives this replica.
+    /// Applies a partition state from the controller, and becomes leader or follower accordingly.
     fn apply_state(&mut self, now: Now, state: PartitionState, out: &mut Effects) {
-        let new_epoch = state.leader_epoch > self.replica.leader_epoch;
-        let newer_state = state.partition_epoch > self.replica.partition_epoch;
+        let is_new_leader_epoch = state.leader_epoch > self.replica.leader_epoch;
+        let is_new_partition_epoch = state.partition_epoch > self.replica.partition_epoch;
+
         let replica = &mut self.replica;
         replica.leader = state.leader;
         replica.leader_epoch = state.leader_epoch;
         replica.partition_epoch = state.partition_epoch;
         replica.replicas = state.replicas;
         replica.isr = state.isr.into();
+
         if replica.leader == replica.id {
             match &mut self.role {
-                RoleState::Leader(leader) if !new_epoch => leader.same_epoch(replica, now, newer_state, out),
+                RoleState::Leader(leader) if !is_new_leader_epoch => {
+                    leader.apply_state_in_same_epoch(replica, now, is_new_partition_epoch, out);
+                }
                 role => {
-                    replica.fire_readers(Fired::Changed, out);
-                    let before = match std::mem::replace(role, RoleState::Offline) {
+                    replica.wake_waiting_fetches(Fired::Changed, out);
+                    let previous_leadership = match std::mem::replace(role, RoleState::Offline) {
                         RoleState::Leader(leader) => Some(leader),
                         _ => None,
                     };
-                    *role = RoleState::Leader(Leader::new(replica, now, before, out));
+                    *role = RoleState::Leader(Leader::new(replica, now, previous_leadership, out));
                 }
             }
         } else {
             match &self.role {
-                RoleState::Follower(_) if !new_epoch => {}
+                RoleState::Follower(_) if !is_new_leader_epoch => {}
                 _ => {
-                    replica.fire_producers(Fired::NotLeader, out);
-                    replica.fire_readers(Fired::Changed, out);
+                    replica.fail_waiting_writes(Fired::NotLeader, out);
+                    replica.wake_waiting_fetches(Fired::Changed, out);
                     self.role = RoleState::Follower(Follower::new(replica, out));
                 }
             }
         }
     }
 
-    /// Whether this replica is offline although metadata has given it a role: its log failed, or its topic was deleted.
-    fn is_offline_for_good(&self) -> bool {
+    /// Whether this replica went offline because its log failed or its topic was deleted, as opposed to not having
+    /// received its first metadata yet.
+    fn is_permanently_offline(&self) -> bool {
         matches!(self.role, RoleState::Offline) && !self.replica.partition_epoch.is_none()
     }
 
-    fn appended(&mut self, now: Now, end: Offset, out: &mut Effects) {
+    fn on_appended(&mut self, now: Now, end: Offset, out: &mut Effects) {
         let replica = &mut self.replica;
         if end <= replica.log_end_offset {
             return;
         }
         assert!(end <= replica.next_offset, "the log completed {end}, assigned was {}", replica.next_offset);
         replica.log_end_offset = end;
+
+        // Acknowledge the batches that are now written, and then the duplicates that were waiting for them.
         while let Some(append) = replica.appends.pop_front_if(|append| append.next <= end) {
             replica.acknowledge(append, out);
         }
-        let mut repeats = std::mem::take(&mut replica.repeats);
-        for repeat in repeats.extract_if(.., |repeat| repeat.next <= end) {
-            replica.acknowledge(repeat, out);
+        let mut duplicates = std::mem::take(&mut replica.duplicates);
+        for duplicate in duplicates.extract_if(.., |duplicate| duplicate.next <= end) {
+            replica.acknowledge(duplicate, out);
         }
-        replica.repeats = repeats;
-        replica.fire_reached(WatchKind::LogEnd, end, out);
-        self.log_moved(now, out);
+        replica.duplicates = duplicates;
+
+        replica.complete_watches(WatchKind::LogEnd, end, out);
+        self.on_log_operation_done(now, out);
     }
 
-    /// Notes that a follower outside the ISR is in a failed log directory. A leader would otherwise wait for it, as for
-    /// one that is about to join, until `replica.lag.time.max.ms` has passed.
+    /// Records that a follower outside the ISR is on a failed log directory. Otherwise the leader would treat it as
+    /// about to join the ISR, and hold back the high watermark until `replica.lag.time.max.ms` has passed.
     pub fn note_offline(&mut self, follower: NodeId) {
         if let RoleState::Leader(leader) = &mut self.role {
-            leader.forget_fetches(follower);
+            leader.forget_broker_epoch(follower);
         }
     }
 
-    fn append_failed(&mut self, now: Now, from: Offset, out: &mut Effects) {
+    fn on_append_failed(&mut self, now: Now, from: Offset, out: &mut Effects) {
         let replica = &mut self.replica;
-        let kept = replica.appends.partition_point(|append| append.next <= from);
-        let gone = replica.appends.split_off(kept);
-        let repeats: Vec<_> = replica.repeats.extract_if(.., |repeat| repeat.next > from).collect();
-        for append in gone.into_iter().chain(repeats) {
+
+        // Fail the append at `from`, all later appends, and the duplicates that were waiting for any of them.
+        let first_failed = replica.appends.partition_point(|append| append.next <= from);
+        let failed = replica.appends.split_off(first_failed);
+        let duplicates: Vec<_> = replica.duplicates.extract_if(.., |duplicate| duplicate.next > from).collect();
+        for append in failed.into_iter().chain(duplicates) {
             if append.token != Token::NONE {
                 out.push(Effect::Fire { token: append.token, why: Fired::Storage });
             }
         }
+
+        // The next append reuses the offsets.
         replica.next_offset = replica.next_offset.min(from);
         assert!(
             replica.next_offset >= replica.log_end_offset,
             "an append at {from} failed, but the log ends at {}",
             replica.log_end_offset
         );
+
+        // A follower records the leader epochs of fetched batches before they are written, so it has to undo that.
         if let RoleState::Follower(_) = &self.role {
             replica.epochs.truncate_from_end(replica.next_offset);
         }
-        self.log_moved(now, out);
+        self.on_log_operation_done(now, out);
     }
 
-    fn truncated(&mut self, now: Now, end: Offset, out: &mut Effects) {
+    fn on_truncated(&mut self, now: Now, end: Offset, out: &mut Effects) {
         let replica = &mut self.replica;
-        assert!(replica.truncating, "a truncation to {end} that was not asked for");
+        assert!(replica.is_truncating, "a truncation to {end} that was not asked for");
         assert!(end <= replica.log_end_offset, "cut to {}, ends at {end}", replica.log_end_offset);
-        replica.truncating = false;
+
+        // The log removes only whole batches, so it may have been truncated further than requested.
+        replica.is_truncating = false;
         if end < replica.log_end_offset {
-            replica.set_end(end);
+            replica.lower_log_end(end);
         }
-        self.log_moved(now, out);
+        self.on_log_operation_done(now, out);
     }
 
-    /// The log has completed an operation, so whatever waited for this continues.
-    fn log_moved(&mut self, now: Now, out: &mut Effects) {
+    /// Lets the current role continue after an append or a truncation has finished.
+    fn on_log_operation_done(&mut self, now: Now, out: &mut Effects) {
         match &mut self.role {
-            RoleState::Leader(leader) => leader.log_moved(&mut self.replica, now, out),
-            RoleState::Follower(follower) => follower.log_moved(&mut self.replica, out),
+            RoleState::Leader(leader) => leader.on_log_operation_done(&mut self.replica, now, out),
+            RoleState::Follower(follower) => follower.on_log_operation_done(&mut self.replica, out),
             RoleState::Offline => {}
         }
     }
 
-    fn watch(&mut self, token: Token, kind: WatchKind, offset: Offset, out: &mut Effects) {
+    /// Makes a request wait until the offset of the given `kind` reaches `offset`, or completes it immediately.
+    fn add_watch(&mut self, token: Token, kind: WatchKind, offset: Offset, out: &mut Effects) {
         let replica = &mut self.replica;
         let reached = match kind {
             WatchKind::LogEnd => replica.log_end_offset,
             WatchKind::HighWatermark | WatchKind::Replicated => replica.high_watermark,
             WatchKind::LastStable => replica.last_stable_offset,
-            // Only a deletion can set this watch.
+            // Only DeleteRecords waits for the low watermark, and it adds its watch itself.
             WatchKind::LowWatermark => return out.push(Effect::Fire { token, why: Fired::Changed }),
         };
+
         match &self.role {
             RoleState::Offline => out.push(Effect::Fire { token, why: Fired::Changed }),
             _ if offset <= reached => out.push(Effect::Fire { token, why: Fired::Reached }),
@@ -449,7 +491,7 @@ impl Partition {
 
     fn go_offline(&mut self, why: Fired, out: &mut Effects) {
         self.role = RoleState::Offline;
-        self.replica.fire_producers(why, out);
-        self.replica.fire_readers(why, out);
+        self.replica.fail_waiting_writes(why, out);
+        self.replica.wake_waiting_fetches(why, out);
     }
 }

@@ -1,4 +1,4 @@
-//! Plans of fetches and ListOffsets, which do not change the partition.
+//! Decides how to respond to Fetch, ListOffsets and OffsetsForLeaderEpoch. Nothing here changes the partition.
 
 use instrument::inject;
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
@@ -9,14 +9,14 @@ use super::replica::Replica;
 use super::{Partition, RoleState};
 
 impl Partition {
-    /// How to respond to a fetch. `arrives` is whether this is the request's first read; only then a follower's
-    /// registration is checked.
+    /// Validates a fetch and decides what it may read. A delayed fetch is planned again when it completes; a follower's
+    /// broker epoch is checked only if `is_first_read`.
     ///
     /// # Errors
     /// FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, OFFSET_OUT_OF_RANGE.
-    pub fn plan_fetch(&self, from: &FetchFrom, arrives: bool) -> Result<FetchPlan, ErrorCode> {
+    pub fn plan_fetch(&self, from: &FetchFrom, is_first_read: bool) -> Result<FetchPlan, ErrorCode> {
         let replica = &self.replica;
-        self.check_epoch(from.current_leader_epoch).inspect_err(|error| match error {
+        self.check_leader_epoch(from.current_leader_epoch).inspect_err(|error| match error {
             ErrorCode::FencedLeaderEpoch => instrument::sometimes!("fetch_fenced_leader_epoch"),
             _ => instrument::sometimes!("fetch_unknown_leader_epoch"),
         })?;
@@ -25,6 +25,8 @@ impl Partition {
             RoleState::Follower(_) if !from.leader_only => {}
             _ => return Err(ErrorCode::NotLeaderOrFollower),
         }
+
+        // A follower must be one of the other assigned replicas, and must not have been replaced by a newer process.
         let is_follower = !from.replica.is_none();
         if is_follower {
             if !replica.replicas.contains(&from.replica) || from.replica == replica.id {
@@ -34,13 +36,13 @@ impl Partition {
                     ErrorCode::UnknownLeaderEpoch
                 });
             }
-            if arrives && replica.is_stale(from.replica, from.broker_epoch) {
+            if is_first_read && replica.is_stale_broker_epoch(from.replica, from.broker_epoch) {
                 instrument::sometimes!("fetch_stale_broker_epoch");
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
         }
 
-        // A fetch that names its last epoch is checked for divergence (KIP-595).
+        // If the fetch has a last fetched epoch, check whether the reader's log diverges from this one (KIP-595).
         let mut checks_divergence = !from.last_fetched_epoch.is_none();
         inject!(trunc_hw_divergence, checks_divergence = false);
         if checks_divergence {
@@ -55,14 +57,17 @@ impl Partition {
             }
             if epoch < from.last_fetched_epoch || end < from.offset {
                 instrument::sometimes!("diverging_epoch_answered");
-                return Ok(replica.plan_cut(Diverging { epoch, end }));
+                return Ok(replica.plan_diverging_response(Diverging { epoch, end }));
             }
         }
+
         if from.offset < replica.log_start_offset || from.offset > replica.log_end_offset {
             return Err(ErrorCode::OffsetOutOfRange);
         }
+
+        // A follower that has missed a removed marker or tombstone must fetch the whole log again; see `outdated`.
         if self.is_outdated(from) {
-            return Ok(replica.plan_cut(Diverging { epoch: from.last_fetched_epoch, end: Offset::ZERO }));
+            return Ok(replica.plan_diverging_response(Diverging { epoch: from.last_fetched_epoch, end: Offset::ZERO }));
         }
 
         let (mut limit, mut kind) = if is_follower {
@@ -85,17 +90,19 @@ impl Partition {
         })
     }
 
-    /// Whether a served fetch counts as the progress of a follower whose log begins at `start`. It does not if all its
-    /// records lie below the epochs of this log: they may diverge, so it must drop them before it joins the ISR.
+    /// Whether a successful fetch counts as progress of a follower whose log starts at `start`.
+    ///
+    /// It does not if all of the follower's records are older than the earliest epoch of this log. They cannot be
+    /// checked for divergence, so the follower must remove them before it joins the ISR.
     pub fn counts_fetch(&self, from: &FetchFrom, start: Offset) -> bool {
         let epoch = from.last_fetched_epoch;
-        let is_uncompared = !epoch.is_none() && epoch < self.replica.earliest_epoch() && start < from.offset;
+        let cannot_check_divergence = !epoch.is_none() && epoch < self.replica.earliest_epoch() && start < from.offset;
         inject!(uncompared_log_kept, return true);
-        !is_uncompared || self.replica.isr.contains(&from.replica)
+        !cannot_check_divergence || self.replica.isr.contains(&from.replica)
     }
 
-    /// How to respond to a ListOffsets. `limit` is the end for this reader. With `leader_only` a follower refuses; only
-    /// requests with the replica id -2, which are for debugging, can read from any replica.
+    /// Decides how to respond to ListOffsets. `limit` is how far the requester may read. A follower rejects the request
+    /// if `leader_only` is set, which it is except for the debugging replica id -2.
     ///
     /// # Errors
     /// FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, OFFSET_NOT_AVAILABLE.
@@ -107,12 +114,13 @@ impl Partition {
         what: ListOffsets,
     ) -> Result<ListOffsetsPlan, ErrorCode> {
         let replica = &self.replica;
-        self.check_epoch(current_leader_epoch)?;
+        self.check_leader_epoch(current_leader_epoch)?;
         let epoch_start = match &self.role {
             RoleState::Leader(leader) if leader.is_serving() => leader.epoch_start(),
             RoleState::Follower(_) if !leader_only => Offset::NONE,
             _ => return Err(ErrorCode::NotLeaderOrFollower),
         };
+
         let (end, is_consumer) = match limit {
             ReadLimit::LogEnd => (replica.log_end_offset, false),
             ReadLimit::HighWatermark => (replica.high_watermark, true),
@@ -122,9 +130,10 @@ impl Partition {
         let listed = |offset, leader_epoch| {
             ListOffsetsPlan::Answer(ListedOffset { offset, timestamp: Timestamp::NONE, leader_epoch })
         };
+
         Ok(match what {
-            // KIP-207: otherwise a new leader would return its own high watermark, which may be lower than one that
-            // clients have seen.
+            // A new leader's high watermark may be lower than one that clients have already seen. Return an error until
+            // it has caught up, so that the latest offset never goes backwards (KIP-207).
             ListOffsets::Latest if uncertain => {
                 inject!(latest_goes_back, return Ok(listed(end, replica.leader_epoch)));
                 return Err(ErrorCode::OffsetNotAvailable);
@@ -141,8 +150,8 @@ impl Partition {
         })
     }
 
-    /// The end of an epoch in this leader's log (OffsetForLeaderEpoch): the largest epoch that is at most `epoch`, and
-    /// its end. Both are none if `epoch` is above all known ones.
+    /// Answers OffsetsForLeaderEpoch with the largest epoch in this leader's log that is at most `epoch`, and that
+    /// epoch's end offset. Both are `NONE` if `epoch` is higher than all known epochs.
     ///
     /// # Errors
     /// FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER.
@@ -151,7 +160,7 @@ impl Partition {
         current_leader_epoch: LeaderEpoch,
         epoch: LeaderEpoch,
     ) -> Result<(LeaderEpoch, Offset), ErrorCode> {
-        self.check_epoch(current_leader_epoch)?;
+        self.check_leader_epoch(current_leader_epoch)?;
         match &self.role {
             RoleState::Leader(leader) if leader.is_serving() => Ok(self
                 .replica
@@ -162,7 +171,7 @@ impl Partition {
         }
     }
 
-    fn check_epoch(&self, requested: LeaderEpoch) -> Result<(), ErrorCode> {
+    fn check_leader_epoch(&self, requested: LeaderEpoch) -> Result<(), ErrorCode> {
         let known = self.replica.leader_epoch;
         if requested.is_none() || requested == known {
             return Ok(());
@@ -173,7 +182,7 @@ impl Partition {
 }
 
 impl Replica {
-    const fn plan_cut(&self, diverging: Diverging) -> FetchPlan {
+    const fn plan_diverging_response(&self, diverging: Diverging) -> FetchPlan {
         FetchPlan::Diverging {
             diverging,
             high_watermark: self.high_watermark,
@@ -182,11 +191,12 @@ impl Replica {
         }
     }
 
-    /// Whether a fetch comes from a registration that has been replaced (KIP-903).
-    fn is_stale(&self, id: NodeId, epoch: BrokerEpoch) -> bool {
+    /// Whether the broker has registered again since it sent a fetch with this broker epoch (KIP-903).
+    fn is_stale_broker_epoch(&self, id: NodeId, epoch: BrokerEpoch) -> bool {
         !epoch.is_none() && self.brokers.get(&id).is_some_and(|broker| epoch < broker.epoch)
     }
 
+    /// The leader epoch at the log start offset, or [`LeaderEpoch::NONE`] if it is unknown.
     fn earliest_epoch(&self) -> LeaderEpoch {
         match self.epochs.earliest() {
             Some(first) if first.start <= self.log_start_offset => first.epoch,

@@ -1,5 +1,5 @@
-//! [`Replica`]: the state that a replica has in every role: the ends of its log, the committed metadata, and the
-//! waiting requests.
+//! [`Replica`] is the state that leaders and followers have in common: the log's offsets, the partition state from the
+//! controller, and the waiting requests.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::effect::{Effect, Effects, Fired};
 use super::event::{Brokers, PartitionConfig, Token, WatchKind};
 use super::watch::Watches;
 
-/// The state of a replica in every role.
+/// The state that a replica has in every role.
 #[derive(Clone, Debug)]
 pub(super) struct Replica {
     pub(super) id: NodeId,
@@ -21,29 +21,30 @@ pub(super) struct Replica {
 
     /// Invariant: `log_start_offset <= high_watermark <= log_end_offset <= next_offset`.
     pub(super) log_start_offset: Offset,
-    /// The end of the completed appends.
+    /// The offset after the last append that has completed.
     pub(super) log_end_offset: Offset,
-    /// The offset of the next append.
+    /// The offset that the next append gets.
     pub(super) next_offset: Offset,
-    /// Whether a truncation is under way.
-    pub(super) truncating: bool,
-    /// The first offset that is not known to be committed. At a leader it never falls within an epoch. A follower
-    /// applies its leader's, within its own log, and it may fall.
+    /// Whether a truncation is in progress.
+    pub(super) is_truncating: bool,
+    /// The first offset that is not known to be committed. On a leader it never decreases within an epoch. A follower
+    /// takes the leader's value, limited to its own log, so there it may decrease.
     pub(super) high_watermark: Offset,
-    /// The high watermark from the checkpoint, if the log was opened after a crash. More may have been committed.
+    /// The checkpointed high watermark, if the log was opened after a crash. The true one may have been higher.
     pub(super) high_watermark_after_crash: Option<Offset>,
-    /// The offset from which the log must be fetched again, unless this replica becomes the leader first.
+    /// The first offset that log recovery could not verify. The replica truncates to it and fetches the rest again,
+    /// unless it becomes the leader first.
     pub(super) unconfirmed_from: Option<Offset>,
-    /// The transactions in the completed log that are not decided, or whose marker is not known to be committed.
+    /// The transactions in the written log that are still open, or whose marker is not yet below the high watermark.
     pub(super) undecided: Undecided,
-    /// Invariant: equals [`Replica::find_last_stable`] between two steps.
+    /// Invariant: equals [`Replica::compute_last_stable_offset`] between events.
     pub(super) last_stable_offset: Offset,
-    /// Compaction has dropped no marker and no tombstone from here on.
+    /// Compaction may have removed transaction markers and tombstones below this offset, but none at or above it.
     pub(super) dropped_below: Offset,
-    /// The leader epochs, including those of assigned appends. The log has a durable copy.
+    /// The leader epoch cache, including the epochs of appends in progress. The log keeps the durable copy.
     pub(super) epochs: LeaderEpochCache,
 
-    /// The state that the controller committed last.
+    /// This field and the next four are the latest partition state that the controller has committed.
     pub(super) leader: NodeId,
     pub(super) leader_epoch: LeaderEpoch,
     pub(super) partition_epoch: PartitionEpoch,
@@ -54,38 +55,40 @@ pub(super) struct Replica {
 
     /// Appends that have not completed, in order.
     pub(super) appends: VecDeque<PendingAppend>,
-    /// Repeats of these appends. Invariant: each waits for an offset above `log_end_offset`.
-    pub(super) repeats: Vec<PendingAppend>,
+    /// Producer retries of the batches in `appends`. Invariant: each waits for an offset above `log_end_offset`.
+    pub(super) duplicates: Vec<PendingAppend>,
     pub(super) watches: Watches,
 }
 
+/// A batch that has offsets but has not been written yet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingAppend {
     pub(super) token: Token,
     pub(super) acks: i16,
-    /// The offset after its last record.
+    /// The offset after the batch's last record.
     pub(super) next: Offset,
 }
 
 impl Replica {
     pub(super) fn is_idle(&self) -> bool {
-        self.next_offset == self.log_end_offset && !self.truncating
+        self.next_offset == self.log_end_offset && !self.is_truncating
     }
 
-    /// The smaller one of `min.insync.replicas` and the number of replicas.
+    /// The effective minimum ISR size: `min.insync.replicas`, but at most the number of replicas.
     pub(super) fn min_isr(&self) -> usize {
         self.config.min_insync_replicas.min(self.replicas.len())
     }
 
-    /// Ends the waits of fetches and deletions for which `kind` has reached their offset.
-    pub(super) fn fire_reached(&mut self, kind: WatchKind, reached: Offset, out: &mut Effects) {
+    /// Completes the requests that were waiting for the offset of the given `kind` to advance to `reached` or less.
+    pub(super) fn complete_watches(&mut self, kind: WatchKind, reached: Offset, out: &mut Effects) {
         inject!(follower_wakes_no_reader if self.leader != self.id, return);
         for token in self.watches.take_reached(kind, reached) {
             out.push(Effect::Fire { token, why: Fired::Reached });
         }
     }
 
-    /// Acknowledges a producer's append, which is in the log now: at once, or when it is replicated.
+    /// Handles a produced batch that has been written. With acks=all the request goes on to wait for the high
+    /// watermark; otherwise it completes now.
     pub(super) fn acknowledge(&mut self, append: PendingAppend, out: &mut Effects) {
         if append.token == Token::NONE {
             return;
@@ -97,17 +100,19 @@ impl Replica {
         }
     }
 
-    /// Ends the waits of all produce requests, whether for their append or for replication, and those of deletions.
-    pub(super) fn fire_producers(&mut self, why: Fired, out: &mut Effects) {
+    /// Fails all waiting Produce and DeleteRecords requests.
+    pub(super) fn fail_waiting_writes(&mut self, why: Fired, out: &mut Effects) {
+        // The writes themselves continue, so the appends stay in the queue without their requests.
         for append in &mut self.appends {
             let token = std::mem::replace(&mut append.token, Token::NONE);
             if token != Token::NONE {
                 out.push(Effect::Fire { token, why });
             }
         }
-        for repeat in self.repeats.drain(..) {
-            out.push(Effect::Fire { token: repeat.token, why });
+        for duplicate in self.duplicates.drain(..) {
+            out.push(Effect::Fire { token: duplicate.token, why });
         }
+
         for token in self.watches.take_kind(WatchKind::Replicated) {
             if why == Fired::NotLeader {
                 instrument::sometimes!("produce_lost_leadership");
@@ -118,13 +123,14 @@ impl Replica {
             }
             out.push(Effect::Fire { token, why });
         }
+
         for token in self.watches.take_kind(WatchKind::LowWatermark) {
             out.push(Effect::Fire { token, why });
         }
     }
 
-    /// Ends the waits of all fetches.
-    pub(super) fn fire_readers(&mut self, why: Fired, out: &mut Effects) {
+    /// Wakes all waiting fetches.
+    pub(super) fn wake_waiting_fetches(&mut self, why: Fired, out: &mut Effects) {
         for kind in [WatchKind::HighWatermark, WatchKind::LastStable, WatchKind::LogEnd] {
             for token in self.watches.take_kind(kind) {
                 out.push(Effect::Fire { token, why });
@@ -132,22 +138,25 @@ impl Replica {
         }
     }
 
-    /// Cuts the log so that it ends at `to`. If `to` is below its start, the log is emptied and begins there.
+    /// Truncates the log so that it ends at `to`. If `to` is below the log start offset, the log is emptied and starts
+    /// at `to`.
     pub(super) fn truncate(&mut self, to: Offset, out: &mut Effects) {
         assert!(self.is_idle(), "truncation to {to} of a busy log");
         assert!(to <= self.log_end_offset, "truncation to {to} of a log that ends at {}", self.log_end_offset);
         if to < self.log_start_offset {
-            self.restart(to, out);
+            self.truncate_fully_and_start_at(to, out);
             return;
         }
+
         instrument::sometimes!("follower_truncated");
         let from = self.log_end_offset;
-        self.truncating = true;
+        self.is_truncating = true;
         inject!(epochs_kept_at_end if to == from, return out.push(Effect::Truncate { to }));
-        self.set_end(to);
+        self.lower_log_end(to);
         out.push(Effect::Truncate { to });
+
         if to < from {
-            // Readers beyond the new end must read again, which gives them OFFSET_OUT_OF_RANGE.
+            // Wake the fetches that wait beyond the new end. They read again and get OFFSET_OUT_OF_RANGE.
             for kind in [WatchKind::HighWatermark, WatchKind::LastStable, WatchKind::LogEnd] {
                 for token in self.watches.take_above(kind, to) {
                     out.push(Effect::Fire { token, why: Fired::Changed });
@@ -156,24 +165,26 @@ impl Replica {
         }
     }
 
-    /// Removes all records; the log then begins at `at`.
-    pub(super) fn restart(&mut self, at: Offset, out: &mut Effects) {
+    /// Removes all records and starts the log at `at`, like Kafka's `truncateFullyAndStartAt`.
+    pub(super) fn truncate_fully_and_start_at(&mut self, at: Offset, out: &mut Effects) {
         assert!(self.is_idle(), "a new start of a busy log at {at}");
         instrument::sometimes!("follower_restarted");
-        self.truncating = true;
+
+        self.is_truncating = true;
         self.log_start_offset = at;
         self.log_end_offset = at;
         self.next_offset = at;
         self.dropped_below = Offset::ZERO;
         self.epochs.clear();
+
         out.push(Effect::Restart { at });
-        self.fire_readers(Fired::Changed, out);
+        self.wake_waiting_fetches(Fired::Changed, out);
         inject!(hw_kept_at_restart, return);
         self.high_watermark = at;
     }
 
-    /// Lowers the end of the log to `end`.
-    pub(super) fn set_end(&mut self, end: Offset) {
+    /// Lowers the log end offset to `end`, along with every offset that must not exceed it.
+    pub(super) fn lower_log_end(&mut self, end: Offset) {
         self.log_end_offset = end;
         self.next_offset = end;
         self.high_watermark = self.high_watermark.min(end);

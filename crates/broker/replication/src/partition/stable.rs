@@ -1,5 +1,5 @@
-//! The last stable offset (KIP-98): all records below it are committed, and their transactions are decided. Consumers
-//! with `read_committed` read up to there.
+//! The last stable offset (KIP-98). All records below it are replicated, and their transactions have been committed or
+//! aborted. Consumers with `read_committed` read up to this offset.
 
 use protocol::Offset;
 
@@ -8,24 +8,25 @@ use super::event::WatchKind;
 use super::replica::Replica;
 
 impl Replica {
-    /// Computes the last stable offset. If the log begins inside an open transaction, it may be the log's start.
-    pub(super) fn find_last_stable(&self) -> Offset {
-        if self.truncating {
-            // The truncation may have removed markers, so that their transactions are open again. Only the log can
-            // tell.
+    /// Computes the last stable offset. If the log starts inside an open transaction, that is the log start offset.
+    pub(super) fn compute_last_stable_offset(&self) -> Offset {
+        if self.is_truncating {
+            // The truncation may remove transaction markers, which reopens their transactions. Which ones is not known
+            // until the log reports the result, so nothing is stable until then.
             return self.log_start_offset;
         }
+
         let first = self.undecided.first().unwrap_or(self.high_watermark);
         first.clamp(self.log_start_offset, self.high_watermark)
     }
 
-    /// Updates the last stable offset at the end of each step.
-    pub(super) fn stable_moved(&mut self, out: &mut Effects) {
+    /// Updates the last stable offset, and wakes the fetches that were waiting for it. Runs after every event.
+    pub(super) fn update_last_stable_offset(&mut self, out: &mut Effects) {
         self.undecided.committed(self.high_watermark);
-        let offset = self.find_last_stable();
+        let offset = self.compute_last_stable_offset();
         let before = std::mem::replace(&mut self.last_stable_offset, offset);
         if offset > before {
-            self.fire_reached(WatchKind::LastStable, offset, out);
+            self.complete_watches(WatchKind::LastStable, offset, out);
         }
     }
 }

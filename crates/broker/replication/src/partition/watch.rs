@@ -1,4 +1,5 @@
-//! [`Watches`]: requests that wait for an offset. A watch fires once and is then removed, so that nothing has to poll.
+//! [`Watches`] holds the requests that wait for an offset of a partition, like Kafka's purgatory. A watch fires once
+//! and is then removed, so nothing has to poll.
 
 use collections::{SortedMap, SortedSet};
 use protocol::Offset;
@@ -6,7 +7,7 @@ use smallvec::SmallVec;
 
 use super::event::{Token, WatchKind};
 
-/// The requests whose watches have ended. There is seldom more than one.
+/// The requests whose watches have fired. There is rarely more than one.
 type Tokens = SmallVec<Token, 2>;
 
 /// A request that waits for an offset.
@@ -68,9 +69,11 @@ impl Watches {
     }
 
     fn take_range(&mut self, kind: WatchKind, from: Offset, to: Offset) -> Tokens {
+        // Usually no watch is affected, which the first one already shows.
         if self.ordered.first().is_none_or(|first| (first.kind, first.offset) > (kind, to)) {
             return Tokens::new();
         }
+
         let first = Watch { kind, offset: from, token: Token(0) };
         let last = Watch { kind, offset: to, token: Token(u64::MAX) };
         let found: Tokens = self.ordered.range(first..=last).map(|watch| watch.token).collect();

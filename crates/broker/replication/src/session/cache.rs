@@ -6,41 +6,41 @@ use collections::SortedSet;
 use instrument::Scale;
 use protocol::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 
-use super::held::Session;
+use super::held::{ReportedOffsets, Session};
 use super::request::{
     Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionResponse, SessionEntry, SessionId, SessionRequest, next_epoch,
 };
 use super::shard::Shard;
 
 /// The same number as in Kafka (`NumFetchSessionCacheShards`). Eviction considers only one shard.
-const SHARDS: usize = 8;
-/// The number of ids in each shard.
-const IDS: i32 = i32::MAX / SHARDS as i32;
+const SHARD_COUNT: usize = 8;
+/// The size of each shard's range of session ids.
+const IDS_PER_SHARD: i32 = i32::MAX / SHARD_COUNT as i32;
 
-/// The most partitions in one session. All sessions together have twice as many. Followers may add as many again, so
-/// consumers cannot keep them out.
-fn partitions_max() -> usize {
+/// The maximum number of partitions in one session. Consumers can fill the whole cache up to twice this number.
+/// Followers can fill it up to four times this number, so that consumers cannot lock them out.
+fn max_partitions_per_session() -> usize {
     Scale::SessionPartitions.limit(50_000)
 }
 
-/// The fetch sessions of a broker. `K` names a partition in the same way as the client.
+/// The fetch sessions of a broker. `K` identifies a partition in the same way as the client does.
 #[derive(Clone, Debug)]
 pub struct SessionCache<K> {
     shards: Vec<Shard<K>>,
-    /// The number of sessions that were requested. They go to the shards in turn.
-    opened: u64,
+    /// The number of attempts to create a session. It assigns new sessions to the shards round-robin.
+    creation_count: u64,
 }
 
-/// The kinds of Fetch requests.
+/// How a Fetch request relates to a session; the result of [`SessionCache::begin`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Begun {
-    /// A full Fetch without a session: read what it lists. The response has id 0.
+    /// A full Fetch without a session. Read the partitions that it lists, and respond with session id 0.
     Sessionless,
-    /// A full Fetch that begins a session. All its partitions are due, and the response contains all of them.
+    /// A full Fetch that has created a session. All of its partitions are read, and the response contains them all.
     Full(Held),
-    /// The next Fetch of a session.
+    /// An incremental Fetch in an existing session.
     Incremental(Held),
-    /// A refused Fetch. The response has id 0.
+    /// The Fetch fails with this top-level error and session id 0.
     Refused(ErrorCode),
 }
 
@@ -48,29 +48,35 @@ pub enum Begun {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Held {
     pub id: SessionId,
-    /// The epoch of the next Fetch. If that arrives before the response to this one is sent, this response is no longer
-    /// valid.
+    /// The epoch that the session's next Fetch must have. If that Fetch arrives before the current one is answered, the
+    /// current response is obsolete.
     pub next_epoch: i32,
 }
 
 impl<K: Clone + Ord> SessionCache<K> {
-    /// A cache without sessions, with room for `slots` (`max.incremental.fetch.session.cache.slots`).
+    /// Creates an empty cache for at most `slots` sessions (`max.incremental.fetch.session.cache.slots`).
     pub fn new(slots: usize) -> Self {
-        Self { shards: (0..SHARDS).map(|_| Shard::new(slots / SHARDS)).collect(), opened: 0 }
+        Self { shards: (0..SHARD_COUNT).map(|_| Shard::new(slots / SHARD_COUNT)).collect(), creation_count: 0 }
     }
 
-    /// Handles the arrival of a Fetch. Its epoch is used up, whether or not the response reaches the client. The lists
-    /// are moved out of the request, except for [`Begun::Sessionless`]. `draw` returns random numbers.
-    pub fn begin(&mut self, now: Monotonic, request: &mut SessionRequest<K>, mut draw: impl FnMut() -> u32) -> Begun {
+    /// Creates, updates or closes the session of a Fetch that has just arrived. The session epoch advances whether or
+    /// not the response reaches the client.
+    ///
+    /// The partition lists are moved out of `request`, unless the result is [`Begun::Sessionless`]. `random` supplies
+    /// the random numbers for a new session id.
+    pub fn begin(&mut self, now: Monotonic, request: &mut SessionRequest<K>, mut random: impl FnMut() -> u32) -> Begun {
+        // A full Fetch always closes the session that it names.
         if matches!(request.epoch, INITIAL_EPOCH | FINAL_EPOCH) {
             self.close(request.id);
             return if request.epoch == INITIAL_EPOCH {
-                self.open(now, request, &mut draw)
+                self.create_session(now, request, &mut random)
             } else {
                 Begun::Sessionless
             };
         }
-        let Some(session) = self.session(request.id) else {
+
+        // An incremental Fetch must match its session.
+        let Some(session) = self.session_mut(request.id) else {
             instrument::sometimes!("fetch_session_not_found");
             return Begun::Refused(ErrorCode::FetchSessionIdNotFound);
         };
@@ -81,29 +87,36 @@ impl<K: Clone + Ord> SessionCache<K> {
         if session.uses_topic_ids != request.uses_topic_ids {
             return Begun::Refused(ErrorCode::FetchSessionTopicIdError);
         }
-        let before = session.len();
+
+        // Apply the changes. A session without partitions is closed.
+        let previous_size = session.len();
         session.update(std::mem::take(&mut request.listed), std::mem::take(&mut request.forgotten));
         if session.len() == 0 {
             self.close(request.id);
             return Begun::Sessionless;
         }
+
         session.epoch = next_epoch(session.epoch);
         session.broker_epoch = request.broker_epoch;
         let held = Held { id: request.id, next_epoch: session.epoch };
         let size = session.len();
         let is_follower = session.is_follower;
-        self.shard(request.id).touch(request.id, now);
-        if size > before && (size > partitions_max() || !self.has_room(now, is_follower, 0)) {
+        self.shard_mut(request.id).touch(request.id, now);
+
+        // A session that has grown beyond the limits is closed as if it had been evicted.
+        if size > previous_size
+            && (size > max_partitions_per_session() || !self.make_room_for_partitions(now, is_follower, 0))
+        {
             self.close(request.id);
             return Begun::Refused(ErrorCode::FetchSessionIdNotFound);
         }
         Begun::Incremental(held)
     }
 
-    /// Whether the sessions may have `more` partitions than they have, if necessary without those that are not used.
-    fn has_room(&mut self, now: Monotonic, is_follower: bool, more: usize) -> bool {
-        let max = partitions_max() * if is_follower { 4 } else { 2 };
-        while self.shards.iter().map(|shard| shard.partitions).sum::<usize>() + more > max {
+    /// Evicts idle sessions until `additional` partitions fit into the cache. Returns whether they fit.
+    fn make_room_for_partitions(&mut self, now: Monotonic, is_follower: bool, additional: usize) -> bool {
+        let max = max_partitions_per_session() * if is_follower { 4 } else { 2 };
+        while self.shards.iter().map(|shard| shard.partitions).sum::<usize>() + additional > max {
             if !self.shards.iter_mut().any(|shard| shard.evict_unused(now)) {
                 return false;
             }
@@ -111,23 +124,34 @@ impl<K: Clone + Ord> SessionCache<K> {
         true
     }
 
-    fn open(&mut self, now: Monotonic, request: &mut SessionRequest<K>, draw: &mut impl FnMut() -> u32) -> Begun {
-        let index = (self.opened % SHARDS as u64) as usize;
-        self.opened += 1;
+    /// Creates a session for a full Fetch, if there is room for it.
+    fn create_session(
+        &mut self,
+        now: Monotonic,
+        request: &mut SessionRequest<K>,
+        random: &mut impl FnMut() -> u32,
+    ) -> Begun {
+        let index = (self.creation_count % SHARD_COUNT as u64) as usize;
+        self.creation_count += 1;
+
         let size = request.listed.len();
-        let has_room = size <= partitions_max() && self.has_room(now, request.is_follower, size);
+        let has_room =
+            size <= max_partitions_per_session() && self.make_room_for_partitions(now, request.is_follower, size);
         let shard = &mut self.shards[index];
         if !has_room || !shard.make_room(now, request.is_follower, size) {
             instrument::sometimes!("fetch_session_refused");
             return Begun::Sessionless;
         }
-        let first = index as i32 * IDS;
+
+        // Draw an unused id from the shard's range. The id 0 means "no session".
+        let first = index as i32 * IDS_PER_SHARD;
         let id = loop {
-            let id = first + (draw() % IDS as u32) as i32;
+            let id = first + (random() % IDS_PER_SHARD as u32) as i32;
             if id > 0 && !shard.sessions.contains_key(&id) {
                 break id;
             }
         };
+
         let request = SessionRequest { listed: std::mem::take(&mut request.listed), forgotten: Vec::new(), ..*request };
         let session = Session::new(now, request);
         let held = Held { id, next_epoch: session.epoch };
@@ -135,15 +159,16 @@ impl<K: Clone + Ord> SessionCache<K> {
         Begun::Full(held)
     }
 
-    /// Ends the session with this id, if there is one.
+    /// Closes the session with this id, if there is one.
     pub fn close(&mut self, id: SessionId) {
-        self.shard(id).remove(id);
+        self.shard_mut(id).remove(id);
     }
 
-    /// Records the isolation level of a Fetch that has begun. If the level has changed, all partitions are due: a quiet
-    /// partition may have records for the new level, and its owner waits for the limit of the old level to advance.
+    /// Records the isolation level of the session's current Fetch. If the level has changed, all partitions must be
+    /// read again. A quiet partition may have records that are visible at the new level, and its replica is still
+    /// watching the offset of the old level.
     pub fn set_isolation_level(&mut self, id: SessionId, read_committed: bool) {
-        if let Some(session) = self.session(id) {
+        if let Some(session) = self.session_mut(id) {
             session.set_isolation_level(read_committed);
         }
     }
@@ -153,14 +178,14 @@ impl<K: Clone + Ord> SessionCache<K> {
         self.list(id, false)
     }
 
-    /// All partitions in order, including quiet ones.
+    /// All partitions of the session in response order, including the quiet ones.
     pub fn all(&self, id: SessionId) -> Vec<Due<K>> {
         self.list(id, true)
     }
 
-    /// Calls `each` with the partitions of [`due`](Self::due), or with those of [`all`](Self::all).
+    /// Calls `each` for every partition that is [`due`](Self::due), or for all partitions if `all` is set.
     pub fn visit(&self, id: SessionId, all: bool, each: impl FnMut(Due<K>)) {
-        if let Some(session) = self.find(id) {
+        if let Some(session) = self.session(id) {
             session.visit(all, each);
         }
     }
@@ -173,12 +198,13 @@ impl<K: Clone + Ord> SessionCache<K> {
 
     /// The number of partitions in a session; 0 if it does not exist.
     pub fn len(&self, id: SessionId) -> usize {
-        self.find(id).map_or(0, Session::len)
+        self.session(id).map_or(0, Session::len)
     }
 
-    /// The present ranks of a session, if it exists. Drop them before its next Fetch, which would have to copy them.
+    /// The ranks of a session's partitions, if the session exists. The set is copied on write, so drop it before the
+    /// session's next Fetch.
     pub fn ranks(&self, id: SessionId) -> Option<Arc<SortedSet<u64>>> {
-        self.find(id).map(|session| Arc::clone(&session.present))
+        self.session(id).map(|session| Arc::clone(&session.shared_ranks))
     }
 
     /// The number of sessions.
@@ -186,27 +212,27 @@ impl<K: Clone + Ord> SessionCache<K> {
         self.shards.iter().map(|shard| shard.sessions.len()).sum()
     }
 
-    /// The owner of a partition has read it, found nothing to return, and will call [`mark`](Self::mark) when that
-    /// changes. `high_watermark` and `log_start_offset` are the values that it has read. With `may_rest` the partition
-    /// becomes quiet; otherwise every Fetch reads it.
-    pub fn watched(&mut self, place: SessionEntry, high_watermark: Offset, log_start_offset: Offset, may_rest: bool) {
-        if let Some(session) = self.session(place.session) {
-            session.watched(place.rank, (high_watermark, log_start_offset), may_rest);
+    /// Records that a partition had nothing to return, and that its replica will call [`mark`](Self::mark) when that
+    /// changes. `high_watermark` and `log_start_offset` are the values at the time of the read. If `may_skip` is set,
+    /// later Fetch requests skip the partition; otherwise each of them reads it.
+    pub fn watched(&mut self, entry: SessionEntry, high_watermark: Offset, log_start_offset: Offset, may_skip: bool) {
+        if let Some(session) = self.session_mut(entry.session) {
+            session.set_watched(entry.rank, ReportedOffsets { high_watermark, log_start_offset }, may_skip);
         }
     }
 
-    /// A partition has changed, so it is due.
-    pub fn mark(&mut self, place: SessionEntry) {
-        if let Some(session) = self.session(place.session) {
-            session.mark(place.rank);
+    /// Marks a partition as changed, so that the next Fetch reads it.
+    pub fn mark(&mut self, entry: SessionEntry) {
+        if let Some(session) = self.session_mut(entry.session) {
+            session.mark_changed(entry.rank);
         }
     }
 
-    /// The time of the last Fetch with this partition, and the registration that sent it; `None` if the session no
-    /// longer has the partition.
-    pub fn last_asked(&self, place: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
-        let session = self.find(place.session)?;
-        session.has(place.rank).then_some((session.last_used, session.broker_epoch))
+    /// The time and the broker epoch of the last Fetch that covered this partition, or `None` if the session no longer
+    /// has the entry.
+    pub fn last_asked(&self, entry: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
+        let session = self.session(entry.session)?;
+        session.has_rank(entry.rank).then_some((session.last_used, session.broker_epoch))
     }
 
     /// Checks that the response to a Fetch is still valid.
@@ -214,18 +240,18 @@ impl<K: Clone + Ord> SessionCache<K> {
     /// # Errors
     /// INVALID_FETCH_SESSION_EPOCH if the client has sent the next Fetch.
     pub fn check(&self, held: Held) -> Result<(), ErrorCode> {
-        match self.find(held.id) {
+        match self.session(held.id) {
             Some(session) if session.epoch != held.next_epoch => Err(ErrorCode::InvalidFetchSessionEpoch),
-            // The session was evicted meanwhile. The response is valid, and the next Fetch gets an error.
+            // If the session was evicted in the meantime, this response is still valid. The next Fetch gets an error.
             _ => Ok(()),
         }
     }
 
-    /// Whether the response to an incremental Fetch must contain the partition. If so, the session notes the values
-    /// that the client gets.
-    pub fn tell(&mut self, place: SessionEntry, reported: PartitionResponse) -> bool {
-        match self.session(place.session) {
-            Some(session) => session.tell(place.rank, reported),
+    /// Returns whether the response to an incremental Fetch must include the partition, and records the offsets that
+    /// the client will then know.
+    pub fn tell(&mut self, entry: SessionEntry, reported: PartitionResponse) -> bool {
+        match self.session_mut(entry.session) {
+            Some(session) => session.record_response(entry.rank, reported),
             None => true,
         }
     }
@@ -247,23 +273,23 @@ impl<K: Clone + Ord> SessionCache<K> {
 
     #[cfg(test)]
     pub(super) fn skip_turn(&mut self) {
-        self.opened += 1;
+        self.creation_count += 1;
     }
 
-    fn shard(&mut self, id: SessionId) -> &mut Shard<K> {
-        &mut self.shards[index(id)]
+    fn shard_mut(&mut self, id: SessionId) -> &mut Shard<K> {
+        &mut self.shards[shard_index(id)]
     }
 
-    fn session(&mut self, id: SessionId) -> Option<&mut Session<K>> {
-        self.shards[index(id)].sessions.get_mut(&id)
+    fn session_mut(&mut self, id: SessionId) -> Option<&mut Session<K>> {
+        self.shards[shard_index(id)].sessions.get_mut(&id)
     }
 
-    fn find(&self, id: SessionId) -> Option<&Session<K>> {
-        self.shards[index(id)].sessions.get(&id)
+    fn session(&self, id: SessionId) -> Option<&Session<K>> {
+        self.shards[shard_index(id)].sessions.get(&id)
     }
 }
 
-/// The shard of an id.
-fn index(id: SessionId) -> usize {
-    usize::try_from(id / IDS).unwrap_or(0).min(SHARDS - 1)
+/// The index of the shard whose range contains a session id.
+fn shard_index(id: SessionId) -> usize {
+    usize::try_from(id / IDS_PER_SHARD).unwrap_or(0).min(SHARD_COUNT - 1)
 }

@@ -1,18 +1,20 @@
-//! The leader's side of fetch sessions (KIP-227). The leader remembers what a client fetches repeatedly, so that a
-//! Fetch lists only changes and the response contains only news.
+//! The leader's side of fetch sessions (KIP-227). The leader caches the partitions that a client fetches, so that
+//! requests and responses contain only what has changed.
 //!
-//! - [`SessionCache`] holds the sessions of a broker, applies the lists of each Fetch, and evicts sessions.
-//! - A partition of a session is *due* if the next Fetch must read it. It is *quiet* if its owner has promised to
-//!   [`mark`](SessionCache::mark) it when anything changes. A Fetch of 10,000 quiet partitions touches none of them.
+//! [`SessionCache`] holds the sessions of a broker, applies each Fetch to its session, and evicts sessions.
 //!
-//! | request (id, epoch) | meaning |
-//! |---|---|
-//! | any, 0 | full; ends the named session and begins a new one if there is room |
-//! | any, -1 | full, without a session; ends the named one |
-//! | s, n > 0 | incremental: lists new and changed partitions, and those to forget |
+//! Unlike Kafka, the broker does not read every cached partition for every Fetch. A cached partition is *quiet* if the
+//! client is up to date and the partition's replica will call [`mark`](SessionCache::mark) when anything changes. All
+//! others are *due*, and the next Fetch reads them. So a Fetch for 10,000 quiet partitions touches none of them.
 //!
-//! The client's side is in [`Fetcher`](crate::Fetcher). Deliberately absent: the requests that wait, which the driver
-//! knows, and the records.
+//! | session id | epoch | meaning |
+//! |---|---|---|
+//! | any | 0 | full Fetch; closes the given session and creates a new one if there is room |
+//! | any | -1 | full Fetch without a session; closes the given session |
+//! | existing | above 0 | incremental Fetch; lists new and changed partitions, and those to forget |
+//!
+//! The client's side is in [`Fetcher`](crate::Fetcher). This module knows neither the delayed requests nor the records;
+//! the driver keeps both.
 
 mod cache;
 mod held;

@@ -1,4 +1,4 @@
-//! [`Shard`]: an eighth of the cache's slots, and the order in which their sessions are evicted.
+//! [`Shard`] is one of the eight parts of the fetch session cache. It holds sessions and decides which to evict.
 
 use std::time::Duration;
 
@@ -9,18 +9,20 @@ use protocol::Monotonic;
 use super::held::Session;
 use super::request::SessionId;
 
-/// How long a new session cannot be evicted (Kafka: `FetchSession.MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`).
-pub(super) const EVICTION: Duration = Duration::from_millis(120_000);
+/// How long a session must be idle, or must have existed, before any other session may evict it (Kafka:
+/// `MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`).
+pub(super) const MIN_EVICTION_TIME: Duration = Duration::from_millis(120_000);
 
-/// Lower ranks are evicted first: consumers before followers, small sessions before large ones.
+/// The value of a session. The lowest is evicted first: consumers before followers, and small sessions before large
+/// ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-struct Rank {
+struct EvictionKey {
     is_follower: bool,
     size: usize,
     id: SessionId,
 }
 
-/// A part of the cache.
+/// One shard of the fetch session cache.
 #[derive(Clone, Debug)]
 pub(super) struct Shard<K> {
     slots: usize,
@@ -29,10 +31,10 @@ pub(super) struct Shard<K> {
     pub partitions: usize,
     /// Invariant: contains every session.
     last_used: SortedSet<(Monotonic, SessionId)>,
-    /// Sessions that any session of a higher rank may evict: those that were old enough at their last use.
-    evictable_by_all: SortedSet<Rank>,
-    /// Sessions that a follower may evict: the same, and those of all consumers.
-    evictable_by_follower: SortedSet<Rank>,
+    /// The sessions that any more valuable session may evict: those older than the eviction time at their last use.
+    evictable_by_all: SortedSet<EvictionKey>,
+    /// The sessions that a follower's session may evict: those in `evictable_by_all`, and all sessions of consumers.
+    evictable_by_follower: SortedSet<EvictionKey>,
 }
 
 impl<K: Clone + Ord> Shard<K> {
@@ -47,15 +49,16 @@ impl<K: Clone + Ord> Shard<K> {
         }
     }
 
-    /// Makes room for a new session, and returns whether there is any.
+    /// Frees a slot for a new session of `size` partitions if necessary. Returns whether a slot is free.
     pub(super) fn make_room(&mut self, now: Monotonic, is_follower: bool, size: usize) -> bool {
         if self.sessions.len() < self.slots || self.evict_unused(now) {
             return true;
         }
+
         let evictable = if is_follower { &self.evictable_by_follower } else { &self.evictable_by_all };
         match evictable.first().copied() {
-            // Ids are positive, so a session cannot evict one of the same rank.
-            Some(lowest) if (Rank { is_follower, size, id: 0 }) > lowest => {
+            // Session ids are positive, so with id 0 the new session loses against one of the same kind and size.
+            Some(lowest) if (EvictionKey { is_follower, size, id: 0 }) > lowest => {
                 instrument::sometimes!("fetch_session_evicted");
                 self.remove(lowest.id);
                 true
@@ -64,10 +67,13 @@ impl<K: Clone + Ord> Shard<K> {
         }
     }
 
-    /// Evicts a session that has not been used for a long time, and returns whether there was one.
+    /// Evicts the least recently used session if it has been idle for the eviction time. Returns whether it did.
     pub(super) fn evict_unused(&mut self, now: Monotonic) -> bool {
-        let unused =
-            self.last_used.first().copied().filter(|(at, _)| now.since(*at) > Scale::UpkeepMs.limit_time(EVICTION));
+        let unused = self
+            .last_used
+            .first()
+            .copied()
+            .filter(|(at, _)| now.since(*at) > Scale::UpkeepMs.limit_time(MIN_EVICTION_TIME));
         if let Some((_, id)) = unused {
             instrument::sometimes!("fetch_session_evicted");
             self.remove(id);
@@ -82,26 +88,29 @@ impl<K: Clone + Ord> Shard<K> {
         self.touch(id, now);
     }
 
-    /// Notes that a session is used now.
+    /// Records that a session was used, and updates its place in the eviction order.
     pub(super) fn touch(&mut self, id: SessionId, now: Monotonic) {
         let Some(session) = self.sessions.get_mut(&id) else { return };
         self.last_used.remove(&(session.last_used, id));
         self.last_used.insert((now, id));
-        let before = Rank { is_follower: session.is_follower, size: session.size, id };
+
+        let previous_key = EvictionKey { is_follower: session.is_follower, size: session.size, id };
         session.last_used = now;
         self.partitions = self.partitions - session.size + session.len();
         session.size = session.len();
-        let rank = Rank { is_follower: session.is_follower, size: session.size, id };
-        if rank != before {
-            self.evictable_by_all.remove(&before);
-            self.evictable_by_follower.remove(&before);
+        let key = EvictionKey { is_follower: session.is_follower, size: session.size, id };
+
+        if key != previous_key {
+            self.evictable_by_all.remove(&previous_key);
+            self.evictable_by_follower.remove(&previous_key);
         }
-        let is_old = now.since(session.created) > Scale::UpkeepMs.limit_time(EVICTION);
+
+        let is_old = now.since(session.created) > Scale::UpkeepMs.limit_time(MIN_EVICTION_TIME);
         if is_old {
-            self.evictable_by_all.insert(rank);
+            self.evictable_by_all.insert(key);
         }
         if is_old || !session.is_follower {
-            self.evictable_by_follower.insert(rank);
+            self.evictable_by_follower.insert(key);
         }
     }
 
@@ -109,9 +118,9 @@ impl<K: Clone + Ord> Shard<K> {
         let session = self.sessions.remove(&id)?;
         self.partitions -= session.size;
         self.last_used.remove(&(session.last_used, id));
-        let rank = Rank { is_follower: session.is_follower, size: session.size, id };
-        self.evictable_by_all.remove(&rank);
-        self.evictable_by_follower.remove(&rank);
+        let key = EvictionKey { is_follower: session.is_follower, size: session.size, id };
+        self.evictable_by_all.remove(&key);
+        self.evictable_by_follower.remove(&key);
         Some(session)
     }
 
@@ -122,13 +131,13 @@ impl<K: Clone + Ord> Shard<K> {
         for (at, id) in &self.last_used {
             assert_eq!(self.sessions[id].last_used, *at, "session {id} was used at another time");
         }
-        for rank in self.evictable_by_all.iter().chain(&self.evictable_by_follower) {
-            let session = &self.sessions[&rank.id];
+        for key in self.evictable_by_all.iter().chain(&self.evictable_by_follower) {
+            let session = &self.sessions[&key.id];
             assert_eq!(
-                (rank.is_follower, rank.size),
+                (key.is_follower, key.size),
                 (session.is_follower, session.size),
                 "session {} has another rank",
-                rank.id
+                key.id
             );
         }
         for session in self.sessions.values() {

@@ -1,4 +1,4 @@
-//! The cache alone, and both sides of a session together.
+//! Tests of the fetch session cache on its own, and together with a fetcher.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::{FetchOrder, FetchOutcome, FetchPosition, Fetcher, FetcherConfig, Fet
 
 const ONE_SECOND: Duration = Duration::from_secs(1);
 
-fn at(seconds: u64) -> Monotonic {
+fn at_seconds(seconds: u64) -> Monotonic {
     Monotonic(0) + ONE_SECOND * u32::try_from(seconds).expect("a short test")
 }
 
-fn asked(offset: i64) -> PartitionFetch {
+fn partition_fetch(offset: i64) -> PartitionFetch {
     PartitionFetch {
         offset: Offset(offset),
         log_start_offset: Offset::ZERO,
@@ -32,25 +32,26 @@ fn request(id: i32, epoch: i32, listed: &[u32]) -> SessionRequest<u32> {
         uses_topic_ids: true,
         is_follower: false,
         broker_epoch: BrokerEpoch::NONE,
-        listed: listed.iter().map(|key| (*key, asked(0))).collect(),
+        listed: listed.iter().map(|key| (*key, partition_fetch(0))).collect(),
         forgotten: Vec::new(),
     }
 }
 
+/// A session cache with a deterministic source of session ids.
 struct Leader {
     cache: SessionCache<u32>,
-    drawn: u32,
+    last_random: u32,
 }
 
 impl Leader {
     fn new(slots: usize) -> Self {
-        Self { cache: SessionCache::new(slots), drawn: 0 }
+        Self { cache: SessionCache::new(slots), last_random: 0 }
     }
 
     fn begin(&mut self, now: Monotonic, mut request: SessionRequest<u32>) -> Begun {
         let begun = self.cache.begin(now, &mut request, || {
-            self.drawn += 7;
-            self.drawn
+            self.last_random += 7;
+            self.last_random
         });
         self.cache.check_invariants();
         begun
@@ -74,85 +75,86 @@ fn partition_response(high_watermark: i64) -> PartitionResponse {
 }
 
 #[test]
-fn unknown_sessions_and_wrong_epochs_are_refused() {
+fn fetch_with_an_unknown_session_a_wrong_epoch_or_mixed_topic_ids_is_rejected() {
     let mut leader = Leader::new(1000);
-    assert_eq!(leader.begin(at(0), request(5, 1, &[])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
-    let id = leader.open(at(0), &[1, 2]);
-    assert_eq!(leader.begin(at(0), request(id, 2, &[])), Begun::Refused(ErrorCode::InvalidFetchSessionEpoch));
-    assert_eq!(leader.begin(at(0), request(id, 1, &[])), Begun::Incremental(Held { id, next_epoch: 2 }));
-    assert_eq!(leader.begin(at(0), request(id, 1, &[])), Begun::Refused(ErrorCode::InvalidFetchSessionEpoch));
+    assert_eq!(leader.begin(at_seconds(0), request(5, 1, &[])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
+    let id = leader.open(at_seconds(0), &[1, 2]);
+    assert_eq!(leader.begin(at_seconds(0), request(id, 2, &[])), Begun::Refused(ErrorCode::InvalidFetchSessionEpoch));
+    assert_eq!(leader.begin(at_seconds(0), request(id, 1, &[])), Begun::Incremental(Held { id, next_epoch: 2 }));
+    assert_eq!(leader.begin(at_seconds(0), request(id, 1, &[])), Begun::Refused(ErrorCode::InvalidFetchSessionEpoch));
     let mut by_name = request(id, 2, &[]);
     by_name.uses_topic_ids = false;
-    assert_eq!(leader.begin(at(0), by_name), Begun::Refused(ErrorCode::FetchSessionTopicIdError));
+    assert_eq!(leader.begin(at_seconds(0), by_name), Begun::Refused(ErrorCode::FetchSessionTopicIdError));
 }
 
 #[test]
-fn the_epoch_after_the_largest_is_one() {
+fn session_epoch_wraps_around_to_one() {
     assert_eq!(next_epoch(i32::MAX), 1);
 }
 
 #[test]
-fn full_fetches_end_the_named_session() {
+fn full_fetch_closes_the_session_that_it_names() {
     let mut leader = Leader::new(1000);
-    let id = leader.open(at(0), &[1]);
-    assert_eq!(leader.begin(at(0), request(id, -1, &[1])), Begun::Sessionless);
+    let id = leader.open(at_seconds(0), &[1]);
+    assert_eq!(leader.begin(at_seconds(0), request(id, -1, &[1])), Begun::Sessionless);
     assert_eq!(leader.cache.sessions(), 0);
-    let id = leader.open(at(0), &[1]);
-    assert!(matches!(leader.begin(at(0), request(id, 0, &[1])), Begun::Full(held) if held.id != id));
+    let id = leader.open(at_seconds(0), &[1]);
+    assert!(matches!(leader.begin(at_seconds(0), request(id, 0, &[1])), Begun::Full(held) if held.id != id));
     assert_eq!(leader.cache.sessions(), 1);
 }
 
 #[test]
-fn a_session_without_partitions_ends() {
+fn session_is_closed_when_its_last_partition_is_removed() {
     let mut leader = Leader::new(1000);
-    let id = leader.open(at(0), &[1]);
+    let id = leader.open(at_seconds(0), &[1]);
     let forgets = SessionRequest { forgotten: vec![1], ..request(id, 1, &[]) };
-    assert_eq!(leader.begin(at(0), forgets), Begun::Sessionless);
-    assert_eq!(leader.begin(at(0), request(id, 2, &[])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
+    assert_eq!(leader.begin(at_seconds(0), forgets), Begun::Sessionless);
+    assert_eq!(leader.begin(at_seconds(0), request(id, 2, &[])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
 }
 
 #[test]
-fn the_next_fetch_invalidates_a_response() {
+fn delayed_response_becomes_invalid_when_the_next_fetch_of_the_session_arrives() {
     let mut leader = Leader::new(1000);
-    let id = leader.open(at(0), &[1]);
+    let id = leader.open(at_seconds(0), &[1]);
     let held = Held { id, next_epoch: 1 };
     assert_eq!(leader.cache.check(held), Ok(()));
-    leader.begin(at(0), request(id, 1, &[]));
+    leader.begin(at_seconds(0), request(id, 1, &[]));
     assert_eq!(leader.cache.check(held), Err(ErrorCode::InvalidFetchSessionEpoch));
 }
 
 #[test]
-fn the_log_start_is_repeated_for_a_follower_that_was_cut_back_to_it() {
-    for (offset, start, must) in [(5, 0, true), (6, 0, false), (5, 5, false), (5, -1, false)] {
+fn log_start_offset_is_sent_again_to_a_follower_that_truncated_to_it_without_applying_it() {
+    for (offset, start, is_included) in [(5, 0, true), (6, 0, false), (5, 5, false), (5, -1, false)] {
         let mut leader = Leader::new(1000);
-        let session = leader.open(at(0), &[1]);
+        let session = leader.open(at_seconds(0), &[1]);
         let response = PartitionResponse { log_start_offset: Offset(5), ..partition_response(6) };
         assert!(leader.cache.tell(SessionEntry { session, rank: 0 }, response));
-        let listed = vec![(1, PartitionFetch { log_start_offset: Offset(start), ..asked(offset) })];
-        leader.begin(at(0), SessionRequest { listed, ..request(session, 1, &[]) });
-        assert_eq!(leader.cache.tell(SessionEntry { session, rank: 1 }, response), must, "{offset} {start}");
+        let listed = vec![(1, PartitionFetch { log_start_offset: Offset(start), ..partition_fetch(offset) })];
+        leader.begin(at_seconds(0), SessionRequest { listed, ..request(session, 1, &[]) });
+        assert_eq!(leader.cache.tell(SessionEntry { session, rank: 1 }, response), is_included, "{offset} {start}");
     }
 }
 
 #[test]
-fn the_log_start_is_repeated_for_a_follower_that_was_cut_back_above_it() {
-    for (start, must) in [(0, true), (5, false)] {
+fn log_start_offset_is_sent_again_to_a_follower_that_truncated_above_it_without_applying_it() {
+    for (start, is_included) in [(0, true), (5, false)] {
         let mut leader = Leader::new(1000);
-        let session = leader.open(at(0), &[1]);
+        let session = leader.open(at_seconds(0), &[1]);
         let response = PartitionResponse { log_start_offset: Offset(5), ..partition_response(6) };
-        leader.begin(at(0), SessionRequest { listed: vec![(1, asked(7))], ..request(session, 1, &[]) });
+        leader
+            .begin(at_seconds(0), SessionRequest { listed: vec![(1, partition_fetch(7))], ..request(session, 1, &[]) });
         assert!(leader.cache.tell(SessionEntry { session, rank: 1 }, response));
-        let listed = vec![(1, PartitionFetch { log_start_offset: Offset(start), ..asked(6) })];
-        leader.begin(at(0), SessionRequest { listed, ..request(session, 2, &[]) });
-        assert_eq!(leader.cache.tell(SessionEntry { session, rank: 2 }, response), must, "{start}");
+        let listed = vec![(1, PartitionFetch { log_start_offset: Offset(start), ..partition_fetch(6) })];
+        leader.begin(at_seconds(0), SessionRequest { listed, ..request(session, 2, &[]) });
+        assert_eq!(leader.cache.tell(SessionEntry { session, rank: 2 }, response), is_included, "{start}");
     }
 }
 
 #[test]
-fn responses_contain_changes_and_errors() {
+fn incremental_response_includes_a_partition_only_for_changed_offsets_data_or_an_error() {
     let mut leader = Leader::new(1000);
-    let id = leader.open(at(0), &[1]);
-    let place = SessionEntry { session: id, rank: 0 };
+    let id = leader.open(at_seconds(0), &[1]);
+    let entry = SessionEntry { session: id, rank: 0 };
     let error = PartitionResponse {
         is_error: true,
         high_watermark: Offset::NONE,
@@ -160,7 +162,7 @@ fn responses_contain_changes_and_errors() {
         ..partition_response(0)
     };
     let data = PartitionResponse { has_data: true, ..partition_response(6) };
-    for (partition_response, must) in [
+    for (partition_response, is_included) in [
         (partition_response(5), true),
         (partition_response(5), false),
         (error, true),
@@ -169,40 +171,43 @@ fn responses_contain_changes_and_errors() {
         (partition_response(6), true),
         (data, true),
     ] {
-        assert_eq!(leader.cache.tell(place, partition_response), must, "{partition_response:?}");
+        assert_eq!(leader.cache.tell(entry, partition_response), is_included, "{partition_response:?}");
     }
 }
 
 #[test]
-fn quiet_partitions_become_due_when_marked_or_listed() {
+fn skipped_partition_is_read_again_once_it_changes_or_is_listed_in_a_request() {
     let mut leader = Leader::new(1000);
-    let id = leader.open(at(0), &[1, 2]);
-    let place = SessionEntry { session: id, rank: 0 };
+    let id = leader.open(at_seconds(0), &[1, 2]);
+    let entry = SessionEntry { session: id, rank: 0 };
     let due = |leader: &Leader| leader.cache.due(id).iter().map(|due| due.key).collect::<Vec<_>>();
-    leader.cache.watched(place, Offset(5), Offset::ZERO, true);
-    assert_eq!(due(&leader), [1, 2], "the client has not been told");
-    leader.cache.tell(place, partition_response(5));
+
+    leader.cache.watched(entry, Offset(5), Offset::ZERO, true);
+    assert_eq!(due(&leader), [1, 2], "the client does not know the offsets yet");
+    leader.cache.tell(entry, partition_response(5));
     assert_eq!(due(&leader), [2]);
-    leader.cache.mark(place);
+
+    leader.cache.mark(entry);
     assert_eq!(due(&leader), [1, 2]);
-    leader.cache.watched(place, Offset(5), Offset::ZERO, true);
+    leader.cache.watched(entry, Offset(5), Offset::ZERO, true);
     assert_eq!(due(&leader), [2]);
-    leader.begin(at(1), request(id, 1, &[1]));
-    assert_eq!(due(&leader), [2, 1], "listed anew it comes last");
-    leader.cache.watched(place, Offset(5), Offset::ZERO, true);
-    assert_eq!(due(&leader), [2, 1], "a promise about an older request");
+
+    leader.begin(at_seconds(1), request(id, 1, &[1]));
+    assert_eq!(due(&leader), [2, 1], "a listed partition moves to the end");
+    leader.cache.watched(entry, Offset(5), Offset::ZERO, true);
+    assert_eq!(due(&leader), [2, 1], "the old rank does not refer to the partition any more");
     leader.cache.check_invariants();
 }
 
 #[test]
-fn quiet_partitions_become_due_when_the_isolation_level_changes() {
+fn skipped_partition_is_read_again_when_the_isolation_level_changes() {
     let mut leader = Leader::new(1000);
-    let id = leader.open(at(0), &[1]);
-    let place = SessionEntry { session: id, rank: 0 };
-    leader.cache.tell(place, partition_response(5));
+    let id = leader.open(at_seconds(0), &[1]);
+    let entry = SessionEntry { session: id, rank: 0 };
+    leader.cache.tell(entry, partition_response(5));
 
     for (read_committed, due) in [(false, 0), (true, 1), (true, 0), (false, 1)] {
-        leader.cache.watched(place, Offset(5), Offset::ZERO, true);
+        leader.cache.watched(entry, Offset(5), Offset::ZERO, true);
         leader.cache.set_isolation_level(id, read_committed);
         assert_eq!(leader.cache.due(id).len(), due);
         leader.cache.check_invariants();
@@ -210,45 +215,51 @@ fn quiet_partitions_become_due_when_the_isolation_level_changes() {
 }
 
 #[test]
-fn a_partition_that_had_data_comes_last_although_it_is_not_listed_again() {
+fn partition_that_returned_data_moves_to_the_end_even_if_it_is_not_listed_again() {
     let mut leader = Leader::new(1000);
-    let session = leader.open(at(0), &[1, 2, 3]);
+    let session = leader.open(at_seconds(0), &[1, 2, 3]);
     leader.cache.tell(SessionEntry { session, rank: 0 }, PartitionResponse { has_data: true, ..partition_response(5) });
     leader.cache.tell(SessionEntry { session, rank: 1 }, partition_response(5));
 
-    leader.begin(at(1), request(session, 1, &[]));
+    leader.begin(at_seconds(1), request(session, 1, &[]));
     assert_eq!(leader.cache.due(session).iter().map(|due| due.key).collect::<Vec<_>>(), [2, 3, 1]);
     leader.cache.check_invariants();
 }
 
 #[test]
-fn full_caches_evict_in_kafkas_order() {
+fn full_cache_evicts_sessions_by_kafkas_rules() {
     // Every shard has one slot, and eight sessions fill them.
     let mut leader = Leader::new(8);
     for _ in 0..8 {
-        leader.open(at(0), &[1, 2]);
+        leader.open(at_seconds(0), &[1, 2]);
     }
     let follower = |listed: &[u32]| SessionRequest { is_follower: true, ..request(0, 0, listed) };
-    assert_eq!(leader.begin(at(1), request(0, 0, &[1, 2, 3])), Begun::Sessionless, "too young to be evicted");
-    assert!(matches!(leader.begin(at(1), follower(&[1])), Begun::Full(_)), "a follower evicts any consumer");
+    assert_eq!(leader.begin(at_seconds(1), request(0, 0, &[1, 2, 3])), Begun::Sessionless, "too young to be evicted");
+    assert!(matches!(leader.begin(at_seconds(1), follower(&[1])), Begun::Full(_)), "a follower evicts any consumer");
     assert_eq!(leader.cache.sessions(), 8);
-    // The next one in turn is shard 2. Its session is in use, old, and as large as the new one.
+
+    // The next new session goes to shard 2. The session there is old enough, but it is in use and just as large.
     let third = leader.cache.all_sessions()[2];
-    assert!(matches!(leader.begin(at(121), request(third, 1, &[])), Begun::Incremental(_)));
-    assert_eq!(leader.begin(at(122), request(0, 0, &[1, 2])), Begun::Sessionless);
-    // Shard 3: its session has not been used for more than two minutes.
-    assert!(matches!(leader.begin(at(122), request(0, 0, &[1])), Begun::Full(_)));
-    // Shard 3 again, after a round: its session is young, so that a larger one has to wait.
+    assert!(matches!(leader.begin(at_seconds(121), request(third, 1, &[])), Begun::Incremental(_)));
+    assert_eq!(leader.begin(at_seconds(122), request(0, 0, &[1, 2])), Begun::Sessionless);
+
+    // In shard 3, the session has been idle for more than two minutes.
+    assert!(matches!(leader.begin(at_seconds(122), request(0, 0, &[1])), Begun::Full(_)));
+
+    // Skip the other shards to get back to shard 2, where a larger session evicts the old one.
     for _ in 4..8 {
-        leader.begin(at(122), request(0, -1, &[]));
+        leader.begin(at_seconds(122), request(0, -1, &[]));
         leader.cache.skip_turn();
     }
     leader.cache.skip_turn();
     leader.cache.skip_turn();
-    assert!(matches!(leader.begin(at(123), request(0, 0, &[1, 2, 3])), Begun::Full(_)), "shard 2: larger and old");
+    assert!(
+        matches!(leader.begin(at_seconds(123), request(0, 0, &[1, 2, 3])), Begun::Full(_)),
+        "a larger session evicts an old one"
+    );
 }
 
-/// What happens to a Fetch.
+/// What the network does with a Fetch request and its response.
 #[derive(Clone, Copy, Debug)]
 enum Delivery {
     Answered,
@@ -285,75 +296,76 @@ fn ops() -> impl Strategy<Value = Op> {
 const PARTITIONS: usize = 4;
 
 #[derive(Default)]
-struct Truth {
+struct LeaderPartition {
     end: i64,
     high_watermark: i64,
     epoch: i32,
-    /// The partitions whose changes are reported.
+    /// The session entries that are marked when the partition changes.
     watched: Vec<SessionEntry>,
 }
 
-/// The follower's copy of a partition.
+/// The follower's replica of a partition.
 #[derive(Clone, Copy, Default)]
-struct Copy {
+struct FollowerPartition {
     end: i64,
     high_watermark: i64,
-    /// `None` while it is not copied.
+    /// The leader epoch, or `None` while the follower does not fetch the partition.
     epoch: Option<i32>,
 }
 
-struct Both {
+/// A leader's session cache and a follower's fetcher, connected by an unreliable network.
+struct LeaderAndFollower {
     now: u64,
     leader: Leader,
     slots: usize,
-    truth: [Truth; PARTITIONS],
-    copies: [Copy; PARTITIONS],
+    leader_partitions: [LeaderPartition; PARTITIONS],
+    follower_partitions: [FollowerPartition; PARTITIONS],
     fetcher: Fetcher<u32>,
-    waiting: Option<FetchOrder<u32>>,
+    in_flight: Option<FetchOrder<u32>>,
     session: i32,
-    /// Partitions that the leader read for the last Fetch.
+    /// The number of partitions that the leader read for the last Fetch.
     read: usize,
 }
 
-impl Both {
+impl LeaderAndFollower {
     fn new(slots: usize) -> Self {
-        let mut both = Self {
+        let mut pair = Self {
             now: 0,
             leader: Leader::new(slots),
             slots,
-            truth: Default::default(),
-            copies: [Copy { epoch: Some(0), ..Copy::default() }; PARTITIONS],
+            leader_partitions: Default::default(),
+            follower_partitions: [FollowerPartition { epoch: Some(0), ..FollowerPartition::default() }; PARTITIONS],
             fetcher: Fetcher::new(FetcherConfig { backoff: ONE_SECOND }),
-            waiting: None,
+            in_flight: None,
             session: 0,
             read: 0,
         };
         for partition in 0..PARTITIONS {
-            both.follow(partition);
+            pair.follow(partition);
         }
-        both.step(FetcherEvent::Tick);
-        both
+        pair.step(FetcherEvent::Tick);
+        pair
     }
 
     fn step(&mut self, event: FetcherEvent<u32>) {
         let mut out = Vec::new();
-        let now = Now { mono: at(self.now), wall: Timestamp(0) };
+        let now = Now { mono: at_seconds(self.now), wall: Timestamp(0) };
         self.fetcher.step(now, event, &mut out);
         self.fetcher.check_invariants();
         for effect in out {
             match effect {
-                FetcherEffect::Send(order) => assert!(self.waiting.replace(order).is_none(), "two Fetches in flight"),
+                FetcherEffect::Send(order) => assert!(self.in_flight.replace(order).is_none(), "two Fetches in flight"),
                 FetcherEffect::AskRange(part) => panic!("no offset is out of range here: {part:?}"),
             }
         }
     }
 
     fn position(&self, partition: usize) -> Option<FetchPosition> {
-        let copy = self.copies[partition];
+        let on_follower = self.follower_partitions[partition];
         Some(FetchPosition {
             leader: NodeId(1),
-            leader_epoch: LeaderEpoch(copy.epoch?),
-            offset: Offset(copy.end),
+            leader_epoch: LeaderEpoch(on_follower.epoch?),
+            offset: Offset(on_follower.end),
             last_fetched_epoch: LeaderEpoch::NONE,
             log_start_offset: Offset::ZERO,
         })
@@ -366,39 +378,39 @@ impl Both {
         self.step(FetcherEvent::Follow { partition, leader_epoch, position: Some(position) });
     }
 
-    fn changed(&mut self, partition: usize) {
-        for place in std::mem::take(&mut self.truth[partition].watched) {
-            self.leader.cache.mark(place);
+    fn mark_changed(&mut self, partition: usize) {
+        for entry in std::mem::take(&mut self.leader_partitions[partition].watched) {
+            self.leader.cache.mark(entry);
         }
     }
 
-    fn op(&mut self, op: Op) {
+    fn apply(&mut self, op: Op) {
         match op {
             Op::Append(partition) => {
-                self.truth[partition].end += 1;
-                self.changed(partition);
+                self.leader_partitions[partition].end += 1;
+                self.mark_changed(partition);
             }
             Op::Commit(partition) => {
-                let truth = &mut self.truth[partition];
-                truth.high_watermark = truth.end;
-                self.changed(partition);
+                let on_leader = &mut self.leader_partitions[partition];
+                on_leader.high_watermark = on_leader.end;
+                self.mark_changed(partition);
             }
             Op::Exchange(delivery) => self.exchange(delivery),
             Op::LeaderRestarts => {
-                self.leader = Leader { drawn: self.leader.drawn, ..Leader::new(self.slots) };
-                for truth in &mut self.truth {
-                    truth.watched.clear();
+                self.leader = Leader { last_random: self.leader.last_random, ..Leader::new(self.slots) };
+                for on_leader in &mut self.leader_partitions {
+                    on_leader.watched.clear();
                 }
             }
             Op::SessionEvicted => self.leader.cache.close(self.session),
             Op::Unfollow(partition) => {
-                self.copies[partition].epoch = None;
+                self.follower_partitions[partition].epoch = None;
                 self.step(FetcherEvent::Unfollow { partition: partition as u32 });
             }
             Op::NewEpoch(partition) => {
-                self.truth[partition].epoch += 1;
-                self.changed(partition);
-                self.copies[partition].epoch = Some(self.truth[partition].epoch);
+                self.leader_partitions[partition].epoch += 1;
+                self.mark_changed(partition);
+                self.follower_partitions[partition].epoch = Some(self.leader_partitions[partition].epoch);
                 self.follow(partition);
             }
             Op::TimePasses(seconds) => {
@@ -410,24 +422,25 @@ impl Both {
     }
 
     fn exchange(&mut self, delivery: Delivery) {
-        let Some(order) = self.waiting.take() else { return };
+        let Some(order) = self.in_flight.take() else { return };
         if let Delivery::RequestLost = delivery {
             return self.step(FetcherEvent::Failed);
         }
-        let (event, learnt) = self.serve(&order);
+        let (event, high_watermarks) = self.serve(&order);
         if let Delivery::ResponseLost = delivery {
             return self.step(FetcherEvent::Failed);
         }
-        for (partition, high_watermark) in learnt {
-            self.copies[partition as usize].high_watermark = high_watermark;
+
+        for (partition, high_watermark) in high_watermarks {
+            self.follower_partitions[partition as usize].high_watermark = high_watermark;
         }
         if let FetcherEvent::Answered { answers, session } = &event {
             self.session = *session;
-            // Positions come first, as in a broker's shard.
+            // Update the fetch positions before the fetcher sees the response, as the broker does.
             for (partition, response) in answers.clone() {
                 let index = partition as usize;
                 if response == FetchOutcome::Data && self.position(index) == self.fetcher.asked(partition) {
-                    self.copies[index].end += 1;
+                    self.follower_partitions[index].end += 1;
                     self.follow(index);
                 }
             }
@@ -439,8 +452,9 @@ impl Both {
     fn serve(&mut self, order: &FetchOrder<u32>) -> (FetcherEvent<u32>, Vec<(u32, i64)>) {
         let of = |position: FetchPosition| PartitionFetch {
             current_leader_epoch: position.leader_epoch,
-            ..asked(position.offset.0)
+            ..partition_fetch(position.offset.0)
         };
+
         let mut request = SessionRequest {
             id: order.session,
             epoch: order.epoch,
@@ -451,11 +465,12 @@ impl Both {
             forgotten: order.forgotten.clone(),
         };
         let listed = request.listed.clone();
-        let drawn = &mut self.leader.drawn;
-        let begun = self.leader.cache.begin(at(self.now), &mut request, || {
-            *drawn += 7;
-            *drawn
+        let last_random = &mut self.leader.last_random;
+        let begun = self.leader.cache.begin(at_seconds(self.now), &mut request, || {
+            *last_random += 7;
+            *last_random
         });
+
         let (due, held) = match begun {
             Begun::Refused(error) => return (FetcherEvent::Refused(error), Vec::new()),
             Begun::Sessionless => {
@@ -464,8 +479,9 @@ impl Both {
             }
             Begun::Full(held) | Begun::Incremental(held) => (self.leader.cache.due(held.id), Some(held)),
         };
+
         if let Some(held) = held {
-            // Both sides have the same partitions in the session.
+            // Check that both sides have the same partitions and positions in the session.
             let has: SortedMap<_, _> =
                 self.leader.cache.all(held.id).into_iter().map(|due| (due.key, due.asked)).collect();
             for (key, asked) in &has {
@@ -475,91 +491,99 @@ impl Both {
             let wanted = (0..PARTITIONS as u32).filter(|key| self.fetcher.asked(*key).is_some()).count();
             assert_eq!(has.len(), wanted);
         }
+
         self.read = due.len();
         let mut answers = Vec::new();
-        let mut learnt = Vec::new();
+        let mut high_watermarks = Vec::new();
         for Due { key, rank, asked } in due {
-            let truth = &mut self.truth[key as usize];
-            let current = asked.current_leader_epoch == LeaderEpoch(truth.epoch);
-            let has_data = current && asked.offset < Offset(truth.end);
+            let on_leader = &mut self.leader_partitions[key as usize];
+            let current = asked.current_leader_epoch == LeaderEpoch(on_leader.epoch);
+            let has_data = current && asked.offset < Offset(on_leader.end);
             let response = match (current, has_data) {
                 (false, _) => FetchOutcome::Error(ErrorCode::UnknownLeaderEpoch),
                 (true, true) => FetchOutcome::Data,
                 (true, false) => FetchOutcome::Empty,
             };
-            let high_watermark = Offset(truth.high_watermark);
+            let high_watermark = Offset(on_leader.high_watermark);
             let Some(held) = held else {
                 answers.push((key, response));
-                learnt.push((key, high_watermark.0));
+                high_watermarks.push((key, high_watermark.0));
                 continue;
             };
-            let place = SessionEntry { session: held.id, rank };
+            let entry = SessionEntry { session: held.id, rank };
             if response == FetchOutcome::Empty {
-                self.leader.cache.watched(place, high_watermark, Offset::ZERO, true);
-                truth.watched.push(place);
+                self.leader.cache.watched(entry, high_watermark, Offset::ZERO, true);
+                on_leader.watched.push(entry);
             }
             let reported =
                 PartitionResponse { is_error: !current, has_data, high_watermark, log_start_offset: Offset::ZERO };
-            if self.leader.cache.tell(place, reported) || matches!(begun, Begun::Full(_)) {
+            if self.leader.cache.tell(entry, reported) || matches!(begun, Begun::Full(_)) {
                 answers.push((key, response));
                 if current {
-                    learnt.push((key, high_watermark.0));
+                    high_watermarks.push((key, high_watermark.0));
                 }
             }
         }
-        (FetcherEvent::Answered { session: held.map_or(0, |held| held.id), answers }, learnt)
+        (FetcherEvent::Answered { session: held.map_or(0, |held| held.id), answers }, high_watermarks)
     }
 }
 
 proptest! {
     #[test]
-    fn both_sides_of_a_session_always_agree(
+    fn follower_catches_up_and_session_stays_consistent_despite_lost_messages_and_evictions(
         slots in prop_oneof![Just(8_usize), Just(0)],
         ops in prop::collection::vec(ops(), 1..120),
     ) {
-        let mut both = Both::new(slots);
+        let mut pair = LeaderAndFollower::new(slots);
         for op in ops {
-            both.op(op);
+            pair.apply(op);
         }
+
+        // End the faults, and give the follower enough fetches to catch up.
         for partition in 0..PARTITIONS {
-            if both.copies[partition].epoch.is_none() {
-                both.op(Op::NewEpoch(partition));
+            if pair.follower_partitions[partition].epoch.is_none() {
+                pair.apply(Op::NewEpoch(partition));
             }
         }
-        let behind = both.truth.iter().map(|truth| truth.end).max().unwrap_or(0);
+        let behind = pair.leader_partitions.iter().map(|on_leader| on_leader.end).max().unwrap_or(0);
         for _ in 0..behind + 10 {
-            both.op(Op::TimePasses(2));
-            both.op(Op::Exchange(Delivery::Answered));
+            pair.apply(Op::TimePasses(2));
+            pair.apply(Op::Exchange(Delivery::Answered));
         }
-        for (truth, copy) in both.truth.iter().zip(&both.copies) {
-            prop_assert_eq!((truth.end, truth.high_watermark), (copy.end, copy.high_watermark));
+
+        for (on_leader, on_follower) in pair.leader_partitions.iter().zip(&pair.follower_partitions) {
+            prop_assert_eq!((on_leader.end, on_leader.high_watermark), (on_follower.end, on_follower.high_watermark));
         }
         if slots > 0 {
-            prop_assert_eq!(both.read, 0, "quiet partitions are not read");
-            prop_assert!(both.waiting.is_some_and(|order| order.parts.is_empty() && order.epoch > 0));
+            prop_assert_eq!(pair.read, 0, "quiet partitions are not read");
+            prop_assert!(pair.in_flight.is_some_and(|order| order.parts.is_empty() && order.epoch > 0));
         }
     }
 }
 
 #[test]
-fn sessions_have_a_limited_number_of_partitions_together() {
+fn cache_limits_the_partitions_per_session_and_in_total() {
     let mut leader = Leader::new(1000);
     let many: Vec<u32> = (0..50_001).collect();
-    assert_eq!(leader.begin(at(0), request(0, 0, &many)), Begun::Sessionless);
-    let small = leader.open(at(0), &[1]);
-    leader.open(at(0), &many[1..]);
-    leader.open(at(0), &many[2..]);
-    assert_eq!(leader.begin(at(1), request(0, 0, &[1])), Begun::Sessionless);
-    assert!(matches!(leader.begin(at(1), request(small, 1, &[1])), Begun::Incremental(_)), "it does not grow");
-    assert_eq!(leader.begin(at(1), request(small, 2, &[2])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
+    assert_eq!(leader.begin(at_seconds(0), request(0, 0, &many)), Begun::Sessionless);
+    let small = leader.open(at_seconds(0), &[1]);
+    leader.open(at_seconds(0), &many[1..]);
+    leader.open(at_seconds(0), &many[2..]);
+    assert_eq!(leader.begin(at_seconds(1), request(0, 0, &[1])), Begun::Sessionless);
+    assert!(matches!(leader.begin(at_seconds(1), request(small, 1, &[1])), Begun::Incremental(_)), "it does not grow");
+    assert_eq!(leader.begin(at_seconds(1), request(small, 2, &[2])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
     let follower = SessionRequest { is_follower: true, ..request(0, 0, &[1, 2]) };
-    assert!(matches!(leader.begin(at(1), follower), Begun::Full(_)));
-    assert!(matches!(leader.begin(at(121), request(0, 0, &[1])), Begun::Full(_)), "an unused one makes room");
+    assert!(matches!(leader.begin(at_seconds(1), follower), Begun::Full(_)));
+    assert!(
+        matches!(leader.begin(at_seconds(121), request(0, 0, &[1])), Begun::Full(_)),
+        "an idle session is evicted to make room"
+    );
 }
 
 #[test]
-fn no_session_gets_the_id_0() {
+fn session_id_zero_is_never_assigned() {
     let mut draws = [0, 5].into_iter();
-    let begun = SessionCache::new(100).begin(at(0), &mut request(0, 0, &[1]), || draws.next().expect("two suffice"));
+    let begun =
+        SessionCache::new(100).begin(at_seconds(0), &mut request(0, 0, &[1]), || draws.next().expect("two suffice"));
     assert!(matches!(begun, Begun::Full(held) if held.id == 5), "{begun:?}");
 }

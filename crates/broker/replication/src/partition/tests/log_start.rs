@@ -1,19 +1,19 @@
-//! A follower whose log starts above that of its leader.
+//! Tests of a follower whose log start offset is higher than its leader's.
 
 use super::*;
 
-const START: Offset = Offset(80);
+const LOG_START_OFFSET: Offset = Offset(80);
 
-/// Node 2 opens a log from offset 80 to `end`, whose records are of epoch 3. Node 1 leads in epoch 5.
+/// Creates a follower on node 2 whose log has the offsets from 80 to `end`, all of epoch 3. Node 1 leads in epoch 5.
 fn follower(end: i64, isr: &[i32], elr: &[NodeId]) -> Story {
     let end = Offset(end);
     let mut epochs = LeaderEpochCache::new();
-    if START < end {
-        epochs.assign(LeaderEpoch(3), START);
+    if LOG_START_OFFSET < end {
+        epochs.assign(LeaderEpoch(3), LOG_START_OFFSET);
     }
     let open = OpenTransactions::new();
-    let log = LogFacts { log_start_offset: START, log_end_offset: end, high_watermark: end, epochs, open };
-    let config = PartitionConfig { min_insync_replicas: 1, lag_time_max: LAG };
+    let log = LogFacts { log_start_offset: LOG_START_OFFSET, log_end_offset: end, high_watermark: end, epochs, open };
+    let config = PartitionConfig { min_insync_replicas: 1, lag_time_max: LAG_TIME_MAX };
     let partition = Partition::new(NodeId(2), config, Arc::default(), log);
 
     let mut story = Story { now: Monotonic(1), partition, out: Vec::new() };
@@ -27,7 +27,7 @@ impl Story {
         self.view().fetch.expect("the log is ready").offset
     }
 
-    fn receive_range(&mut self, start: i64, end: i64) -> Effects {
+    fn receive_leader_offsets(&mut self, start: i64, end: i64) -> Effects {
         self.step(Event::LeaderRange { leader_epoch: LeaderEpoch(5), start: Offset(start), end: Offset(end) }).took()
     }
 
@@ -51,11 +51,11 @@ impl Story {
 }
 
 #[test]
-fn an_empty_log_begins_again_at_the_leaders_start_before_it_is_fetched() {
+fn follower_with_an_empty_log_restarts_at_the_leaders_log_start_offset_before_it_fetches() {
     for (start, end) in [(10, 21), (10, 80), (10, 200), (80, 80), (90, 200)] {
         let mut story = follower(80, &[1], &[]);
         assert_eq!(story.fetch_offset(), Offset::NONE);
-        assert_eq!(story.receive_range(start, end), [Effect::Restart { at: Offset(start) }]);
+        assert_eq!(story.receive_leader_offsets(start, end), [Effect::Restart { at: Offset(start) }]);
 
         assert_eq!(story.complete_truncation(), []);
         assert_eq!(story.fetch_offset(), Offset(start));
@@ -63,14 +63,14 @@ fn an_empty_log_begins_again_at_the_leaders_start_before_it_is_fetched() {
 }
 
 #[test]
-fn a_replica_that_may_be_elected_keeps_its_empty_log() {
-    assert_eq!(follower(80, &[1, 2], &[]).fetch_offset(), START);
-    assert_eq!(follower(80, &[1], &[NodeId(2)]).fetch_offset(), START);
+fn isr_or_elr_member_with_an_empty_log_keeps_its_log_end_offset() {
+    assert_eq!(follower(80, &[1, 2], &[]).fetch_offset(), LOG_START_OFFSET);
+    assert_eq!(follower(80, &[1], &[NodeId(2)]).fetch_offset(), LOG_START_OFFSET);
     assert_eq!(follower(80, &[1], &[NodeId(3)]).fetch_offset(), Offset::NONE);
 }
 
 #[test]
-fn a_replica_that_leaves_the_isr_before_its_first_response_begins_again() {
+fn empty_follower_that_leaves_the_isr_before_its_first_response_must_restart_its_log() {
     let mut story = follower(80, &[1, 2], &[]);
     story.metadata(1, 5, 6, &[1]);
     assert_eq!(story.receive_response(None), []);
@@ -78,10 +78,10 @@ fn a_replica_that_leaves_the_isr_before_its_first_response_begins_again() {
 }
 
 #[test]
-fn a_log_that_differs_below_its_start_begins_again_at_the_leaders_start() {
+fn follower_that_diverges_below_its_log_start_offset_restarts_at_the_leaders() {
     let restart = [Effect::Restart { at: Offset(10) }];
     for isr in [&[1][..], &[1, 2]] {
-        assert_eq!(follower(100, isr, &[]).receive_range(10, 21), restart);
+        assert_eq!(follower(100, isr, &[]).receive_leader_offsets(10, 21), restart);
         // The leader's epoch 2 ends at 30. This replica may never have had its records.
         assert_eq!(follower(100, isr, &[]).receive_response(Some((2, 30))), restart);
     }
@@ -89,21 +89,21 @@ fn a_log_that_differs_below_its_start_begins_again_at_the_leaders_start() {
 
 // finds: deleted_log_kept
 #[test]
-fn a_log_that_is_truncated_to_its_start_begins_again_at_the_leaders_start() {
+fn follower_that_is_truncated_to_its_log_start_offset_restarts_at_the_leaders() {
     let mut story = follower(100, &[1], &[]);
-    assert_eq!(story.receive_response(Some((2, 150))), [Effect::Truncate { to: START }]);
+    assert_eq!(story.receive_response(Some((2, 150))), [Effect::Truncate { to: LOG_START_OFFSET }]);
     story.complete_truncation();
 
     assert_eq!(story.fetch_offset(), Offset::NONE);
-    assert_eq!(story.receive_range(10, 200), [Effect::Restart { at: Offset(10) }]);
+    assert_eq!(story.receive_leader_offsets(10, 200), [Effect::Restart { at: Offset(10) }]);
 }
 
 #[test]
-fn a_log_that_shares_a_record_with_the_leader_keeps_its_higher_start() {
+fn follower_that_shares_a_record_with_the_leader_keeps_its_higher_log_start_offset() {
     let mut story = follower(100, &[1], &[]);
     assert_eq!(story.receive_response(Some((3, 81))), [Effect::Truncate { to: Offset(81) }]);
     story.complete_truncation();
 
     assert_eq!(story.receive_response(None), []);
-    assert_eq!((story.view().log_start_offset, story.fetch_offset()), (START, Offset(81)));
+    assert_eq!((story.view().log_start_offset, story.fetch_offset()), (LOG_START_OFFSET, Offset(81)));
 }

@@ -1,4 +1,4 @@
-//! One replica in various situations: node 1 as leader of the followers 2 and 3, or node 2 as follower.
+//! Tests of one replica: node 1 as the leader of the followers 2 and 3, or node 2 as a follower.
 
 mod deletion;
 mod log_start;
@@ -14,8 +14,10 @@ use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offs
 
 use super::*;
 
-const LAG: Duration = Duration::from_millis(100);
+/// `replica.lag.time.max.ms` in these tests.
+const LAG_TIME_MAX: Duration = Duration::from_millis(100);
 
+/// The replica under test, with its clock and the effects that it has produced. Most methods send it one event.
 struct Story {
     now: Monotonic,
     partition: Partition,
@@ -23,7 +25,8 @@ struct Story {
 }
 
 impl Story {
-    /// The node `id`, with `records` records of epoch 0 and a high watermark, learns that node 1 leads in epoch 1.
+    /// Creates the replica on node `id`, whose log has `records` records of epoch 0. Node 1 leads in epoch 1, and the
+    /// ISR is 1, 2 and 3.
     fn new(id: i32, min_isr: usize, records: i64, high_watermark: i64) -> Self {
         let mut epochs = LeaderEpochCache::new();
         if records > 0 {
@@ -36,10 +39,12 @@ impl Story {
             epochs,
             open: OpenTransactions::new(),
         };
-        let config = PartitionConfig { min_insync_replicas: min_isr, lag_time_max: LAG };
+
+        let config = PartitionConfig { min_insync_replicas: min_isr, lag_time_max: LAG_TIME_MAX };
         let brokers = Arc::new((1..=3).map(|id| (NodeId(id), broker(id))).collect());
         let mut story =
             Self { now: Monotonic(1), partition: Partition::new(NodeId(id), config, brokers, log), out: Vec::new() };
+
         story.metadata(1, 1, 1, &[1, 2, 3]);
         if id == 1 {
             assert!(!story.partition.view().serving, "nothing is served before the epoch is durable");
@@ -57,6 +62,7 @@ impl Story {
         self
     }
 
+    /// Applies a partition state from the controller.
     fn metadata(&mut self, leader: i32, leader_epoch: i32, partition_epoch: i32, isr: &[i32]) -> &mut Self {
         self.step(Event::Metadata(PartitionState {
             leader: NodeId(leader),
@@ -67,7 +73,8 @@ impl Story {
         }))
     }
 
-    fn wait(&mut self, duration: Duration) -> &mut Self {
+    /// Advances the clock, and sends a tick if one is due.
+    fn advance_clock(&mut self, duration: Duration) -> &mut Self {
         self.now = self.now + duration;
         if self.partition.deadline().is_some_and(|at| at <= self.now) {
             self.step(Event::Tick);
@@ -75,18 +82,20 @@ impl Story {
         self
     }
 
-    /// Appends one record with acks=all. Its token is its offset.
+    /// Appends one record with acks=all. The request's token is the record's offset.
     fn produce(&mut self) -> &mut Self {
         let end = self.view().next_offset;
         self.step(Event::Produce { token: Token(end.0 as u64), acks: -1, records: 1 });
         self.step(Event::Appended { end: end.plus(1) })
     }
 
-    fn repeat(&mut self, token: u64, acks: i16, next: i64) -> &mut Self {
+    /// Retries the batch that ends before offset `next`.
+    fn produce_duplicate(&mut self, token: u64, acks: i16, next: i64) -> &mut Self {
         self.step(Event::Repeat { token: Token(token), acks, next: Offset(next) })
     }
 
-    fn fired(&mut self) -> Vec<(u64, Fired)> {
+    /// Takes the effects so far, and returns the token and result of each completed request.
+    fn take_completions(&mut self) -> Vec<(u64, Fired)> {
         let fired = |effect| match effect {
             Effect::Fire { token, why } => Some((token.0, why)),
             _ => None,
@@ -94,6 +103,7 @@ impl Story {
         std::mem::take(&mut self.out).into_iter().filter_map(fired).collect()
     }
 
+    /// Lets this leader receive a follower's fetch from `offset`.
     fn fetch(&mut self, replica: i32, offset: i64) -> &mut Self {
         self.step(Event::FollowerFetch(FollowerFetch {
             replica: NodeId(replica),
@@ -103,6 +113,8 @@ impl Story {
         }))
     }
 
+    /// Lets this follower receive the response to its fetch from `offset`. `diverging` is an epoch and its end offset.
+    /// Each batch is its base offset, last offset and leader epoch.
     fn fetched(
         &mut self,
         offset: i64,
@@ -130,11 +142,13 @@ impl Story {
         self.partition.view()
     }
 
+    /// The committed ISR and the maximal ISR.
     fn isr(&self) -> (Vec<i32>, Vec<i32>) {
         let ids = |isr: &[NodeId]| isr.iter().map(|id| id.0).collect();
         (ids(&self.view().isr), ids(&self.view().maximal_isr))
     }
 
+    /// Takes the effects that were produced since the last call.
     fn took(&mut self) -> Effects {
         std::mem::take(&mut self.out)
     }
@@ -144,28 +158,28 @@ fn broker(id: i32) -> BrokerState {
     BrokerState { epoch: BrokerEpoch(i64::from(id)), fenced: false, shutting_down: false }
 }
 
-fn fired(token: u64, why: Fired) -> Effect {
+fn completion(token: u64, why: Fired) -> Effect {
     Effect::Fire { token: Token(token), why }
 }
 
 #[test]
-fn an_acknowledgement_waits_for_every_in_sync_replica() {
+fn acks_all_produce_completes_only_when_every_isr_member_has_the_batch() {
     let mut story = Story::new(1, 2, 0, 0);
     story.fetch(2, 0).fetch(3, 0).produce();
     story.took();
     story.fetch(2, 1);
     assert_eq!(story.took(), []);
     story.fetch(3, 1);
-    assert_eq!(story.took(), [fired(0, Fired::Reached)]);
+    assert_eq!(story.took(), [completion(0, Fired::Reached)]);
     assert_eq!(story.view().high_watermark, Offset(1));
 }
 
 #[test]
-fn a_new_leader_waits_for_every_follower() {
+fn new_leader_advances_the_high_watermark_only_after_every_isr_member_has_fetched() {
     let mut story = Story::new(1, 1, 5, 2);
     assert_eq!(story.view().high_watermark, Offset(2));
     story.fetch(2, 5);
-    assert_eq!(story.view().high_watermark, Offset(2), "3 is in sync and unknown");
+    assert_eq!(story.view().high_watermark, Offset(2), "node 3 is in the ISR and has not fetched yet");
     story.fetch(3, 5);
     assert_eq!(story.view().high_watermark, Offset(5));
 }
@@ -175,7 +189,7 @@ fn leader_does_not_advance_high_watermark_below_min_isr() {
     let mut story = Story::new(1, 2, 0, 0);
     story.fetch(2, 0).fetch(3, 0).produce().fetch(2, 1).fetch(3, 1);
     story.metadata(1, 1, 2, &[1]).step(Event::Produce { token: Token(8), acks: 1, records: 1 });
-    story.step(Event::Appended { end: Offset(2) }).wait(LAG * 2);
+    story.step(Event::Appended { end: Offset(2) }).advance_clock(LAG_TIME_MAX * 2);
     assert_eq!(story.view().high_watermark, Offset(1));
     story.took();
     story.step(Event::Produce { token: Token(9), acks: -1, records: 1 });
@@ -183,62 +197,77 @@ fn leader_does_not_advance_high_watermark_below_min_isr() {
 }
 
 #[test]
-fn joining_replicas_count_until_the_result_is_known() {
+fn pending_isr_expansion_holds_back_the_high_watermark_until_its_outcome_is_known() {
     let mut story = Story::new(1, 1, 0, 0);
     story.metadata(1, 1, 2, &[1, 2]).fetch(2, 0).fetch(3, 0);
     let asked = story.took();
     assert!(matches!(&asked[..], [Effect::AlterPartition(alter)] if alter.isr.len() == 3), "{asked:?}");
     assert_eq!(story.isr(), (vec![1, 2], vec![1, 2, 3]));
-    story.wait(LAG * 2).produce().fetch(2, 1);
-    assert_eq!(story.view().high_watermark, Offset(0), "3 may be elected any time now");
+    story.advance_clock(LAG_TIME_MAX * 2).produce().fetch(2, 1);
+    assert_eq!(story.view().high_watermark, Offset(0), "the controller may already have added node 3 to the ISR");
 
-    // The result is unknown, so the request is repeated.
+    // The outcome is unknown, so the leader retries the request.
     story.took();
     let asked = |answer| Event::Altered { leader_epoch: LeaderEpoch(1), partition_epoch: PartitionEpoch(2), answer };
-    story.step(asked(AlterResponse::Unknown)).wait(Duration::from_millis(50));
+    story.step(asked(AlterResponse::Unknown)).advance_clock(Duration::from_millis(50));
     assert!(matches!(&story.took()[..], [Effect::AlterPartition(_)]));
     assert_eq!(story.view().high_watermark, Offset(0));
 
+    // The controller rejects the change, so the high watermark can advance without node 3.
     story.step(asked(AlterResponse::NotDone));
     assert_eq!(story.isr(), (vec![1, 2], vec![1, 2]));
     assert_eq!(story.view().high_watermark, Offset(1));
 }
 
 #[test]
-fn replicas_about_to_join_hold_the_high_watermark() {
+fn caught_up_replica_outside_the_isr_holds_back_the_high_watermark_until_it_lags() {
     let mut story = Story::new(1, 1, 0, 0);
     story.metadata(1, 1, 2, &[1, 2]).fetch(2, 0).fetch(3, 0);
     let refused = AlterResponse::NotDone;
     story.step(Event::Altered { leader_epoch: LeaderEpoch(1), partition_epoch: PartitionEpoch(2), answer: refused });
     story.produce().fetch(2, 1);
-    assert_eq!(story.view().high_watermark, Offset(0), "3 is caught up though not in the ISR");
-    assert_eq!(story.wait(LAG * 2).view().high_watermark, Offset(1), "no further record is needed for that");
+    assert_eq!(story.view().high_watermark, Offset(0), "node 3 is caught up, although it is not in the ISR");
+    assert_eq!(
+        story.advance_clock(LAG_TIME_MAX * 2).view().high_watermark,
+        Offset(1),
+        "the periodic ISR check advances it"
+    );
     story.fetch(2, 1).produce().fetch(2, 2);
-    assert_eq!(story.view().high_watermark, Offset(2), "3 lags");
+    assert_eq!(story.view().high_watermark, Offset(2), "node 3 is lagging");
 }
 
 #[test]
 fn a_duplicate_batch_ends_the_wait_for_a_lagging_replica_outside_the_isr() {
     let mut story = Story::new(1, 1, 0, 0);
     story.fetch(2, 0).fetch(3, 0).metadata(1, 1, 2, &[1, 2]).produce().fetch(2, 1);
-    assert_eq!(story.wait(LAG).repeat(7, -1, 1).fired(), [], "3 still counts as caught up");
-    assert_eq!(story.wait(LAG / 10).fired(), [], "the next ISR check is not due yet");
+    assert_eq!(
+        story.advance_clock(LAG_TIME_MAX).produce_duplicate(7, -1, 1).take_completions(),
+        [],
+        "3 still counts as caught up"
+    );
+    assert_eq!(story.advance_clock(LAG_TIME_MAX / 10).take_completions(), [], "the next ISR check is not due yet");
 
     let reached = [0, 7, 8].map(|token| (token, Fired::Reached));
-    assert_eq!(story.repeat(8, -1, 1).fired(), reached);
+    assert_eq!(story.produce_duplicate(8, -1, 1).take_completions(), reached);
 }
 
 #[test]
-fn slow_replicas_count_until_they_left_the_isr() {
+fn lagging_follower_holds_back_the_high_watermark_until_the_isr_shrink_is_committed() {
     let mut story = Story::new(1, 1, 0, 0);
     story.fetch(2, 0).fetch(3, 0).produce();
     story.took();
-    story.wait(LAG / 2).fetch(2, 1).wait(LAG / 2).wait(LAG / 2).fetch(2, 1);
+    story
+        .advance_clock(LAG_TIME_MAX / 2)
+        .fetch(2, 1)
+        .advance_clock(LAG_TIME_MAX / 2)
+        .advance_clock(LAG_TIME_MAX / 2)
+        .fetch(2, 1);
     let requested = story.took();
     let Some(Effect::AlterPartition(alter)) = requested.last() else { panic!("no shrink: {requested:?}") };
     assert_eq!(alter.isr, [(NodeId(1), BrokerEpoch::NONE), (NodeId(2), BrokerEpoch(2))]);
     assert_eq!(story.isr(), (vec![1, 2, 3], vec![1, 2, 3]));
     assert_eq!(story.view().high_watermark, Offset(0));
+
     let answer = AlterResponse::Committed {
         leader: NodeId(1),
         leader_epoch: LeaderEpoch(1),
@@ -246,22 +275,22 @@ fn slow_replicas_count_until_they_left_the_isr() {
         isr: vec![NodeId(1), NodeId(2)],
     };
     story.step(Event::Altered { leader_epoch: LeaderEpoch(1), partition_epoch: PartitionEpoch(1), answer });
-    assert_eq!(story.took(), [fired(0, Fired::Reached)]);
+    assert_eq!(story.took(), [completion(0, Fired::Reached)]);
 }
 
 #[test]
-fn replicas_below_the_epochs_start_cannot_join() {
+fn follower_below_the_epoch_start_offset_cannot_join_the_isr() {
     let mut story = Story::new(1, 1, 5, 2);
     story.metadata(1, 1, 2, &[1, 2]).fetch(2, 5);
     story.took();
     story.fetch(3, 4);
-    assert_eq!(story.took(), [], "KAFKA-7128: 4 is above this leader's high watermark, not above the true one");
+    assert_eq!(story.took(), [], "KAFKA-7128: the previous leader may have committed offset 4");
     story.fetch(3, 5);
     assert!(matches!(&story.took()[..], [Effect::AlterPartition(_), ..]));
 }
 
 #[test]
-fn an_eligible_replica_joins_without_an_uncommitted_batch_that_is_corrupt() {
+fn only_an_elr_member_joins_the_isr_when_a_corrupt_batch_blocks_its_fetches() {
     for (elr, joins) in [(NodeId(3), true), (NodeId(2), false)] {
         let mut story = Story::new(1, 2, 5, 2);
         story.partition.note_elr(&[elr]);
@@ -275,15 +304,17 @@ fn an_eligible_replica_joins_without_an_uncommitted_batch_that_is_corrupt() {
 }
 
 #[test]
-fn fenced_and_replaced_brokers_cannot_join_the_isr() {
+fn fenced_broker_and_stale_broker_epoch_cannot_join_the_isr() {
     let mut story = Story::new(1, 1, 0, 0);
     let mut brokers: Brokers = (1..=3).map(|id| (NodeId(id), broker(id))).collect();
     brokers.get_mut(&NodeId(3)).unwrap().fenced = true;
     story.metadata(1, 1, 2, &[1, 2]).step(Event::Brokers(Arc::new(brokers.clone()))).fetch(3, 0);
     assert_eq!(story.isr().1, [1, 2]);
+
     brokers.insert(NodeId(3), BrokerState { epoch: BrokerEpoch(30), ..broker(3) });
     story.step(Event::Brokers(Arc::new(brokers))).fetch(3, 0);
-    assert_eq!(story.isr().1, [1, 2], "KIP-903: the fetch was of the incarnation before");
+    assert_eq!(story.isr().1, [1, 2], "KIP-903: the fetch has the previous broker epoch");
+
     let from = FetchFrom {
         replica: NodeId(3),
         broker_epoch: BrokerEpoch(3),
@@ -297,7 +328,7 @@ fn fenced_and_replaced_brokers_cannot_join_the_isr() {
 }
 
 #[test]
-fn a_follower_that_names_no_broker_epoch_joins_with_that_of_its_registration() {
+fn follower_whose_fetch_has_no_broker_epoch_joins_the_isr_with_its_registered_epoch() {
     let mut story = Story::new(1, 1, 0, 0);
     story.metadata(1, 1, 2, &[1, 2]).took();
     let none = BrokerEpoch::NONE;
@@ -311,39 +342,39 @@ fn a_follower_that_names_no_broker_epoch_joins_with_that_of_its_registration() {
 }
 
 #[test]
-fn becoming_a_follower_ends_all_waits() {
+fn leader_that_becomes_a_follower_completes_all_waiting_requests() {
     let mut story = Story::new(1, 1, 0, 0);
     story.produce();
     story.step(Event::Produce { token: Token(7), acks: 1, records: 1 });
     story.step(Event::Watch { token: Token(8), kind: WatchKind::HighWatermark, offset: Offset(1) });
     story.took();
     story.metadata(2, 2, 2, &[1, 2, 3]);
-    let expected = [fired(7, Fired::NotLeader), fired(0, Fired::NotLeader), fired(8, Fired::Changed)];
+    let expected = [completion(7, Fired::NotLeader), completion(0, Fired::NotLeader), completion(8, Fired::Changed)];
     assert_eq!(story.took(), expected);
-    assert_eq!(story.view().fetch, None, "an append is under way");
+    assert_eq!(story.view().fetch, None, "an append is still in progress");
     story.step(Event::Appended { end: Offset(2) });
     assert_eq!(story.view().fetch.map(|position| position.offset), Some(Offset(2)));
 }
 
 #[test]
-fn a_new_leader_first_completes_its_appends() {
+fn new_leader_starts_its_epoch_only_after_its_appends_as_a_follower_complete() {
     let mut story = Story::new(2, 1, 5, 5);
     story.fetched(5, 5, None, &[(5, 6, 1)]);
     story.metadata(2, 2, 2, &[2, 3]);
-    assert_eq!(story.took().len(), 1, "the append only");
+    assert_eq!(story.took().len(), 1, "only the append has been requested");
     story.step(Event::Appended { end: Offset(7) });
     assert_eq!(story.took(), [Effect::AssignEpoch { epoch: LeaderEpoch(2), start: Offset(7) }]);
 }
 
 #[test]
-fn new_followers_keep_records_above_the_high_watermark() {
+fn new_follower_does_not_truncate_to_its_high_watermark() {
     let story = Story::new(2, 1, 5, 2);
     let position = story.view().fetch.expect("ready");
     assert_eq!((position.offset, position.last_fetched_epoch), (Offset(5), LeaderEpoch(0)));
 }
 
 #[test]
-fn a_follower_drops_unconfirmed_batches_once_it_has_a_leader() {
+fn follower_truncates_batches_that_recovery_could_not_verify_once_there_is_a_leader() {
     let mut story = Story::new(2, 1, 5, 2);
     story.partition.note_unconfirmed(Offset(3));
 
@@ -352,7 +383,7 @@ fn a_follower_drops_unconfirmed_batches_once_it_has_a_leader() {
 }
 
 #[test]
-fn a_diverging_answer_moves_the_log_only() {
+fn diverging_epoch_response_truncates_the_log_and_leaves_the_high_watermark_unchanged() {
     let mut story = Story::new(2, 1, 5, 2);
     story.fetched(5, 4, Some((0, 3)), &[]);
     assert_eq!(story.took(), [Effect::Truncate { to: Offset(3) }]);
@@ -363,25 +394,25 @@ fn a_diverging_answer_moves_the_log_only() {
 }
 
 #[test]
-fn an_answer_to_another_question_is_ignored() {
+fn follower_ignores_a_response_for_a_different_fetch_offset() {
     let mut story = Story::new(2, 1, 5, 2);
     story.fetched(4, 5, Some((0, 1)), &[]);
     assert_eq!(story.took(), [], "KAFKA-13207");
 }
 
 #[test]
-fn followers_limit_the_leaders_high_watermark() {
+fn follower_takes_the_leaders_high_watermark_up_to_its_own_log_end_offset() {
     let mut story = Story::new(2, 1, 5, 2);
     story.fetched(5, 9, None, &[(5, 6, 1)]);
     assert_eq!(story.view().high_watermark, Offset(2), "the append has not completed");
     story.step(Event::Appended { end: Offset(7) });
     assert_eq!(story.view().high_watermark, Offset(7));
     story.fetched(7, 6, None, &[]);
-    assert_eq!(story.view().high_watermark, Offset(6), "a new leader knows less, and it follows");
+    assert_eq!(story.view().high_watermark, Offset(6), "a new leader may report a lower high watermark");
 }
 
 #[test]
-fn batches_of_a_later_epoch_are_left_out() {
+fn follower_skips_batches_with_a_higher_leader_epoch_than_its_fetch() {
     let mut story = Story::new(2, 1, 0, 0);
     story.fetched(0, 0, None, &[(0, 0, 1), (1, 1, 2)]);
     let append = Effect::Append { token: Token::NONE, base: Offset(0), next: Offset(1), stamp: None, batches: 1 };
@@ -389,7 +420,7 @@ fn batches_of_a_later_epoch_are_left_out() {
 }
 
 #[test]
-fn a_failed_append_fails_all_later_ones() {
+fn failed_append_also_fails_all_later_appends() {
     let mut story = Story::new(1, 1, 0, 0);
     story.produce();
     for token in [5, 6] {
@@ -397,21 +428,21 @@ fn a_failed_append_fails_all_later_ones() {
     }
     story.took();
     story.step(Event::AppendFailed { from: Offset(1) });
-    assert_eq!(story.took(), [fired(5, Fired::Storage), fired(6, Fired::Storage)]);
+    assert_eq!(story.took(), [completion(5, Fired::Storage), completion(6, Fired::Storage)]);
     assert_eq!(story.view().next_offset, Offset(1));
     story.produce();
     assert_eq!(story.view().log_end_offset, Offset(2));
 }
 
 #[test]
-fn appends_before_a_failed_one_complete() {
+fn appends_before_a_failed_append_still_complete() {
     let mut story = Story::new(1, 1, 0, 0);
     for token in [5, 6, 7] {
         story.step(Event::Produce { token: Token(token), acks: 1, records: 1 });
     }
     story.took();
     story.step(Event::AppendFailed { from: Offset(1) });
-    assert_eq!(story.took(), [fired(6, Fired::Storage), fired(7, Fired::Storage)]);
+    assert_eq!(story.took(), [completion(6, Fired::Storage), completion(7, Fired::Storage)]);
     assert_eq!(story.view().next_offset, Offset(1));
     // The log reports each append that failed.
     story.step(Event::AppendFailed { from: Offset(2) });
@@ -421,11 +452,12 @@ fn appends_before_a_failed_one_complete() {
 }
 
 #[test]
-fn the_latest_offset_waits_for_the_epochs_start() {
+fn list_offsets_returns_offset_not_available_until_the_high_watermark_reaches_the_epoch_start() {
     let mut story = Story::new(1, 1, 5, 2);
     let ask =
         |story: &Story, what| story.partition.plan_list_offsets(LeaderEpoch(1), ReadLimit::HighWatermark, true, what);
     assert_eq!(ask(&story, ListOffsets::Latest), Err(ErrorCode::OffsetNotAvailable));
+
     let plan = ask(&story, ListOffsets::AtTimestamp(Timestamp(0))).unwrap();
     let found = |offset| ListedOffset { offset, timestamp: Timestamp(1), leader_epoch: LeaderEpoch(0) };
     assert_eq!(plan.found(Some(found(Offset(3)))), Err(ErrorCode::OffsetNotAvailable));
@@ -434,13 +466,14 @@ fn the_latest_offset_waits_for_the_epochs_start() {
     assert!(
         matches!(ask(&story, ListOffsets::Earliest), Ok(ListOffsetsPlan::Answer(response)) if response.offset == Offset(0))
     );
+
     story.fetch(2, 5).fetch(3, 5);
     let latest = ask(&story, ListOffsets::Latest).unwrap().found(None).unwrap();
     assert_eq!((latest.offset, latest.leader_epoch), (Offset(5), LeaderEpoch(1)));
 }
 
 #[test]
-fn the_leader_says_where_logs_part() {
+fn leader_returns_a_diverging_epoch_or_out_of_range_if_the_followers_log_does_not_match() {
     let story = Story::new(1, 1, 5, 5);
     let plan = |last_fetched, offset| {
         story.partition.plan_fetch(
@@ -461,37 +494,45 @@ fn the_leader_says_where_logs_part() {
         matches!(diverging, FetchPlan::Diverging { diverging, .. } if diverging == Diverging { epoch: LeaderEpoch(0), end: Offset(5) }),
         "{diverging:?}"
     );
-    assert_eq!(plan(2, 5), Err(ErrorCode::OffsetOutOfRange), "an epoch above all known");
+    assert_eq!(plan(2, 5), Err(ErrorCode::OffsetOutOfRange), "the epoch is higher than any that the leader knows");
     assert!(matches!(plan(0, 5), Ok(FetchPlan::Read { .. })));
     assert_eq!(plan(-1, 6), Err(ErrorCode::OffsetOutOfRange));
 }
 
 #[test]
-fn repeats_share_the_fate_of_the_first_batch() {
+fn duplicate_batch_gets_the_same_result_as_the_original_batch() {
     let mut story = Story::new(1, 1, 0, 0);
     story.step(Event::Produce { token: Token(1), acks: 1, records: 2 });
     story.step(Event::Produce { token: Token(2), acks: 1, records: 1 });
-    story.repeat(11, 1, 2).repeat(12, -1, 2).repeat(13, 1, 3);
-    assert_eq!(story.fired(), [], "nothing is written yet");
+    story.produce_duplicate(11, 1, 2).produce_duplicate(12, -1, 2).produce_duplicate(13, 1, 3);
+    assert_eq!(story.take_completions(), [], "nothing is written yet");
+
     story.step(Event::Appended { end: Offset(2) });
-    assert_eq!(story.fired(), [(1, Fired::Reached), (11, Fired::Reached)], "acks=all waits for the followers");
+    assert_eq!(
+        story.take_completions(),
+        [(1, Fired::Reached), (11, Fired::Reached)],
+        "acks=all waits for the followers"
+    );
+
     story.step(Event::AppendFailed { from: Offset(2) });
-    assert_eq!(story.fired(), [(2, Fired::Storage), (13, Fired::Storage)]);
+    assert_eq!(story.take_completions(), [(2, Fired::Storage), (13, Fired::Storage)]);
+
     story.fetch(2, 2).fetch(3, 2);
-    assert_eq!(story.fired(), [(12, Fired::Reached)]);
-    story.repeat(14, -1, 2).repeat(15, 1, 2);
-    assert_eq!(story.fired(), [(14, Fired::Reached), (15, Fired::Reached)], "committed");
+    assert_eq!(story.take_completions(), [(12, Fired::Reached)]);
+    story.produce_duplicate(14, -1, 2).produce_duplicate(15, 1, 2);
+    assert_eq!(story.take_completions(), [(14, Fired::Reached), (15, Fired::Reached)], "committed");
+
     story.step(Event::Produce { token: Token(3), acks: -1, records: 1 });
-    story.repeat(16, -1, 3).metadata(2, 2, 2, &[1, 2, 3]);
-    assert_eq!(story.fired(), [(3, Fired::NotLeader), (16, Fired::NotLeader)]);
+    story.produce_duplicate(16, -1, 3).metadata(2, 2, 2, &[1, 2, 3]);
+    assert_eq!(story.take_completions(), [(3, Fired::NotLeader), (16, Fired::NotLeader)]);
 }
 
 #[test]
-fn repeats_need_min_isr_too() {
+fn duplicate_batch_with_acks_all_is_rejected_below_min_isr() {
     let mut story = Story::new(1, 2, 0, 0);
     story.produce().fetch(2, 1).fetch(3, 1);
     story.metadata(1, 1, 2, &[1]);
     story.out.clear();
-    story.repeat(9, -1, 1);
+    story.produce_duplicate(9, -1, 1);
     assert_eq!(story.out, [Effect::Refuse { token: Token(9), error: ErrorCode::NotEnoughReplicas }]);
 }

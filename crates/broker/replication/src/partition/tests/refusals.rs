@@ -1,12 +1,13 @@
-//! Events that come in the wrong role or too late, and responses of a leader that contradict the log.
+//! Tests of events that arrive in the wrong role or too late, and of fetch responses that contradict the follower's
+//! log.
 
 use super::*;
 
 #[test]
-fn neither_a_follower_nor_a_leader_without_its_epoch_takes_requests() {
+fn follower_and_leader_whose_epoch_is_not_durable_yet_reject_requests() {
     let refused = |token| Effect::Refuse { token: Token(token), error: ErrorCode::NotLeaderOrFollower };
     let mut follower = Story::new(2, 2, 5, 5);
-    assert_eq!(follower.repeat(1, -1, 5).out, [refused(1)]);
+    assert_eq!(follower.produce_duplicate(1, -1, 5).out, [refused(1)]);
 
     let mut leader = Story::new(1, 2, 5, 0);
     leader.metadata(1, 2, 2, &[1, 2, 3]).out.clear();
@@ -19,14 +20,14 @@ fn neither_a_follower_nor_a_leader_without_its_epoch_takes_requests() {
 fn a_replica_whose_log_has_failed_stays_offline() {
     let mut story = Story::new(1, 2, 5, 5);
     story.step(Event::Produce { token: Token(1), acks: -1, records: 1 }).step(Event::LogFailed);
-    assert_eq!(story.fired(), [(1, Fired::Storage)]);
+    assert_eq!(story.take_completions(), [(1, Fired::Storage)]);
     story.step(Event::AppendFailed { from: Offset(5) }).metadata(1, 2, 2, &[1]);
     story.step(Event::Watch { token: Token(2), kind: WatchKind::HighWatermark, offset: Offset(9) });
-    assert_eq!((story.view().role, story.fired()), (Role::Offline, vec![(2, Fired::Changed)]));
+    assert_eq!((story.view().role, story.take_completions()), (Role::Offline, vec![(2, Fired::Changed)]));
 }
 
 #[test]
-fn old_news_of_the_log_change_nothing() {
+fn stale_log_start_and_append_events_are_ignored() {
     let mut story = Story::new(1, 2, 5, 5);
     let before = story.step(Event::LogStart { offset: Offset(3) }).view();
     story.step(Event::LogStart { offset: Offset(2) }).step(Event::Appended { end: Offset(4) });
@@ -34,7 +35,7 @@ fn old_news_of_the_log_change_nothing() {
 }
 
 #[test]
-fn a_follower_copies_nothing_from_a_leader_whose_offsets_do_not_rise() {
+fn follower_stops_fetching_if_the_offsets_in_a_response_do_not_increase() {
     let mut story = Story::new(2, 2, 5, 5);
     story.fetched(5, 5, None, &[(5, 7, 1), (6, 8, 1)]);
     assert!(matches!(story.out[..], [Effect::Mistrust { .. }]), "{:?}", story.out);
@@ -43,55 +44,55 @@ fn a_follower_copies_nothing_from_a_leader_whose_offsets_do_not_rise() {
 
 #[test]
 fn a_batch_whose_epoch_is_too_low_leaves_the_followers_epochs_unchanged() {
-    for damaged in [0, i32::MIN] {
+    for corrupt_epoch in [0, i32::MIN] {
         let mut story = Story::new(2, 2, 5, 5);
         story.fetched(5, 5, None, &[(5, 5, 1)]);
         let before = story.step(Event::Appended { end: Offset(6) }).view().fetch;
 
-        story.fetched(6, 5, None, &[(6, 6, damaged)]);
+        story.fetched(6, 5, None, &[(6, 6, corrupt_epoch)]);
         story.step(Event::AppendFailed { from: Offset(6) });
         assert_eq!(before.map(|position| position.offset), Some(Offset(6)));
-        assert_eq!(story.view().fetch, before, "epoch {damaged}");
+        assert_eq!(story.view().fetch, before, "epoch {corrupt_epoch}");
     }
 }
 
 #[test]
-fn a_follower_cuts_to_the_end_of_its_present_leader_and_tells_its_readers() {
+fn follower_truncates_to_the_current_leaders_log_end_offset_and_wakes_waiting_fetches() {
     let mut story = Story::new(2, 2, 5, 5);
     story.step(Event::Watch { token: Token(1), kind: WatchKind::HighWatermark, offset: Offset(6) });
     let range = |epoch| Event::LeaderRange { leader_epoch: LeaderEpoch(epoch), start: Offset(0), end: Offset(3) };
     assert_eq!(story.step(range(0)).out, []);
-    let told = Effect::Fire { token: Token(1), why: Fired::Changed };
-    assert_eq!(story.step(range(1)).out, [Effect::Truncate { to: Offset(3) }, told]);
+    let woken = Effect::Fire { token: Token(1), why: Fired::Changed };
+    assert_eq!(story.step(range(1)).out, [Effect::Truncate { to: Offset(3) }, woken]);
 }
 
 #[test]
-fn a_follower_that_lacks_the_epoch_of_the_leader_keeps_nothing_behind_its_end() {
-    for (own, leaders) in [(1, 0), (0, 1)] {
+fn follower_without_the_diverging_epoch_truncates_at_least_to_its_end_offset_on_the_leader() {
+    for (own_epoch, diverging_epoch) in [(1, 0), (0, 1)] {
         let mut story = Story::new(2, 2, 0, 0);
-        story.fetched(0, 0, None, &[(0, 4, own)]);
+        story.fetched(0, 0, None, &[(0, 4, own_epoch)]);
         story.step(Event::Appended { end: Offset(5) }).out.clear();
-        story.fetched(5, 0, Some((leaders, 2)), &[]);
+        story.fetched(5, 0, Some((diverging_epoch, 2)), &[]);
         assert!(matches!(story.out[..], [Effect::Truncate { to }] if to <= Offset(2)), "{:?}", story.out);
     }
 }
 
 #[test]
-fn a_follower_without_epochs_keeps_only_what_is_committed() {
+fn follower_without_leader_epochs_truncates_to_its_high_watermark() {
     let mut story = Story::new(2, 2, 0, 0);
     story.fetched(0, 2, None, &[(0, 4, -1)]);
     story.step(Event::Appended { end: Offset(5) }).out.clear();
     assert_eq!(story.metadata(3, 2, 2, &[2, 3]).out, [Effect::Truncate { to: Offset(2) }]);
-    let cut = Event::Truncated { end: Offset(2), open: OpenTransactions::new() };
-    story.step(cut).metadata(3, 2, 3, &[3]);
+    let truncated = Event::Truncated { end: Offset(2), open: OpenTransactions::new() };
+    story.step(truncated).metadata(3, 2, 3, &[3]);
     assert_eq!(story.view().fetch.map(|position| position.offset), Some(Offset(2)));
 }
 
 #[test]
-fn the_first_outcome_of_a_partition_counts() {
+fn produce_request_keeps_the_first_outcome_of_a_partition() {
     let now = Now { mono: Monotonic(1), wall: Timestamp(0) };
     let outcome = |error| crate::ProduceOutcome { error, base: Offset(0), log_start_offset: Offset(0) };
-    let mut gather = crate::ProduceGather::new(2, LAG);
+    let mut gather = crate::ProduceGather::new(2, LAG_TIME_MAX);
     for (part, error) in [(0, ErrorCode::None), (0, ErrorCode::NotLeaderOrFollower), (1, ErrorCode::CorruptMessage)] {
         gather.finished(now, part, outcome(error));
     }
@@ -99,7 +100,7 @@ fn the_first_outcome_of_a_partition_counts() {
 }
 
 #[test]
-fn a_follower_cuts_off_batches_of_an_epoch_beyond_that_of_its_leader() {
+fn follower_truncates_batches_whose_epoch_is_higher_than_the_current_leader_epoch() {
     for (last_epoch, effects) in [(1, &[][..]), (2, &[Effect::Truncate { to: Offset(3) }])] {
         let mut story = Story::new(2, 2, 5, 0);
         story.partition.replica.epochs.assign(LeaderEpoch(last_epoch), Offset(3));

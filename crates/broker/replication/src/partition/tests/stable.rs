@@ -1,18 +1,19 @@
-//! The last stable offset, up to which consumers with `read_committed` read.
+//! Tests of the last stable offset, up to which `read_committed` consumers read.
 
 use log::{BatchProducer, BatchSpan};
 
 use super::*;
 
 impl Story {
-    /// Appends or copies a batch with one record of producer `id`'s transaction, or the marker that ends it.
-    fn transact(&mut self, id: i64, is_control: bool) -> &mut Self {
+    /// Appends one record to the transaction of producer `id`, or the transaction's marker if `is_control` is set.
+    fn append_transactional(&mut self, id: i64, is_control: bool) -> &mut Self {
         let base = self.view().log_end_offset;
         if self.view().role == Role::Leader {
             self.step(Event::Produce { token: Token(1000 + base.0 as u64), acks: 1, records: 1 });
         } else {
             self.fetched(base.0, base.0 + 1, None, &[(base.0, base.0, 1)]);
         }
+
         let producer =
             BatchProducer { id, epoch: 0, base_sequence: 0, is_transactional: true, is_control, marker: None };
         let span = BatchSpan {
@@ -25,15 +26,17 @@ impl Story {
             max_timestamp: Timestamp(0),
             producer: Some(producer),
         };
+
         self.step(Event::Transactional { batches: vec![span] });
         self.step(Event::Appended { end: base.plus(1) })
     }
 
-    fn ends(&self) -> (i64, i64) {
+    /// The last stable offset and the high watermark.
+    fn stable_offset_and_high_watermark(&self) -> (i64, i64) {
         (self.view().last_stable_offset.0, self.view().high_watermark.0)
     }
 
-    /// Both followers have all records.
+    /// Lets both followers fetch from the log end offset.
     fn replicate(&mut self) -> &mut Self {
         let end = self.view().log_end_offset.0;
         self.fetch(2, end).fetch(3, end)
@@ -41,39 +44,39 @@ impl Story {
 }
 
 #[test]
-fn stable_records_end_at_the_first_open_transaction() {
+fn last_stable_offset_is_the_start_of_the_first_transaction_without_a_replicated_marker() {
     let mut story = Story::new(1, 1, 2, 2);
-    story.transact(7, false).transact(8, false).replicate();
-    assert_eq!(story.ends(), (2, 4));
-    story.transact(7, true);
-    assert_eq!(story.ends(), (2, 4), "the marker may still be lost");
+    story.append_transactional(7, false).append_transactional(8, false).replicate();
+    assert_eq!(story.stable_offset_and_high_watermark(), (2, 4));
+    story.append_transactional(7, true);
+    assert_eq!(story.stable_offset_and_high_watermark(), (2, 4), "the marker is not replicated yet");
     story.replicate();
-    assert_eq!(story.ends(), (3, 5));
-    story.transact(8, true).replicate();
-    assert_eq!(story.ends(), (6, 6));
+    assert_eq!(story.stable_offset_and_high_watermark(), (3, 5));
+    story.append_transactional(8, true).replicate();
+    assert_eq!(story.stable_offset_and_high_watermark(), (6, 6));
 }
 
 #[test]
-fn only_stable_records_wake_their_readers() {
+fn read_committed_fetch_is_woken_only_when_the_last_stable_offset_advances() {
     let mut story = Story::new(1, 1, 2, 2);
-    story.transact(7, false).replicate();
+    story.append_transactional(7, false).replicate();
     for (token, kind) in [(1, WatchKind::LastStable), (2, WatchKind::HighWatermark)] {
         story.step(Event::Watch { token: Token(token), kind, offset: Offset(4) });
     }
     story.took();
     story.produce().replicate();
     assert_eq!(
-        story.fired().iter().filter(|(token, _)| (1..=2).contains(token)).collect::<Vec<_>>(),
+        story.take_completions().iter().filter(|(token, _)| (1..=2).contains(token)).collect::<Vec<_>>(),
         [&(2, Fired::Reached)]
     );
-    story.transact(7, true).replicate();
-    assert!(story.fired().contains(&(1, Fired::Reached)));
+    story.append_transactional(7, true).replicate();
+    assert!(story.take_completions().contains(&(1, Fired::Reached)));
 }
 
 #[test]
-fn read_committed_ends_at_the_last_stable_offset() {
+fn read_committed_fetch_and_list_offsets_stop_at_the_last_stable_offset() {
     let mut story = Story::new(1, 1, 2, 2);
-    story.transact(7, false).replicate();
+    story.append_transactional(7, false).replicate();
     let plan = |story: &Story, replica: i32, read_committed| {
         let from = FetchFrom {
             replica: NodeId(replica),
@@ -92,6 +95,7 @@ fn read_committed_ends_at_the_last_stable_offset() {
     assert_eq!(plan(&story, -1, true), (2, 2));
     assert_eq!(plan(&story, -1, false), (3, 2));
     assert_eq!(plan(&story, 2, false), (3, 2));
+
     let latest = |limit| {
         let plan = story.partition.plan_list_offsets(LeaderEpoch(1), limit, true, ListOffsets::Latest);
         plan.and_then(|plan| plan.found(None)).map(|response| response.offset.0)
@@ -100,21 +104,21 @@ fn read_committed_ends_at_the_last_stable_offset() {
 }
 
 #[test]
-fn deletions_inside_a_transaction_move_the_stable_offset() {
+fn deleting_records_of_an_open_transaction_advances_the_last_stable_offset() {
     let mut story = Story::new(1, 1, 2, 2);
-    story.transact(7, false).transact(7, false).replicate();
+    story.append_transactional(7, false).append_transactional(7, false).replicate();
     story.step(Event::DeleteRecords { token: Token(9), before: Some(Offset(3)) });
-    assert_eq!(story.ends(), (3, 4));
+    assert_eq!(story.stable_offset_and_high_watermark(), (3, 4));
 }
 
 #[test]
 fn truncating_a_marker_reopens_its_transaction() {
     let mut story = Story::new(2, 1, 2, 2);
-    story.transact(7, false).transact(7, true);
+    story.append_transactional(7, false).append_transactional(7, true);
     story.fetched(4, 4, None, &[]);
-    assert_eq!(story.ends(), (4, 4));
+    assert_eq!(story.stable_offset_and_high_watermark(), (4, 4));
     story.fetched(4, 4, Some((1, 3)), &[]);
-    assert_eq!(story.ends(), (0, 3), "unknown while the log is cut");
+    assert_eq!(story.stable_offset_and_high_watermark(), (0, 3), "nothing is stable during the truncation");
     story.step(Event::Truncated { end: Offset(3), open: OpenTransactions::from([(7, Offset(2))]) });
-    assert_eq!(story.ends(), (2, 3));
+    assert_eq!(story.stable_offset_and_high_watermark(), (2, 3));
 }

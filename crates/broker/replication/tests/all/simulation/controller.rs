@@ -6,7 +6,7 @@ use protocol::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
 use replication::{AlterPartition, AlterResponse, BrokerState, Brokers, PartitionState};
 
 pub struct Controller {
-    /// All committed states, each with the brokers at that time. The nodes have read a prefix.
+    /// Every committed partition state, with the broker registrations at that time. Each node has read a prefix.
     pub history: Vec<(PartitionState, Brokers)>,
     next_broker_epoch: i64,
 }
@@ -51,7 +51,7 @@ impl Controller {
         self.commit(state, brokers, None);
     }
 
-    /// Registers a new incarnation, which is fenced. It leaves the ISR unless it is the last member.
+    /// Registers a restarted broker, which starts out fenced. It leaves the ISR unless it is the last member.
     pub fn register(&mut self, id: NodeId) -> BrokerEpoch {
         let (state, mut brokers) = self.current();
         self.next_broker_epoch += 1;
@@ -83,6 +83,7 @@ impl Controller {
                 return AlterResponse::NotDone;
             }
         }
+
         state.isr = request.isr.iter().map(|(member, _)| *member).collect();
         assert!(state.isr.contains(&id));
         self.commit(state, brokers, None);
@@ -95,26 +96,29 @@ impl Controller {
         }
     }
 
-    /// Commits a new state. `leaving` leaves the ISR unless it is the last member, and then a leader is elected.
+    /// Commits a new state. `leaving` is removed from the ISR unless it is the last member. If the leader is then no
+    /// longer valid, a new one is elected from the ISR.
     fn commit(&mut self, mut state: PartitionState, brokers: Brokers, leaving: Option<NodeId>) {
         if state.isr.len() > 1 {
             state.isr.retain(|member| Some(*member) != leaving);
         }
-        let valid = |id: &NodeId| !brokers[id].fenced && state.isr.contains(id);
-        let leader = if valid_leader(&state, &valid) && Some(state.leader) != leaving {
+
+        let is_electable = |id: &NodeId| !brokers[id].fenced && state.isr.contains(id);
+        let leader = if has_valid_leader(&state, &is_electable) && Some(state.leader) != leaving {
             state.leader
         } else {
-            state.replicas.iter().copied().find(|id| valid(id)).unwrap_or(NodeId::NONE)
+            state.replicas.iter().copied().find(|id| is_electable(id)).unwrap_or(NodeId::NONE)
         };
         if leader != state.leader {
             state.leader = leader;
             state.leader_epoch = state.leader_epoch.next();
         }
+
         state.partition_epoch = state.partition_epoch.next();
         self.history.push((state, brokers));
     }
 }
 
-fn valid_leader(state: &PartitionState, valid: &impl Fn(&NodeId) -> bool) -> bool {
-    !state.leader.is_none() && valid(&state.leader)
+fn has_valid_leader(state: &PartitionState, is_electable: &impl Fn(&NodeId) -> bool) -> bool {
+    !state.leader.is_none() && is_electable(&state.leader)
 }

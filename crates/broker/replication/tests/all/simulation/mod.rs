@@ -1,7 +1,8 @@
-//! Three replicas of one partition, a model of the controller, and a schedule that orders everything that can happen:
-//! completions of disks, fetches and their responses, metadata, AlterPartition and its responses, kills and restarts of
-//! processes. The promises are checked after every action from the content of the logs, independently of what the
-//! machines report.
+//! A simulation of three replicas of one partition and a model of the controller.
+//!
+//! A random schedule decides the order of everything that can happen: disk operations, fetches and their responses,
+//! metadata updates, AlterPartition requests and their responses, and kills and restarts of brokers. After every
+//! action, the invariants are checked against the content of the logs, not just against what the replicas report.
 
 mod controller;
 mod node;
@@ -15,11 +16,11 @@ use protocol::{Monotonic, NodeId, Now, Offset, Timestamp};
 use replication::{AlterResponse, Effect, Event, FetchFrom, FetchPlan, Fetched, Fired, FollowerFetch, Role, Token};
 
 use controller::Controller;
-use node::{Batch, Node, Request};
+use node::{Batch, Node, PendingResponse};
 
 pub const LAG_TIME_MAX: Duration = Duration::from_millis(100);
 
-/// One action. The numbers select among the possible ones.
+/// One random action. `kind` selects what happens, `node` selects where, and `arg` varies the details.
 #[derive(Clone, Copy, Debug)]
 pub struct Action {
     pub kind: u8,
@@ -32,13 +33,13 @@ pub fn schedule(length: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Act
     prop::collection::vec(action, length)
 }
 
-/// The nodes, the controller, and what must never be lost.
+/// The nodes, the controller, and the records that must never be lost.
 pub struct Simulation {
     now: Monotonic,
     nodes: Vec<Node>,
     controller: Controller,
     next_value: u64,
-    /// The appends that were acknowledged with acks=all: the value by first offset.
+    /// The value of each batch that was acknowledged with acks=all, by base offset.
     acknowledged: BTreeMap<Offset, u64>,
     /// The batches below the high watermark of any leader so far.
     committed: BTreeMap<Offset, Batch>,
@@ -50,10 +51,10 @@ pub type Verdict = Result<(), TestCaseError>;
 pub fn run(min_isr: usize, actions: &[Action]) -> Verdict {
     let mut simulation = Simulation::new(min_isr);
     for action in actions {
-        simulation.act(*action)?;
-        simulation.judge()?;
+        simulation.apply_action(*action)?;
+        simulation.check_invariants()?;
     }
-    simulation.heal()
+    simulation.check_convergence()
 }
 
 impl Simulation {
@@ -74,17 +75,17 @@ impl Simulation {
         Now { mono: self.now, wall: Timestamp(0) }
     }
 
-    fn act(&mut self, action: Action) -> Verdict {
+    fn apply_action(&mut self, action: Action) -> Verdict {
         let index = usize::from(action.node);
         match action.kind {
             0..=14 => self.produce(index, action.arg),
-            15..=34 => self.complete(index),
-            35..=49 => self.fetch_arrives(index),
-            50..=64 => self.response_arrives(index),
-            65..=67 => self.nodes[index].exchange = None,
-            68..=76 => self.metadata_arrives(index),
-            77..=82 => self.alter_arrives(index),
-            83..=86 => self.alter_response_arrives(index, action.arg.is_multiple_of(4)),
+            15..=34 => self.complete_disk_operation(index),
+            35..=49 => self.deliver_fetch(index),
+            50..=64 => self.deliver_fetch_response(index),
+            65..=67 => self.nodes[index].fetch_response = None,
+            68..=76 => self.deliver_metadata(index),
+            77..=82 => self.deliver_alter_partition(index),
+            83..=86 => self.deliver_alter_partition_response(index, action.arg.is_multiple_of(4)),
             87..=90 => {
                 self.now = self.now + LAG_TIME_MAX / (1 + u32::from(action.arg % 8));
                 for node in 0..3 {
@@ -102,6 +103,7 @@ impl Simulation {
         Ok(())
     }
 
+    /// Sends an event to a node and routes the resulting effects.
     fn step(&mut self, index: usize, event: Event) {
         let now = self.now();
         let Some(mut effects) = self.nodes[index].step(now, event) else { return };
@@ -115,7 +117,7 @@ impl Simulation {
                 Effect::Fire { token, .. } | Effect::Refuse { token, .. } => {
                     self.nodes[index].produced.remove(&token);
                 }
-                Effect::AlterPartition(request) => self.nodes[index].alter = Some((request, None)),
+                Effect::AlterPartition(request) => self.nodes[index].alter_partition = Some((request, None)),
                 disk => self.nodes[index].disk.push_back(disk),
             }
         }
@@ -130,27 +132,31 @@ impl Simulation {
         if !node.is_alive() {
             return;
         }
+
         let base = node.view().next_offset;
         node.produced.insert(token, (base, value));
         node.incoming.push_back(vec![value]);
         let queued = node.disk.len();
         self.step(index, Event::Produce { token, acks: -1, records });
+
+        // If the batch was rejected, no append will consume its value.
         let node = &mut self.nodes[index];
         if node.disk.len() == queued {
             node.incoming.pop_back();
         }
     }
 
-    /// The disk finishes its oldest operation.
-    fn complete(&mut self, index: usize) {
-        if let Some(event) = self.nodes[index].complete() {
+    /// Completes the oldest pending disk operation of a node.
+    fn complete_disk_operation(&mut self, index: usize) {
+        if let Some(event) = self.nodes[index].complete_disk_operation() {
             self.step(index, event);
         }
     }
 
-    fn fetch_arrives(&mut self, index: usize) {
+    /// Lets a follower send a fetch. The leader handles it immediately, and the response stays in flight.
+    fn deliver_fetch(&mut self, index: usize) {
         let node = &self.nodes[index];
-        if !node.is_alive() || node.exchange.is_some() {
+        if !node.is_alive() || node.fetch_response.is_some() {
             return;
         }
         let Some(position) = node.view().fetch else { return };
@@ -160,6 +166,7 @@ impl Simulation {
         if !self.nodes[leader].is_alive() {
             return;
         }
+
         let from = FetchFrom {
             replica,
             broker_epoch,
@@ -169,6 +176,7 @@ impl Simulation {
             leader_only: true,
             read_committed: false,
         };
+
         let source = &self.nodes[leader];
         let event = match source.partition().plan_fetch(&from, true) {
             Ok(FetchPlan::Read { limit, high_watermark, log_start_offset, .. }) => {
@@ -208,18 +216,21 @@ impl Simulation {
             }
             Err(_) => None,
         };
-        self.nodes[index].exchange = event.map(|(event, batches)| Request { event, batches });
+
+        self.nodes[index].fetch_response = event.map(|(event, batches)| PendingResponse { event, batches });
     }
 
-    fn response_arrives(&mut self, index: usize) {
+    fn deliver_fetch_response(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         if !node.is_alive() {
             return;
         }
-        let Some(response) = node.exchange.take() else { return };
+        let Some(response) = node.fetch_response.take() else { return };
         let queued = node.disk.len();
         let all: Vec<Batch> = response.batches;
         self.step(index, response.event);
+
+        // Keep the batches that the follower decided to append, until its disk writes them.
         let appended = self.nodes[index].disk.iter().skip(queued).find_map(|effect| match effect {
             Effect::Append { batches, .. } => Some(*batches),
             _ => None,
@@ -229,32 +240,32 @@ impl Simulation {
         }
     }
 
-    fn metadata_arrives(&mut self, index: usize) {
+    fn deliver_metadata(&mut self, index: usize) {
         if !self.nodes[index].is_alive() {
             return;
         }
-        let seen = self.nodes[index].seen + 1;
-        let Some((state, brokers)) = self.controller.history.get(seen).cloned() else { return };
-        self.nodes[index].seen = seen;
+        let metadata_index = self.nodes[index].metadata_index + 1;
+        let Some((state, brokers)) = self.controller.history.get(metadata_index).cloned() else { return };
+        self.nodes[index].metadata_index = metadata_index;
         self.step(index, Event::Brokers(Arc::new(brokers)));
         self.step(index, Event::Metadata(state));
     }
 
-    fn alter_arrives(&mut self, index: usize) {
+    fn deliver_alter_partition(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         let id = node.id;
         let broker_epoch = node.broker_epoch;
-        if let Some((request, response @ None)) = &mut node.alter {
+        if let Some((request, response @ None)) = &mut node.alter_partition {
             *response = Some(self.controller.alter_partition(id, broker_epoch, request));
         }
     }
 
-    fn alter_response_arrives(&mut self, index: usize, lost: bool) {
+    fn deliver_alter_partition_response(&mut self, index: usize, lost: bool) {
         let node = &mut self.nodes[index];
-        if !node.is_alive() || !matches!(node.alter, Some((_, Some(_)))) {
+        if !node.is_alive() || !matches!(node.alter_partition, Some((_, Some(_)))) {
             return;
         }
-        let Some((request, Some(answer))) = node.alter.take() else { return };
+        let Some((request, Some(answer))) = node.alter_partition.take() else { return };
         let answer = if lost { AlterResponse::Unknown } else { answer };
         let leader_epoch = request.leader_epoch;
         let partition_epoch = request.partition_epoch;
@@ -278,20 +289,20 @@ impl Simulation {
         }
     }
 
-    /// Checks everything that must hold after every action.
-    fn judge(&mut self) -> Verdict {
+    /// Checks the safety invariants.
+    fn check_invariants(&mut self) -> Verdict {
         for index in 0..3 {
             let Some(partition) = self.nodes[index].partition.as_ref() else { continue };
             partition.check_invariants();
             let view = partition.view();
             if view.role == Role::Leader && view.serving {
-                self.judge_leader(index)?;
+                self.check_leader_invariants(index)?;
             }
         }
-        self.judge_logs()
+        self.check_log_matching()
     }
 
-    fn judge_leader(&mut self, index: usize) -> Verdict {
+    fn check_leader_invariants(&mut self, index: usize) -> Verdict {
         let view = self.nodes[index].view();
         let (state, _) = self.controller.history.last().expect("never empty");
         // The maximal ISR of the current leader contains the whole ISR that the controller has committed.
@@ -306,7 +317,8 @@ impl Simulation {
                     );
                 }
             }
-            // A new leader has everything that is committed.
+
+            // The current leader has every batch that was ever committed.
             for (base, batch) in &self.committed {
                 let own = self.nodes[index].batch_at(*base);
                 prop_assert!(
@@ -317,6 +329,7 @@ impl Simulation {
                 );
             }
         }
+
         // Every member of the maximal ISR in this epoch has everything below the high watermark.
         for member in view.maximal_isr.iter() {
             let node = &self.nodes[(member.0 - 1) as usize];
@@ -330,6 +343,8 @@ impl Simulation {
                 );
             }
         }
+
+        // Record what this leader considers committed. It must agree with what earlier leaders committed.
         let below: Vec<Batch> = self.nodes[index].read(Offset::ZERO, view.high_watermark);
         for batch in below {
             if let Some(known) = self.committed.get(&batch.base) {
@@ -340,24 +355,25 @@ impl Simulation {
         Ok(())
     }
 
-    /// If two logs have the same epoch at an offset, they are equal up to there. Below both high watermarks they are
-    /// equal in any case.
-    fn judge_logs(&self) -> Verdict {
+    /// Checks the log matching property: if two logs have the same epoch at an offset, they are equal up to that
+    /// offset. Below both high watermarks they are always equal.
+    fn check_log_matching(&self) -> Verdict {
         for (one, other) in [(0, 1), (0, 2), (1, 2)] {
             let one = &self.nodes[one];
             let other = &self.nodes[other];
             let same = |(a, b): &(&Batch, &Batch)| a == b;
-            let agree = one.log.iter().zip(&other.log).take_while(same).count();
-            if let (Some(a), Some(b)) = (one.log.get(agree), other.log.get(agree)) {
+            let common_prefix_len = one.log.iter().zip(&other.log).take_while(same).count();
+            if let (Some(a), Some(b)) = (one.log.get(common_prefix_len), other.log.get(common_prefix_len)) {
                 prop_assert!(
                     a.base != b.base || a.epoch != b.epoch,
                     "C-LOGMATCH: {} has {a:?}, {} has {b:?}",
                     one.id,
                     other.id
                 );
-                for later in &one.log[agree..] {
-                    let twin = other.log.iter().find(|batch| batch.base == later.base && batch.epoch == later.epoch);
-                    prop_assert!(twin.is_none(), "C-LOGMATCH: {later:?} above a difference at {}", a.base);
+                for later in &one.log[common_prefix_len..] {
+                    let matching_batch =
+                        other.log.iter().find(|batch| batch.base == later.base && batch.epoch == later.epoch);
+                    prop_assert!(matching_batch.is_none(), "C-LOGMATCH: {later:?} above a difference at {}", a.base);
                 }
                 if one.is_alive() && other.is_alive() {
                     let below = one.view().high_watermark.min(other.view().high_watermark);
@@ -368,32 +384,33 @@ impl Simulation {
         Ok(())
     }
 
-    /// All processes run and nothing is lost any more. The logs must become equal and contain all acknowledged records.
-    fn heal(mut self) -> Verdict {
+    /// Restarts all nodes and runs without faults. The logs must converge and contain every acknowledged record.
+    fn check_convergence(mut self) -> Verdict {
         for index in 0..3 {
             self.restart(index);
         }
+
         for round in 0..60u8 {
             self.now = self.now + LAG_TIME_MAX / 4;
             for index in 0..3 {
                 self.unfence(index);
-                while self.nodes[index].seen + 1 < self.controller.history.len() {
-                    self.metadata_arrives(index);
+                while self.nodes[index].metadata_index + 1 < self.controller.history.len() {
+                    self.deliver_metadata(index);
                 }
                 for _ in 0..1000 {
                     if self.nodes[index].disk.is_empty() {
                         break;
                     }
-                    self.complete(index);
+                    self.complete_disk_operation(index);
                 }
                 if self.nodes[index].is_due(self.now) {
                     self.step(index, Event::Tick);
                 }
-                self.alter_arrives(index);
-                self.alter_response_arrives(index, false);
-                self.fetch_arrives(index);
-                self.response_arrives(index);
-                self.judge()?;
+                self.deliver_alter_partition(index);
+                self.deliver_alter_partition_response(index, false);
+                self.deliver_fetch(index);
+                self.deliver_fetch_response(index);
+                self.check_invariants()?;
             }
             if round == 30 {
                 for index in 0..3 {
@@ -401,6 +418,7 @@ impl Simulation {
                 }
             }
         }
+
         let (state, _) = self.controller.history.last().expect("never empty");
         prop_assert_eq!(state.isr.len(), 3, "C-LIVE: the ISR is {:?}", &state.isr);
         let leader = self.nodes[(state.leader.0 - 1) as usize].view();

@@ -1,4 +1,4 @@
-//! The process of one replica, with its log as a list of batches and its disk as a queue.
+//! A broker with one replica. Its log is a list of batches, and its disk is a queue of pending operations.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -27,8 +27,8 @@ impl Batch {
     }
 }
 
-/// A response on its way to a follower.
-pub struct Request {
+/// A fetch response on its way to a follower.
+pub struct PendingResponse {
     pub event: Event,
     pub batches: Vec<Batch>,
 }
@@ -39,25 +39,26 @@ pub struct Node {
     min_isr: usize,
     /// `None` while the process is not running.
     pub partition: Option<Partition>,
-    /// How much of the controller's history it has read.
-    pub seen: usize,
+    /// The index of the last entry of the controller's history that the node has applied.
+    pub metadata_index: usize,
 
-    /// What survives the process: batches, epochs, the stored high watermark.
+    /// The log, its leader epochs and the checkpointed high watermark survive a kill.
     pub log: Vec<Batch>,
     epochs: LeaderEpochCache,
     checkpoint: Offset,
-    /// The operations that have not completed.
+    /// The disk operations that have not completed yet.
     pub disk: VecDeque<Effect>,
 
     /// The values of produced batches whose append has not completed.
     pub incoming: VecDeque<Vec<u64>>,
     /// Batches copied from the leader whose append has not completed.
     pub copied: VecDeque<Vec<Batch>>,
+    /// The base offset and value of each Produce request that is still waiting.
     pub produced: BTreeMap<Token, (Offset, u64)>,
-    /// The fetch in flight, with its response.
-    pub exchange: Option<Request>,
+    /// The response to the node's fetch, while it is in flight.
+    pub fetch_response: Option<PendingResponse>,
     /// The AlterPartition in flight, with the response once the controller has handled it.
-    pub alter: Option<(AlterPartition, Option<AlterResponse>)>,
+    pub alter_partition: Option<(AlterPartition, Option<AlterResponse>)>,
 }
 
 impl Node {
@@ -67,7 +68,7 @@ impl Node {
             broker_epoch: controller.broker_epoch(id),
             min_isr,
             partition: None,
-            seen: 0,
+            metadata_index: 0,
             log: Vec::new(),
             epochs: LeaderEpochCache::new(),
             checkpoint: Offset::ZERO,
@@ -75,8 +76,8 @@ impl Node {
             incoming: VecDeque::new(),
             copied: VecDeque::new(),
             produced: BTreeMap::new(),
-            exchange: None,
-            alter: None,
+            fetch_response: None,
+            alter_partition: None,
         };
         node.restart(controller.broker_epoch(id), 0);
         let (state, brokers) = controller.history[0].clone();
@@ -88,9 +89,9 @@ impl Node {
         node
     }
 
-    pub fn restart(&mut self, broker_epoch: BrokerEpoch, seen: usize) {
+    pub fn restart(&mut self, broker_epoch: BrokerEpoch, metadata_index: usize) {
         self.broker_epoch = broker_epoch;
-        self.seen = seen;
+        self.metadata_index = metadata_index;
         let config = PartitionConfig { min_insync_replicas: self.min_isr, lag_time_max: LAG_TIME_MAX };
         let facts = LogFacts {
             log_start_offset: Offset::ZERO,
@@ -102,18 +103,18 @@ impl Node {
         self.partition = Some(Partition::new(self.id, config, Arc::default(), facts));
     }
 
-    /// The process is killed, but its page cache stays. Operations under way may or may not have finished.
+    /// Kills the process; the page cache survives. `finish` decides whether pending disk operations complete first.
     pub fn kill(&mut self, finish: bool) {
         if finish {
-            while self.complete().is_some() {}
+            while self.complete_disk_operation().is_some() {}
         }
         self.partition = None;
         self.disk.clear();
         self.incoming.clear();
         self.copied.clear();
         self.produced.clear();
-        self.exchange = None;
-        self.alter = None;
+        self.fetch_response = None;
+        self.alter_partition = None;
     }
 
     pub fn is_alive(&self) -> bool {
@@ -157,8 +158,8 @@ impl Node {
         self.log.iter().filter(|batch| batch.base >= from && batch.last < limit).cloned().collect()
     }
 
-    /// The disk finishes its oldest operation. Returns the event for the machine.
-    pub fn complete(&mut self) -> Option<Event> {
+    /// Completes the oldest pending disk operation, and returns the event that reports it to the partition.
+    pub fn complete_disk_operation(&mut self) -> Option<Event> {
         match self.disk.pop_front()? {
             Effect::Append { base, next, stamp: Some(epoch), .. } => {
                 let value = self.incoming.pop_front().expect("one for each append")[0];
@@ -185,7 +186,7 @@ impl Node {
                 Some(Event::Truncated { end: self.log_end(), open: OpenTransactions::new() })
             }
             Effect::Restart { .. } => unreachable!("no log start ever rises here"),
-            other => unreachable!("{other:?} is none of the disk's"),
+            other => unreachable!("{other:?} is not a disk operation"),
         }
     }
 }
