@@ -1,4 +1,4 @@
-//! Writes down the causes of events, the timers that ran out and the effects of faults, if a run asks for them.
+//! Records the causes of events, the expired timers and the effects of faults, if a run has asked for them.
 
 use std::cell::RefCell;
 
@@ -17,27 +17,28 @@ use crate::net::ids::{AttemptId, ConnId, PipeId};
 use crate::tape::Tape;
 use crate::words::Kind;
 
-/// A report of a task, until the world takes it.
-struct Reported {
+/// An expired timer that a task has reported, and that the world has not collected yet.
+struct ReportedTimer {
     host: HostId,
     event: Cause,
     ran_out: RanOut,
 }
 
 thread_local! {
-    static REPORTED: RefCell<Vec<Reported>> = const { RefCell::new(Vec::new()) };
+    static REPORTED_TIMERS: RefCell<Vec<ReportedTimer>> = const { RefCell::new(Vec::new()) };
 }
 
 fn report(ran_out: RanOut) {
     if let Some(host) = RUNNING.get() {
-        REPORTED.with_borrow_mut(|reported| reported.push(Reported { host, event: cause::current(), ran_out }));
+        REPORTED_TIMERS
+            .with_borrow_mut(|reported| reported.push(ReportedTimer { host, event: cause::current(), ran_out }));
     }
 }
 
-/// Ends the reports of timers on this thread, and drops those that no world has taken.
+/// Stops collecting expired timers on this thread, and discards those that no world has collected.
 pub(crate) fn stop_listening() {
     timers::listen(None);
-    REPORTED.take();
+    REPORTED_TIMERS.take();
 }
 
 impl Inner {
@@ -58,6 +59,7 @@ impl Inner {
         self.take_ended_timers();
         timers::listen(None);
         let Some(mut log) = self.causes.take() else { return Causes::default() };
+
         let mut faults = Vec::new();
         for fault in &self.faults.all {
             faults.push(FaultTime { label: fault.label.clone(), began: fault.began, ended: fault.ended });
@@ -72,11 +74,12 @@ impl Inner {
         }
     }
 
-    /// Takes the reports of this instant. The time must not have moved since they were made.
+    /// Moves the reported timers into the log. This must happen before the time advances, because it uses the current
+    /// time.
     pub fn take_ended_timers(&mut self) {
         let Some(log) = &mut self.causes else { return };
-        REPORTED.with_borrow_mut(|reported| {
-            for Reported { host, event, ran_out } in reported.drain(..) {
+        REPORTED_TIMERS.with_borrow_mut(|reported| {
+            for ReportedTimer { host, event, ran_out } in reported.drain(..) {
                 let length = self.hosts[host.index()].clock.true_length(ran_out.length);
                 let began = Time(self.now) - length;
                 log.timers.push(self.now, EndedTimer { timer: ran_out.timer, host, event, began, node: ran_out.node });
@@ -84,7 +87,7 @@ impl Inner {
         });
     }
 
-    /// The world is about to carry out this event.
+    /// Remembers the event that the world is about to handle, until [`Self::note_event`] gives it a number.
     pub fn note_due(&mut self, origin: Origin, event: &Scheduled) {
         if self.causes.is_some() {
             let due = self.describe_due(origin, event);
@@ -138,7 +141,7 @@ impl Inner {
         Some(Way { from: attempt.from, to: attempt.to, port: attempt.port })
     }
 
-    /// The event of this kind has got the number `self.current`.
+    /// Logs the event that has just been given the number `self.current`.
     pub fn note_event(&mut self, host: Option<HostId>, kind: Kind, size: u64) {
         let Some(log) = &mut self.causes else { return };
         let (origin, mut what) = log.due.take().unwrap_or((self.heap.origin(), Occurrence::Outside));
@@ -149,6 +152,7 @@ impl Inner {
             (Kind::Deliver, _, Occurrence::Segment { api, .. }) if size == 0 => *api = None,
             _ => {}
         }
+
         let Origin { cause, at: since } = origin;
         let event = CausedEvent { id: Cause(self.current), at: Time(self.now), since, cause, what };
         if let Some(host) = event.receiver() {
@@ -158,7 +162,7 @@ impl Inner {
         log.events.push(self.now, event);
     }
 
-    /// A task has been polled on a core.
+    /// Logs a poll on a core if it was caused by an older event than the last one that its host received.
     pub fn note_poll(&mut self, host: HostId) {
         if let Some(log) = &mut self.causes
             && log.last_events.get(host.index()) != Some(&cause::current())
@@ -167,14 +171,14 @@ impl Inner {
         }
     }
 
-    /// The world has carried out all events of an instant, of which the last may have come to nothing.
+    /// Called after all events of an instant. Forgets the last due event, which gets no number if it had no effect.
     pub fn note_idle(&mut self) {
         if let Some(log) = &mut self.causes {
             log.due = None;
         }
     }
 
-    /// A task has waited for a core until now, or works on one from now on.
+    /// Logs a period in which a task has waited for a core, or will run on one.
     pub fn note_core_time(&mut self, host: HostId, from: u64, until: u64) {
         self.report_if_busy(host, from, until, false);
         if let Some(log) = &mut self.causes
@@ -184,14 +188,14 @@ impl Inner {
         }
     }
 
-    /// Counts an effect of a fault on the way between two hosts, or on one host.
-    pub fn harms(&mut self, fault: FaultId, from: HostId, to: HostId, harm: Harm) {
+    /// Counts a hit of a fault and logs its effect between two hosts. For an effect on one host, `from` equals `to`.
+    pub fn record_fault_hit(&mut self, fault: FaultId, from: HostId, to: HostId, harm: Harm) {
         self.faults.hit(fault);
-        self.note_effect(fault, from, to, harm);
+        self.log_fault_effect(fault, from, to, harm);
     }
 
-    /// The same for an effect that is counted already.
-    pub fn note_effect(&mut self, fault: FaultId, from: HostId, to: HostId, harm: Harm) {
+    /// Logs the effect of a fault whose hit has already been counted.
+    pub fn log_fault_effect(&mut self, fault: FaultId, from: HostId, to: HostId, harm: Harm) {
         if let Some(log) = &mut self.causes {
             log.effects.push(self.now, FaultEffect { fault, at: Time(self.now), from, to, harm });
         }

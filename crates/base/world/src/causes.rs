@@ -1,8 +1,9 @@
-//! What set each event going, and when: the record from which a wait is followed back. It changes no trace hash.
+//! A record of what caused each event and when, from which `simctl why` traces a delay back to its origin. Recording it
+//! does not change the trace hash.
 //!
-//! A task has one alarm for many deadlines, so the code that sees a timer expire must name it, as in
-//! `SESSION.ran_out(length)`. Otherwise `simctl why` cannot give a cause for that wait. A retry loop is always woken by
-//! its own timer, so there `explain` continues at the last precondition of the successful attempt.
+//! A task uses one alarm for many deadlines, so the world cannot tell which timeout has expired. The code that notices
+//! the expiry must report it, as in `SESSION.ran_out(length)`; otherwise the wait has no known cause. A retry loop is
+//! always woken by its own timer, so there `explain` continues at the last precondition of the successful attempt.
 
 use instrument::Timer;
 use protocol::ApiKey;
@@ -13,20 +14,20 @@ use crate::heap::Origin;
 use crate::ids::{FaultId, HostId};
 use crate::tape::Tape;
 
-/// An event of the world with its cause. Observations are not among these; they name one as their cause.
+/// An event of the world with its cause. Observations are not listed here; each of them refers to such an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CausedEvent {
     pub id: Cause,
     pub at: Time,
-    /// When the message left, the timer was set, or the disk got its operation.
+    /// When the message was sent, the timer was set, or the disk operation was submitted.
     pub since: Time,
-    /// The event that made its host do so.
+    /// The earlier event that caused the host to send, set or submit it.
     pub cause: Cause,
     pub what: Occurrence,
 }
 
 impl CausedEvent {
-    /// The host whose code it wakes.
+    /// The host whose code the event wakes.
     pub const fn receiver(&self) -> Option<HostId> {
         match self.what {
             Occurrence::Segment { way, .. } | Occurrence::Retransmission(way) => Some(way.to),
@@ -40,16 +41,16 @@ impl CausedEvent {
     }
 }
 
-/// What kind of thing has come to its end in an event.
+/// The kind of a [`CausedEvent`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Occurrence {
-    /// Data, a part of a handshake, a window update or an RST arrives or is lost. `api` is that of the last message in
-    /// data that arrive.
+    /// Data, a handshake segment, a window update or an RST arrives or is lost. For data that arrives, `api` is the API
+    /// of its last message.
     Segment {
         way: Way,
         api: Option<ApiKey>,
     },
-    /// TCP sends again what was not acknowledged.
+    /// TCP retransmits a segment that was not acknowledged.
     Retransmission(Way),
     Timer(HostId),
     Disk(HostId),
@@ -69,16 +70,16 @@ pub struct Way {
     pub port: u16,
 }
 
-/// A timer that has run out, as the code that set it has reported.
+/// A timer that has expired, as reported by the code that set it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EndedTimer {
     pub timer: Timer,
     pub host: HostId,
     /// The event that woke the code.
     pub event: Cause,
-    /// When it began, in true time.
+    /// When the timer was started, in true time.
     pub began: Time,
-    /// The node whose silence it measured.
+    /// The node that the timer was waiting to hear from, if any.
     pub node: Option<i32>,
 }
 
@@ -95,15 +96,15 @@ pub struct FaultEffect {
 /// What a fault has done to a segment, a request or a disk operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Harm {
-    /// It has made it late.
+    /// The fault delayed it.
     Delays,
-    /// It has lost it by chance, as it does with some.
+    /// The fault dropped it at random, as it does with a share of the traffic.
     Loses,
-    /// It has lost it, refused it, or held it, as it does with all of that kind while it lasts.
+    /// The fault dropped, refused or held it, as it does with everything of that kind while it lasts.
     Blocks,
 }
 
-/// A time in which a task of a host waited for a core, or worked on one. Only those of a millisecond are kept.
+/// A period in which a task waited for a core or ran on one. Periods shorter than a millisecond are not kept.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CoreTime {
     pub host: HostId,
@@ -111,7 +112,7 @@ pub struct CoreTime {
     pub until: Time,
 }
 
-/// A task of a busy host ran at this instant because of another event than the host's last one.
+/// A task that ran because of an older event than the last one that its host received, since the host was busy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LatePoll {
     pub host: HostId,
@@ -119,7 +120,7 @@ pub struct LatePoll {
     pub cause: Cause,
 }
 
-/// The label and the time of a fault.
+/// The label of a fault and the period in which it was active.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FaultTime {
     pub label: String,
@@ -134,21 +135,21 @@ pub struct Causes {
     pub timers: Vec<EndedTimer>,
     pub effects: Vec<FaultEffect>,
     pub late_polls: Vec<LatePoll>,
-    /// In the order in which they became known: waits at their end, work at its beginning.
+    /// Ordered by when they became known: a wait at its end, and a period of work at its start.
     pub core_times: Vec<CoreTime>,
-    /// By [`FaultId`].
+    /// Indexed by [`FaultId`].
     pub faults: Vec<FaultTime>,
 }
 
-/// The causes so far.
+/// The causes that have been recorded so far.
 pub(crate) struct CauseLog {
     pub events: Tape<CausedEvent>,
     pub timers: Tape<EndedTimer>,
     pub effects: Tape<FaultEffect>,
     pub core_times: Tape<CoreTime>,
     pub late_polls: Tape<LatePoll>,
-    /// By host: the last event that it has received.
+    /// The last event that each host has received, indexed by host.
     pub last_events: Vec<Cause>,
-    /// The event that the world has taken from its list and has not numbered yet.
+    /// The event that the world has taken from its queue and has not numbered yet.
     pub due: Option<(Origin, Occurrence)>,
 }

@@ -1,4 +1,4 @@
-//! The two clocks of a host, as functions of true time.
+//! The wall clock and the monotonic clock of a host, as functions of true time.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -21,21 +21,21 @@ pub(crate) const EPOCH_MS: i64 = 1_767_225_600_000;
 
 const NOT_FROZEN: i64 = i64::MIN;
 
-/// The clocks of one host. A world has one thread. The atomics only allow reading the clocks without the world's lock.
+/// The clocks of one host. A world has only one thread; the atomics allow reading the clocks without the world's lock.
 pub(crate) struct HostClock {
     /// The date at the true time 0, in ms since 1970.
     pub epoch_ms: AtomicI64,
-    /// True time and the monotonic clock at the moment of the last change of the drift.
+    /// The true time and the monotonic clock's value when the setting was last changed.
     true_base: AtomicU64,
     mono_base: AtomicU64,
     drift_ppm: AtomicI64,
     offset: AtomicI64,
     /// The time that a frozen wall clock shows, in ns since `epoch_ms`.
     frozen: AtomicI64,
-    /// Whether readings are counted.
-    counts: AtomicBool,
-    /// Readings of the wall clock, most of which include the monotonic clock, and readings of the monotonic clock
-    /// alone.
+    /// Whether readings are counted, which they are while a clock fault is active.
+    counts_reads: AtomicBool,
+    /// The number of wall clock readings, most of which also read the monotonic clock. `mono_reads` counts the readings
+    /// of the monotonic clock alone.
     wall_reads: AtomicU64,
     mono_reads: AtomicU64,
 }
@@ -49,15 +49,15 @@ impl HostClock {
             drift_ppm: AtomicI64::new(0),
             offset: AtomicI64::new(0),
             frozen: AtomicI64::new(NOT_FROZEN),
-            counts: AtomicBool::new(false),
+            counts_reads: AtomicBool::new(false),
             wall_reads: AtomicU64::new(0),
             mono_reads: AtomicU64::new(0),
         }
     }
 
-    /// Begins or ends counting the readings.
+    /// Switches the counting of readings on or off.
     pub fn count_reads(&self, on: bool) {
-        self.counts.store(on, Relaxed);
+        self.counts_reads.store(on, Relaxed);
     }
 
     /// The number of readings of the wall clock while counting was on.
@@ -71,18 +71,18 @@ impl HostClock {
     }
 
     fn count(&self, reads: &AtomicU64) {
-        if self.counts.load(Relaxed) {
+        if self.counts_reads.load(Relaxed) {
             reads.store(reads.load(Relaxed) + 1, Relaxed);
         }
     }
 
-    /// Responds to a process that reads only the monotonic clock.
+    /// Reads the monotonic clock for a process, at the true time `now`.
     pub fn monotonic(&self, now: u64) -> Monotonic {
         self.count(&self.mono_reads);
         Monotonic(self.mono(now))
     }
 
-    /// Responds to a process that reads both clocks.
+    /// Reads both clocks for a process, at the true time `now`.
     pub fn now(&self, now: u64) -> Now {
         self.count(&self.wall_reads);
         let mono = self.mono(now);
@@ -101,17 +101,18 @@ impl HostClock {
         ClockSetting { offset: self.error_ns(now), drift_ppm: self.drift_ppm.load(Relaxed), frozen }
     }
 
-    /// Applies `setting` from `now` on. A wall clock that stands still remains so, moved by the change of the offset.
+    /// Applies `setting` from `now` on. A frozen wall clock stays frozen, but moves by the change of the offset.
     pub fn set(&self, now: u64, setting: ClockSetting) {
         let mono = self.mono(now);
         let shown = self.wall_ns(mono);
-        let moved = setting.offset.saturating_sub(self.offset.load(Relaxed));
-        let stands = shown.saturating_add(moved);
+        let offset_change = setting.offset.saturating_sub(self.offset.load(Relaxed));
+        let frozen_at = shown.saturating_add(offset_change);
+
         self.true_base.store(now, Relaxed);
         self.mono_base.store(mono, Relaxed);
         self.drift_ppm.store(setting.drift_ppm.max(-999_999), Relaxed);
         self.offset.store(setting.offset, Relaxed);
-        self.frozen.store(if setting.frozen { stands } else { NOT_FROZEN }, Relaxed);
+        self.frozen.store(if setting.frozen { frozen_at } else { NOT_FROZEN }, Relaxed);
     }
 
     /// The first true time at which the monotonic clock shows `mono` or more.
@@ -123,6 +124,8 @@ impl HostClock {
         if drift == 0 || mono == u64::MAX {
             return true_base.saturating_add(ahead);
         }
+
+        // The division rounds down, so step forward to the exact nanosecond.
         let rate = (1_000_000 + drift) as u128;
         let mut at = true_base.saturating_add((u128::from(ahead) * 1_000_000 / rate) as u64);
         while self.mono(at) < mono {
@@ -131,7 +134,7 @@ impl HostClock {
         at
     }
 
-    /// The true time in which the monotonic clock advances by `length`, at its present rate.
+    /// How much true time passes while the monotonic clock advances by `length` at its current rate.
     pub fn true_length(&self, length: Duration) -> Duration {
         let rate = (1_000_000 + self.drift_ppm.load(Relaxed)) as u128;
         Duration::from_nanos(u64::try_from(length.as_nanos() * 1_000_000 / rate).unwrap_or(u64::MAX))
@@ -161,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changing_the_drift_moves_no_clock_at_once() {
+    fn changing_the_drift_does_not_make_the_monotonic_clock_jump() {
         let clock = HostClock::new(EPOCH_MS);
         clock.set(1_000, ClockSetting { drift_ppm: 500_000, ..ClockSetting::default() });
         assert_eq!(clock.now(1_000).mono, Monotonic(1_000));
@@ -172,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn timers_follow_a_drifting_clock_exactly() {
+    fn true_time_is_the_first_instant_at_which_a_drifting_clock_shows_a_value() {
         for drift_ppm in [-300_000, -7, 0, 11, 250_000] {
             let clock = HostClock::new(EPOCH_MS);
             clock.set(0, ClockSetting { drift_ppm, ..ClockSetting::default() });
@@ -185,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frozen_wall_clock_can_be_set() {
+    fn changing_the_offset_moves_a_frozen_wall_clock() {
         let clock = HostClock::new(EPOCH_MS);
         clock.set(5_000_000, ClockSetting { frozen: true, ..ClockSetting::default() });
         clock.set(8_000_000, ClockSetting { frozen: true, offset: 2_000_000, drift_ppm: 10 });
@@ -195,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frozen_wall_clock_stands_still() {
+    fn freezing_stops_the_wall_clock_but_not_the_monotonic_clock() {
         let clock = HostClock::new(EPOCH_MS);
         clock.set(5_000_000, ClockSetting { frozen: true, ..ClockSetting::default() });
         assert_eq!(clock.now(9_000_000_000).wall, Timestamp(EPOCH_MS + 5));

@@ -1,4 +1,4 @@
-//! Counts the descriptors of a process against its limit.
+//! Enforces the limit on the open file descriptors of a process.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use crate::inner::Inner;
 const EMFILE: i32 = 24;
 
 impl Inner {
-    /// Refuses one more file or socket if the process on `host` has reached its limit.
+    /// Fails with EMFILE if the process on `host` cannot open another file or socket.
     pub fn check_descriptors(&self, host: HostId) -> io::Result<()> {
         match self.kernel.open_files {
             Some(limit) if self.descriptors(host) >= limit => Err(io::Error::from_raw_os_error(EMFILE)),
@@ -20,6 +20,7 @@ impl Inner {
         let state = self.host(host);
         let files = state.devices.values().flat_map(|device| device.files.values()).map(|file| file.handles as usize);
         let connecting = self.net.attempts.values().filter(|attempt| attempt.from == host && attempt.result.is_none());
+
         // A connection that is not accepted yet has no descriptor.
         let waiting: usize = state.net.listeners.values().map(|it| it.half_open + it.queue.len()).sum();
         let sockets = self.net.sockets(host).saturating_sub(waiting);

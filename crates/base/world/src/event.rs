@@ -6,10 +6,10 @@ use runtime::{Fact, Observation};
 
 use crate::ids::HostId;
 
-/// Something that happened, with its host, time and cause. Nothing in it is formatted.
+/// An observation with its host, time and cause. It holds typed values, not formatted text.
 #[derive(Clone, Debug)]
 pub struct Event {
-    /// Its number in the run. Later events have larger numbers.
+    /// The event's number in the run. Later events have larger numbers.
     pub id: u64,
     /// The true time.
     pub at: Time,
@@ -32,7 +32,7 @@ pub struct FactEvent {
     pub host: HostId,
     /// What happened.
     pub what: Fact,
-    /// Whether it is about a request to which `force_error` responds, or about that response. The server's code sees
+    /// Whether the fact is about a request that `force_error` answers, or about that response. The server's code sees
     /// neither.
     pub is_forced: bool,
 }

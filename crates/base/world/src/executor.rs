@@ -1,9 +1,9 @@
-//! The executor. The seed chooses among the tasks that are ready. Tasks can be ended and paused, and their panics are
-//! crashes.
+//! The deterministic executor. The seed decides which ready task runs next. Tasks can be killed and paused, and a panic
+//! counts as a crash of the task's process.
 //!
-//! [`Executor::block_on`] polls tasks that are ready. If none is, it moves the world to its next event. A [`Node`] has
-//! the tasks of one start of a process. A panic in a poll or in a destructor ends the process of the task and not the
-//! run. If tasks are polled again and again while time does not move, one of them panics with "livelock".
+//! [`Executor::block_on`] polls the ready tasks. When none is ready, it advances the world to its next event. A
+//! [`Node`] holds the tasks of one process. A panic in a poll or in a destructor ends the task's process, not the run.
+//! If tasks keep being polled while time does not advance, one of them panics with "livelock".
 
 use std::any::Any;
 use std::backtrace::Backtrace;
@@ -28,10 +28,10 @@ use crate::streams::below;
 
 pub(crate) type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// The number of polls within one instant after which a task counts as spinning.
-const POLLS_MAX: u64 = 1_000_000;
+/// The number of polls within one instant after which a task is considered to be spinning.
+const MAX_POLLS_PER_INSTANT: u64 = 1_000_000;
 
-/// Learns of the panics of a process's tasks.
+/// Handles the panics of a process's tasks.
 pub(crate) trait OnPanic: Send + Sync {
     /// Ends the task's process.
     fn panicked(&self, task: &'static str, message: String);
@@ -40,55 +40,56 @@ pub(crate) trait OnPanic: Send + Sync {
     fn host(&self) -> HostId;
 }
 
-/// Runs tasks. Clones share them.
+/// Runs tasks. Clones share the same tasks.
 #[derive(Clone, Default)]
 pub(crate) struct Executor(Arc<Ready>);
 
 /// The tasks that are ready to be polled. They are all on one thread, so the locks are never contended.
 #[derive(Default)]
 struct Ready {
-    turns: SpinLock<Vec<Arc<Turn>>>,
+    runnables: SpinLock<Vec<Arc<Runnable>>>,
     /// The number of tasks that have not ended.
     live: AtomicU64,
-    /// The number of polls since time last moved.
+    /// The number of polls since time last advanced.
     polls: AtomicU64,
-    /// The number of all polls of tasks.
+    /// The total number of polls.
     all_polls: AtomicU64,
 }
 
 impl Executor {
     /// Runs `main`, and calls `idle` whenever no task is ready. Then drops the tasks of every node that was killed.
-    pub fn block_on<F: Future>(&self, mut choice: ChaCha8Rng, mut idle: impl FnMut(), main: F) -> F::Output {
+    pub fn block_on<F: Future>(&self, mut rng: ChaCha8Rng, mut idle: impl FnMut(), main: F) -> F::Output {
         install_panic_hook();
         KEEPS_BACKTRACES.set(false);
-        libc_interception::within(choice.next_u64(), || {
+        libc_interception::within(rng.next_u64(), || {
             let mut main = pin!(main);
-            Arc::new(Turn::new(&self.0, None)).make_ready();
+            Arc::new(Runnable::new(&self.0, None)).make_ready();
             let output = loop {
-                let Some(turn) = self.next(&mut choice) else {
+                let Some(runnable) = self.next(&mut rng) else {
                     self.0.polls.store(0, Relaxed);
                     idle();
                     continue;
                 };
-                if turn.task.is_some() {
-                    turn.run();
-                } else if let Poll::Ready(output) = turn.take(|cx| main.as_mut().poll(cx)) {
+                if runnable.task.is_some() {
+                    runnable.run();
+                } else if let Poll::Ready(output) = runnable.with_context(|cx| main.as_mut().poll(cx)) {
                     break output;
                 }
             };
-            while let Some(turn) = self.next(&mut choice) {
-                turn.run();
+
+            while let Some(runnable) = self.next(&mut rng) {
+                runnable.run();
             }
             output
         })
     }
 
-    /// Chooses the next one among the tasks that are ready.
-    fn next(&self, choice: &mut ChaCha8Rng) -> Option<Arc<Turn>> {
-        let mut turns = self.0.turns.lock();
-        match turns.len() {
-            0 | 1 => turns.pop(),
-            several => Some(turns.swap_remove(below(choice, several as u64) as usize)),
+    /// Picks one of the ready tasks at random.
+    fn next(&self, rng: &mut ChaCha8Rng) -> Option<Arc<Runnable>> {
+        let mut runnables = self.0.runnables.lock();
+        match runnables.len() {
+            0 | 1 => runnables.pop(),
+            several => Some(runnables.swap_remove(below(rng, several as u64) as usize)),
         }
     }
 
@@ -97,7 +98,7 @@ impl Executor {
     }
 
     pub fn has_ready_tasks(&self) -> bool {
-        !self.0.turns.lock().is_empty()
+        !self.0.runnables.lock().is_empty()
     }
 
     pub fn polls(&self) -> u64 {
@@ -110,7 +111,7 @@ impl Executor {
     }
 }
 
-/// The tasks of one start of a process.
+/// The tasks of one process. A restarted process gets a new node.
 pub(crate) struct Node {
     state: Arc<NodeState>,
     ready: Arc<Ready>,
@@ -121,9 +122,9 @@ struct NodeState {
     killed: AtomicBool,
     paused: AtomicBool,
     /// Tasks that became ready while the node was paused.
-    parked: SpinLock<Vec<Arc<Turn>>>,
+    parked: SpinLock<Vec<Arc<Runnable>>>,
     /// All tasks that have not ended, by number.
-    tasks: SpinLock<SortedMap<u64, Arc<Turn>>>,
+    tasks: SpinLock<SortedMap<u64, Arc<Runnable>>>,
     spawned: AtomicU64,
 }
 
@@ -133,11 +134,12 @@ impl Node {
         let node = Arc::clone(&self.state);
         let future = SpinLock::new(Some(future));
         let aborted = AtomicBool::new(false);
-        let turn = Arc::new(Turn::new(&self.ready, Some(Task { name, number, future, node, aborted, on_panic })));
+        let runnable =
+            Arc::new(Runnable::new(&self.ready, Some(Task { name, number, future, node, aborted, on_panic })));
         self.ready.live.fetch_add(1, Relaxed);
-        self.state.tasks.lock().insert(number, Arc::clone(&turn));
-        turn.make_ready();
-        TaskHandle { abort: Box::new(move || turn.abort()) }
+        self.state.tasks.lock().insert(number, Arc::clone(&runnable));
+        runnable.make_ready();
+        TaskHandle { abort: Box::new(move || runnable.abort()) }
     }
 
     /// Ends all tasks. Their destructors run when the executor next reaches these tasks.
@@ -155,16 +157,16 @@ impl Node {
 
     pub fn resume(&self) {
         self.state.paused.store(false, Relaxed);
-        self.ready.turns.lock().append(&mut self.state.parked.lock());
+        self.ready.runnables.lock().append(&mut self.state.parked.lock());
     }
 }
 
-/// The entry of a task in the list of ready tasks. However often a task is woken, it is in the list once.
-struct Turn {
+/// A task as the ready list holds it. However often a task is woken, it is in the list only once.
+struct Runnable {
     ready: Arc<Ready>,
-    /// Whether it is in the list of ready or of parked tasks.
-    waits: AtomicBool,
-    /// The event that woke it first.
+    /// Whether the task is in the list of ready tasks or of parked tasks.
+    is_queued: AtomicBool,
+    /// The first event that has woken the task since its last poll.
     cause: AtomicU64,
     /// `None` for the main future, which belongs to no process.
     task: Option<Task>,
@@ -180,22 +182,22 @@ struct Task {
     on_panic: Arc<dyn OnPanic>,
 }
 
-impl ArcWake for Turn {
-    fn wake_by_ref(turn: &Arc<Self>) {
-        turn.make_ready();
+impl ArcWake for Runnable {
+    fn wake_by_ref(runnable: &Arc<Self>) {
+        runnable.make_ready();
     }
 }
 
-impl Turn {
+impl Runnable {
     fn new(ready: &Arc<Ready>, task: Option<Task>) -> Self {
-        Self { ready: Arc::clone(ready), waits: AtomicBool::new(false), cause: AtomicU64::new(0), task }
+        Self { ready: Arc::clone(ready), is_queued: AtomicBool::new(false), cause: AtomicU64::new(0), task }
     }
 
     fn make_ready(self: &Arc<Self>) {
-        if !self.waits.load(Relaxed) {
-            self.waits.store(true, Relaxed);
+        if !self.is_queued.load(Relaxed) {
+            self.is_queued.store(true, Relaxed);
             self.cause.store(cause::current().0, Relaxed);
-            self.ready.turns.lock().push(Arc::clone(self));
+            self.ready.runnables.lock().push(Arc::clone(self));
         }
     }
 
@@ -206,9 +208,9 @@ impl Turn {
         self.make_ready();
     }
 
-    /// Calls `poll` with a waker for the next turn. The event that woke this turn becomes the current cause.
-    fn take<R>(self: &Arc<Self>, poll: impl FnOnce(&mut Context<'_>) -> R) -> R {
-        self.waits.store(false, Relaxed);
+    /// Calls `poll` with the task's waker. The event that woke the task is the current cause during the call.
+    fn with_context<R>(self: &Arc<Self>, poll: impl FnOnce(&mut Context<'_>) -> R) -> R {
+        self.is_queued.store(false, Relaxed);
         let waker = waker_ref(self);
         let before = cause::set(Cause(self.cause.load(Relaxed)));
         let result = poll(&mut Context::from_waker(&waker));
@@ -226,18 +228,21 @@ impl Turn {
         if task.aborted.load(Relaxed) || task.node.killed.load(Relaxed) {
             return self.end(task);
         }
+
         let polls = self.ready.polls.load(Relaxed);
         self.ready.polls.store(polls + 1, Relaxed);
         self.ready.all_polls.store(self.ready.all_polls.load(Relaxed) + 1, Relaxed);
-        let spins = polls >= POLLS_MAX;
+        let is_spinning = polls >= MAX_POLLS_PER_INSTANT;
+
         RUNNING.set(Some(task.on_panic.host()));
-        let result = self.take(|cx| {
+        let result = self.with_context(|cx| {
             quietly(|| {
-                assert!(!spins, "livelock: {POLLS_MAX} polls within one instant");
+                assert!(!is_spinning, "livelock: {MAX_POLLS_PER_INSTANT} polls within one instant");
                 task.future.lock().as_mut().map_or(Poll::Pending, |future| future.as_mut().poll(cx))
             })
         });
         RUNNING.set(None);
+
         match result {
             Ok(Poll::Pending) => {}
             Ok(Poll::Ready(())) => self.end(task),
@@ -278,7 +283,7 @@ pub fn running_host() -> Option<HostId> {
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Panic {
-    /// What the panic says, and its place in the code.
+    /// The panic's message and its location in the code.
     pub message: String,
 }
 
@@ -290,8 +295,8 @@ pub fn quietly<R>(f: impl FnOnce() -> R) -> Result<R, Panic> {
     result.map_err(|payload| Panic { message: LAST_PANIC.take().unwrap_or_else(|| message(&*payload)) })
 }
 
-/// Wraps the present panic hook, once for all threads. The world reports the panics of simulated processes, and the old
-/// hook reports all others.
+/// Wraps the current panic hook, once for all threads. The world reports the panics of simulated processes, and the
+/// previous hook reports all others.
 fn install_panic_hook() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {

@@ -1,4 +1,5 @@
-//! Passes facts to a subscriber: what processes report beside their observations, and the messages on connections.
+//! Passes facts to the subscriber. Facts are the messages on connections, and what processes report in addition to
+//! their observations. They are not part of the trace hash.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,17 +16,17 @@ use crate::fault::process::ProcessFault;
 use crate::fault::registry::AnyFault;
 use crate::ids::HostId;
 use crate::inner::Inner;
-use crate::net::aim::Swap;
+use crate::net::aim::Replacement;
 use crate::net::conn::SocketState;
 use crate::net::force::ForcedResponse;
 use crate::net::ids::{ConnId, PipeId};
 use crate::net::pipe::UnreadMessage;
 
-/// A task or a disk operation that takes so many ns makes its host [`Fact::Busy`].
-const BUSY: u64 = 1_000_000;
+/// A task or a disk operation that takes at least this long is reported as [`Fact::Busy`].
+const BUSY_THRESHOLD_NS: u64 = 1_000_000;
 
 impl Inner {
-    /// The subscriber sees the fact after the lock is released.
+    /// Queues a fact. The subscriber receives it after the lock is released.
     pub fn report(&mut self, host: HostId, what: Fact) {
         self.report_message(host, what, false);
     }
@@ -37,14 +38,14 @@ impl Inner {
         }
     }
 
-    /// Work of a host that was due at `from` ends at `until`.
+    /// Reports that a host is busy if work that was due at `from` takes until `until`.
     pub fn report_if_busy(&mut self, host: HostId, from: u64, until: u64, is_disk: bool) {
-        if until - from >= BUSY {
+        if until - from >= BUSY_THRESHOLD_NS {
             self.report(host, Fact::Busy { from: Time(from), until: Time(until), is_disk });
         }
     }
 
-    /// A fault has changed bytes of a file.
+    /// Reports that a fault has changed bytes of a file.
     pub fn report_damage(&mut self, host: HostId, cause: Cause, fault: &str, path: String) {
         let kind = |path| (Path::parent(path), Path::extension(path));
         let files = self.host(host).devices.values().flat_map(|device| device.names.files()).map(|(name, _)| name);
@@ -54,7 +55,7 @@ impl Inner {
         self.report(host, fact);
     }
 
-    /// A fault begins or ends.
+    /// Reports that a fault which hinders a host's process begins or ends.
     pub fn report_hindrance(&mut self, fault: &AnyFault, begins: bool) {
         let (host, by) = match fault {
             AnyFault::Process(ProcessFault::Pause(host)) => (*host, Hindrance::Standstill),
@@ -70,8 +71,10 @@ impl Inner {
         self.report(host, Fact::Hindered { by, begins });
     }
 
-    /// A process will write this message, behind `at` bytes of the stream. Returns the number of bytes up to its end.
-    pub fn message_written(&mut self, id: PipeId, written: &Outgoing<'_>, at: u64) -> u64 {
+    /// Registers a message that a process is about to write at position `at` of the stream. Returns the position after
+    /// it.
+    pub fn on_message_written(&mut self, id: PipeId, written: &Outgoing<'_>, at: u64) -> u64 {
+        // `force_error` may replace a response, or else a request.
         let forced = self.force_response(id, written);
         let mut outgoing = *written;
         let mut instead = None;
@@ -81,30 +84,33 @@ impl Inner {
             outgoing.body = body;
             instead = Some(frame.clone());
         }
+
         let message = self.wire_message(id, &outgoing);
         if let Some(request) = &message
             && !outgoing.frame.is_answer
         {
             instead = self.force_request(id, request, outgoing.expects_response, at);
         }
+
         let end = at + instead.as_ref().map_or(written.frame.bytes, Bytes::len) as u64;
         if let Some(conn) = self.net.get(id.conn) {
             let pipe = &mut conn.pipes[id.side];
             let writer = pipe.from;
             let is_forced = instead.is_some();
-            pipe.swaps.extend(instead.map(|instead| Swap { at, len: written.frame.bytes, instead }));
+            pipe.replacements.extend(instead.map(|instead| Replacement { at, len: written.frame.bytes, instead }));
             if let Some(message) = &message {
                 pipe.unread.push_back(UnreadMessage { end, message: Arc::clone(message), is_forced });
                 self.report_message(writer, Fact::MessageWritten(Arc::clone(message)), is_forced);
             }
         }
-        self.announced(id, outgoing.frame, message.as_ref(), at);
+        self.on_frame_announced(id, outgoing.frame, message.as_ref(), at);
         end
     }
 
-    /// The message with its route and its request, unless neither a subscriber nor a fault may want it.
+    /// Builds the message with its route and, for a response, its request. Returns `None` if no subscriber or fault
+    /// needs it.
     fn wire_message(&mut self, id: PipeId, outgoing: &Outgoing<'_>) -> Option<Arc<WireMessage>> {
-        let is_wanted = self.reports_facts || !self.net.aims.is_empty();
+        let is_wanted = self.reports_facts || !self.net.message_faults.is_empty();
         if !is_wanted {
             return None;
         }
@@ -126,7 +132,8 @@ impl Inner {
         Some(message)
     }
 
-    /// A process closes a connection that was open at both ends.
+    /// Called when a process closes a connection. If the server has read a request and not answered it, reports that
+    /// request as abandoned.
     pub fn report_abandoned(&mut self, id: ConnId) {
         let Some(conn) = self.net.get(id).filter(|it| it.ends.iter().all(|end| end.state == SocketState::Open)) else {
             return;
@@ -138,8 +145,8 @@ impl Inner {
         }
     }
 
-    /// The reader of a pipe has taken so many more bytes.
-    pub fn messages_read(&mut self, id: PipeId, bytes: usize) {
+    /// Reports the messages that have been read completely, now that the reader of a pipe has taken `bytes` more.
+    pub fn on_bytes_read(&mut self, id: PipeId, bytes: usize) {
         let Some(conn) = self.net.get(id.conn) else { return };
         conn.pipes[id.side].read += bytes as u64;
         while let Some(pipe) = self.net.get(id.conn).map(|conn| &mut conn.pipes[id.side])

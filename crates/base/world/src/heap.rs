@@ -1,4 +1,4 @@
-//! The list of all future events of a world.
+//! The queue of all future events of a world.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -12,13 +12,13 @@ use crate::hardware::cores::Step;
 use crate::ids::{FaultId, HostId};
 use crate::net::ids::{AttemptId, ConnId, ConnectOutcome, PipeId};
 
-/// The name of an event: its place among the events, and its number, which no other event has.
+/// Identifies a scheduled event by its slot and its unique sequence number.
 pub(crate) type Key = (u64, u64);
 
 /// A future event.
 #[derive(Debug)]
 pub(crate) enum Scheduled {
-    /// Wakes a task when its host's clock shows `mono`.
+    /// A timer wakes a task when the host's monotonic clock reaches `mono`.
     Timer { host: Option<HostId>, mono: u64, waker: Waker },
     /// The first flight of a pipe arrives.
     Deliver(PipeId),
@@ -26,7 +26,7 @@ pub(crate) enum Scheduled {
     Credit(PipeId),
     /// The network card can take more bytes of a pipe.
     Transmit(PipeId),
-    /// The retransmission timer of a pipe ends.
+    /// The retransmission timer of a pipe expires.
     Retransmit(PipeId),
     /// An RST arrives at this socket of a connection.
     Reset(ConnId, usize),
@@ -34,23 +34,23 @@ pub(crate) enum Scheduled {
     Syn(AttemptId),
     /// The response to a SYN arrives.
     ConnectResult(AttemptId, ConnectOutcome),
-    /// The last part of a handshake arrives at the listener, after it was lost this many times.
+    /// The final ACK of a handshake arrives at the listener, after it has been lost this many times.
     Established(ConnId, u32),
     /// A disk operation completes.
     Disk(Box<DiskEvent>),
     /// The next step of a fault with several steps.
     Fault(FaultId, u32),
-    /// A thread ends a piece of work on its core.
+    /// A thread finishes a poll, or finishes waking up.
     Thread(Step),
-    /// The sleep of a process ends, and it looks at its timers.
+    /// A sleeping process wakes up and checks its timers.
     SleepEnds(HostId),
-    /// A pause that a process has made by itself ends.
+    /// One of a process's own pauses, such as a garbage collection, ends.
     PauseEnds(HostId),
-    /// The job that has woken this lane ends.
+    /// The job that woke this lane ends.
     JobEnds(u64),
 }
 
-/// What set a future event going, and when.
+/// The event that caused a future event to be scheduled, and the time at which it was scheduled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Origin {
     pub cause: Cause,
@@ -61,31 +61,31 @@ impl Origin {
     pub const NONE: Self = Self { cause: Cause::NONE, at: Time::ZERO };
 }
 
-/// The number of turns without an event that are always allowed.
-const TURNS_FEW: usize = 64;
+/// The number of stale positions that the queue may always contain.
+const MIN_STALE_POSITIONS: usize = 64;
 
-/// The future events, ordered by time and then by number.
+/// The future events, ordered by time and then by sequence number. Cancelling or moving an event leaves a stale
+/// position in the queue, which is removed later.
 #[derive(Default)]
 pub(crate) struct Heap {
-    /// Invariant: every event has its turn here, and the first turn is that of an event. The events of other turns may
-    /// have been cancelled or moved.
-    turns: BinaryHeap<Reverse<Turn>>,
-    /// A place is empty between two events.
-    places: Vec<Option<Entry>>,
+    /// Invariant: every event has a position here, and the first position is not stale.
+    queue: BinaryHeap<Reverse<Position>>,
+    /// The events themselves. A slot is reused once its event is gone.
+    slots: Vec<Option<Entry>>,
     free: Vec<usize>,
     seq: u64,
-    /// The present time.
+    /// The current time.
     pub now: u64,
-    /// The cause of new events while the world carries out its own. Otherwise it is that of the running task.
+    /// The cause of new events while the world is handling an event. If it is `None`, the running task's cause applies.
     pub cause: Option<Cause>,
 }
 
-/// When the event with the number `seq`, at `place`, is due. The number orders the events of one instant.
+/// An event's position in the queue. The sequence number orders the events of one instant.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Turn {
+struct Position {
     at: u64,
     seq: u64,
-    place: usize,
+    slot: usize,
 }
 
 struct Entry {
@@ -96,13 +96,13 @@ struct Entry {
 }
 
 impl Entry {
-    fn has(&self, turn: &Turn) -> bool {
-        (self.at, self.seq) == (turn.at, turn.seq)
+    fn is_at(&self, position: &Position) -> bool {
+        (self.at, self.seq) == (position.at, position.seq)
     }
 }
 
 impl Heap {
-    /// The origin of what is set going now.
+    /// The origin of an event that is scheduled now.
     pub fn origin(&self) -> Origin {
         Origin { cause: self.cause.unwrap_or_else(cause::current), at: Time(self.now) }
     }
@@ -110,74 +110,74 @@ impl Heap {
     pub fn push(&mut self, at: u64, event: Scheduled) -> Key {
         self.seq += 1;
         let seq = self.seq;
-        let place = self.free.pop().unwrap_or(self.places.len());
+        let slot = self.free.pop().unwrap_or(self.slots.len());
         let entry = Some(Entry { at, seq, origin: self.origin(), event });
-        match self.places.get_mut(place) {
+        match self.slots.get_mut(slot) {
             Some(empty) => *empty = entry,
-            None => self.places.push(entry),
+            None => self.slots.push(entry),
         }
-        self.turns.push(Reverse(Turn { at, seq, place }));
-        (place as u64, seq)
+        self.queue.push(Reverse(Position { at, seq, slot }));
+        (slot as u64, seq)
     }
 
-    pub fn cancel(&mut self, (place, seq): Key) -> Option<Scheduled> {
-        let place = place as usize;
-        let entry = self.places.get_mut(place)?.take_if(|entry| entry.seq == seq)?;
-        self.free.push(place);
-        self.drop_lost_turns();
+    pub fn cancel(&mut self, (slot, seq): Key) -> Option<Scheduled> {
+        let slot = slot as usize;
+        let entry = self.slots.get_mut(slot)?.take_if(|entry| entry.seq == seq)?;
+        self.free.push(slot);
+        self.drop_stale_positions();
         Some(entry.event)
     }
 
-    pub fn get_mut(&mut self, (place, seq): Key) -> Option<&mut Scheduled> {
-        let entry = self.places.get_mut(place as usize)?.as_mut()?;
+    pub fn get_mut(&mut self, (slot, seq): Key) -> Option<&mut Scheduled> {
+        let entry = self.slots.get_mut(slot as usize)?.as_mut()?;
         (entry.seq == seq).then_some(&mut entry.event)
     }
 
     /// The time of the next event.
     pub fn next(&self) -> Option<u64> {
-        self.turns.peek().map(|Reverse(turn)| turn.at)
+        self.queue.peek().map(|Reverse(position)| position.at)
     }
 
-    /// Removes the next event if its time is `now`.
+    /// Removes and returns the next event, if it is due at `now`.
     pub fn pop_due(&mut self, now: u64) -> Option<(Origin, Scheduled)> {
         if self.next()? > now {
             return None;
         }
-        let Reverse(turn) = self.turns.pop()?;
-        let entry = self.places[turn.place].take().expect("the first turn is that of an event");
-        self.free.push(turn.place);
-        self.drop_lost_turns();
+        let Reverse(position) = self.queue.pop()?;
+        let entry = self.slots[position.slot].take().expect("the first turn is that of an event");
+        self.free.push(position.slot);
+        self.drop_stale_positions();
         Some((entry.origin, entry.event))
     }
 
-    /// Moves the timers of `host` to the times that `time` gives for what its clock will show then.
+    /// Reschedules the timers of `host`. `time` converts a deadline on its monotonic clock to true time.
     pub fn move_timers(&mut self, host: HostId, time: impl Fn(u64) -> u64) {
-        for (place, entry) in self.places.iter_mut().enumerate() {
+        for (slot, entry) in self.slots.iter_mut().enumerate() {
             if let Some(Entry { at, seq, event: Scheduled::Timer { host: Some(owner), mono, .. }, .. }) = entry
                 && *owner == host
             {
                 *at = time(*mono);
-                self.turns.push(Reverse(Turn { at: *at, seq: *seq, place }));
+                self.queue.push(Reverse(Position { at: *at, seq: *seq, slot }));
             }
         }
-        self.drop_lost_turns();
+        self.drop_stale_positions();
     }
 
-    /// Removes turns from the front until there is one of an event, and all others without an event if there are many.
-    fn drop_lost_turns(&mut self) {
-        if self.turns.len() > 4 * self.len() + TURNS_FEW {
-            let places = &self.places;
-            self.turns.retain(|Reverse(turn)| is_current(places, turn));
+    /// Removes the stale positions at the front, and all others too if there are many.
+    fn drop_stale_positions(&mut self) {
+        if self.queue.len() > 4 * self.len() + MIN_STALE_POSITIONS {
+            let slots = &self.slots;
+            self.queue.retain(|Reverse(position)| is_current(slots, position));
         }
-        while let Some(Reverse(turn)) = self.turns.peek()
-            && !is_current(&self.places, turn)
+        while let Some(Reverse(position)) = self.queue.peek()
+            && !is_current(&self.slots, position)
         {
-            self.turns.pop();
+            self.queue.pop();
         }
     }
 
     pub fn len(&self) -> usize {
-        self.places.len() - self.free.len()
+        self.slots.len() - self.free.len()
     }
 
     /// Removes all events, which the caller drops.
@@ -187,10 +187,10 @@ impl Heap {
     }
 }
 
-/// Whether an event still has this turn. If not, it has been cancelled or moved.
+/// Whether a position still belongs to an event that has been neither cancelled nor moved.
 #[inline]
-fn is_current(places: &[Option<Entry>], turn: &Turn) -> bool {
-    places[turn.place].as_ref().is_some_and(|entry| entry.has(turn))
+fn is_current(slots: &[Option<Entry>], position: &Position) -> bool {
+    slots[position.slot].as_ref().is_some_and(|entry| entry.is_at(position))
 }
 
 #[cfg(test)]
@@ -205,7 +205,7 @@ mod tests {
         Scheduled::Timer { host: Some(HostId(host)), mono, waker: Waker::noop().clone() }
     }
 
-    fn shown(event: Option<Scheduled>) -> Option<u64> {
+    fn deadline_of(event: Option<Scheduled>) -> Option<u64> {
         event.map(|event| match event {
             Scheduled::Timer { mono, .. } => mono,
             other => unreachable!("{other:?} was not pushed"),
@@ -213,25 +213,28 @@ mod tests {
     }
 
     proptest! {
-        /// Steps are (what, a number): push, cancel one of the events, move those of a host, or take what is due.
+        /// Each step is a kind and a number. It pushes an event, cancels one, moves a host's timers, or pops the next
+        /// event.
         #[test]
-        fn events_come_by_time_and_then_by_number(steps in prop::collection::vec((0..8_u8, 0..200_u64), 0..400)) {
+        fn events_are_popped_by_time_and_then_sequence_number_despite_cancellations_and_moves(
+            steps in prop::collection::vec((0..8_u8, 0..200_u64), 0..400),
+        ) {
             let mut heap = Heap::default();
-            let mut plain = SortedMap::new();
+            let mut model = SortedMap::new();
             let mut keys = Vec::new();
             for (what, number) in steps {
                 match what {
                     0..4 => {
                         let key = heap.push(number, timer(u32::from(what) % 2, number));
                         keys.push(key);
-                        plain.insert((number, key.1), (u32::from(what) % 2, number));
+                        model.insert((number, key.1), (u32::from(what) % 2, number));
                     }
                     4..6 if !keys.is_empty() => {
                         let key = keys[number as usize % keys.len()];
-                        let place = plain.keys().find(|place| place.1 == key.1).copied();
-                        let expected = place.and_then(|place| plain.remove(&place)).map(|(_, mono)| mono);
+                        let slot = model.keys().find(|slot| slot.1 == key.1).copied();
+                        let expected = slot.and_then(|slot| model.remove(&slot)).map(|(_, mono)| mono);
                         prop_assert_eq!(heap.get_mut(key).is_some(), expected.is_some());
-                        prop_assert_eq!(shown(heap.cancel(key)), expected);
+                        prop_assert_eq!(deadline_of(heap.cancel(key)), expected);
                     }
                     6 => {
                         let later = |mono: u64| mono.saturating_add(number).saturating_sub(100);
@@ -239,18 +242,18 @@ mod tests {
                         let moved = |((at, seq), (host, mono)): ((u64, u64), (u32, u64))| {
                             ((if host == 1 { later(mono) } else { at }, seq), (host, mono))
                         };
-                        plain = plain.into_iter().map(moved).collect();
+                        model = model.into_iter().map(moved).collect();
                     }
                     _ => {
-                        let next = plain.first_key_value().map(|((at, _), _)| *at);
+                        let next = model.first_key_value().map(|((at, _), _)| *at);
                         prop_assert_eq!(heap.next(), next);
                         let now = next.unwrap_or(0);
-                        let expected = plain.pop_first().map(|(_, (_, mono))| mono);
-                        prop_assert_eq!(shown(heap.pop_due(now).map(|(_, event)| event)), expected);
+                        let expected = model.pop_first().map(|(_, (_, mono))| mono);
+                        prop_assert_eq!(deadline_of(heap.pop_due(now).map(|(_, event)| event)), expected);
                     }
                 }
-                prop_assert_eq!(heap.len(), plain.len());
-                prop_assert!(heap.turns.len() <= 4 * heap.len() + TURNS_FEW);
+                prop_assert_eq!(heap.len(), model.len());
+                prop_assert!(heap.queue.len() <= 4 * heap.len() + MIN_STALE_POSITIONS);
             }
         }
     }

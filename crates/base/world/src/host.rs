@@ -17,11 +17,11 @@ use crate::net::ports::HostNet;
 /// How to end a process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stop {
-    /// The process returns by itself or after a graceful stop. Its sockets close, and the page cache stays.
+    /// The process exits by itself or after a graceful shutdown. Its sockets close, and the page cache stays.
     Exit,
-    /// The process is killed by SIGKILL. The machine is affected as by [`Stop::Exit`], and only reports differ.
+    /// The process is killed with SIGKILL. The effect is that of [`Stop::Exit`]; only the reports differ.
     Kill,
-    /// The machine disappears from the network without a sign. Its disks keep what was written.
+    /// The machine disappears from the network without closing its connections. Its disks keep what was written.
     Lost,
 }
 
@@ -53,18 +53,20 @@ pub(crate) struct HostState {
     pub last_end: Option<End>,
     pub end_waiters: Vec<Waker>,
     pub clock: Arc<HostClock>,
-    /// The clocks without the effect of faults.
+    /// The clock setting without the effects of faults.
     pub clock_setting: ClockSetting,
     pub net: HostNet,
     pub devices: SortedMap<Arc<str>, Device>,
+    /// The number of pauses that are in effect.
     pub paused: u32,
-    /// The effects at which a process of this host is to end.
+    /// The `crash_at` faults that are waiting for a process on this host.
     pub crash_points: Vec<CrashPoint>,
-    /// Completions that wait while the process is paused.
+    /// The disk completions that are waiting for the paused process to resume.
     pub parked: Vec<ReadyCompletion>,
 }
 
 pub(crate) struct RunningProcess {
+    /// The start number: 1 for the first process on its host, 2 for the second, and so on.
     pub start: u32,
     pub node: Arc<Node>,
     pub alive: Arc<AtomicBool>,
@@ -72,7 +74,7 @@ pub(crate) struct RunningProcess {
     pub armed: Arc<AtomicBool>,
 }
 
-/// The error of every operation after the process has ended.
-pub(crate) fn dead() -> io::Error {
+/// The error that every operation returns after the process has ended.
+pub(crate) fn process_ended_error() -> io::Error {
     io::Error::new(io::ErrorKind::NotConnected, "the process has ended")
 }

@@ -1,8 +1,8 @@
 //! The state of a world, which one lock protects.
 //!
-//! [`Inner`] moves from event to event. Code of processes must not run while the lock is held: wakers, completions,
-//! subscribers, and destructors. These are collected in [`Out`], and the caller runs them after it has released the
-//! lock.
+//! [`Inner`] advances from event to event. No code of a process may run while the lock is held, because it could call
+//! the world again. That includes wakers, completions, subscribers and destructors. They are collected in [`Deferred`],
+//! and the caller runs them after it has released the lock.
 
 use std::sync::Arc;
 use std::task::Waker;
@@ -36,7 +36,7 @@ pub struct Counters {
     pub events: u64,
     /// Instants at which anything happened.
     pub instants: u64,
-    /// Timers that ended.
+    /// Timers that expired.
     pub timers: u64,
     /// Connections that were opened.
     pub connections: u64,
@@ -46,7 +46,7 @@ pub struct Counters {
     pub bytes_delivered: u64,
     /// Retransmissions of data and of handshakes.
     pub retransmissions: u64,
-    /// Connections that were given up.
+    /// Connections that timed out.
     pub timeouts: u64,
     /// RSTs that arrived.
     pub resets: u64,
@@ -61,9 +61,9 @@ pub struct Counters {
     pub observations: u64,
 }
 
-/// What the caller runs after it has released the lock.
+/// The work that the caller does after it has released the lock.
 #[derive(Default)]
-pub(crate) struct Out {
+pub(crate) struct Deferred {
     pub wakes: Vec<(u64, Waker)>,
     pub completions: Vec<ReadyCompletion>,
     pub events: Vec<Event>,
@@ -81,7 +81,7 @@ pub(crate) enum Garbage {
     Node(Arc<Node>),
 }
 
-impl Out {
+impl Deferred {
     pub fn is_empty(&self) -> bool {
         self.wakes.is_empty()
             && self.completions.is_empty()
@@ -104,14 +104,14 @@ pub(crate) struct Inner {
     pub streams: Streams,
     pub trace: Trace,
     pub counters: Counters,
-    pub out: Out,
+    pub out: Deferred,
     /// Whether the world has subscribers.
     pub observed: bool,
     /// Whether it has a subscriber for facts.
     pub reports_facts: bool,
     pub disk_profile: DiskProfile,
     pub kernel: Kernel,
-    /// The number of the event that is happening.
+    /// The number of the current event.
     pub current: u64,
     pub causes: Option<Box<CauseLog>>,
 }
@@ -129,8 +129,8 @@ impl Inner {
         self.host(host).process.as_ref().is_some_and(|process| process.start == start)
     }
 
-    /// Counts an event, numbers it and makes it the current cause.
-    pub fn begin(&mut self, host: Option<HostId>, kind: Kind, size: u64) -> u64 {
+    /// Adds an event to the trace, makes it the current cause, and returns its number.
+    pub fn begin_event(&mut self, host: Option<HostId>, kind: Kind, size: u64) -> u64 {
         self.current = self.trace.event(self.now, host.map_or(NO_HOST, |host| host.0), kind as u8, size);
         self.note_event(host, kind, size);
         if let Some(cause) = &mut self.heap.cause {
@@ -140,18 +140,18 @@ impl Inner {
     }
 
     /// Adds an observation to the trace. Returns its number and its time if there are subscribers.
-    pub fn stamp(&mut self, host: Option<HostId>, cause: Cause, what: &Observation) -> Option<(u64, Time)> {
+    pub fn trace_observation(&mut self, host: Option<HostId>, cause: Cause, what: &Observation) -> Option<(u64, Time)> {
         use std::hash::Hash;
         self.counters.observations += 1;
         let id = self.trace.event(self.now, host.map_or(NO_HOST, |host| host.0), Kind::Observed as u8, 0);
-        self.trace.was(cause, what);
+        self.trace.annotate_last_event(cause, what);
         what.hash(&mut self.trace);
         self.observed.then_some((id, Time(self.now)))
     }
 
     /// Adds an observation to the trace. Subscribers see it after the lock is released.
     pub fn observe(&mut self, host: Option<HostId>, cause: Cause, what: Observation) {
-        if let Some((id, at)) = self.stamp(host, cause, &what) {
+        if let Some((id, at)) = self.trace_observation(host, cause, &what) {
             self.out.events.push(Event { id, at, host, cause, what });
         }
     }
@@ -171,20 +171,23 @@ impl Inner {
         }
     }
 
-    /// Moves to the next instant and carries out all its events. `false` if there are no more events.
+    /// Advances the time to the next event, and handles all events of that instant. Returns `false` if there are none
+    /// left.
     pub fn advance(&mut self) -> bool {
         let Some(next) = self.heap.next() else { return false };
         assert!(next >= self.now, "time went back: {} -> {next}", self.now);
         self.move_to(next);
         self.counters.instants += 1;
+
         let mut events = 0_u64;
         while let Some((origin, event)) = self.heap.pop_due(next) {
             self.heap.cause = Some(origin.cause);
             self.note_due(origin, &event);
-            self.carry_out(event);
+            self.handle_event(event);
             events += 1;
             assert!(events < 100_000_000, "the world's own events do not let time move at {next} ns");
         }
+
         self.heap.cause = None;
         self.note_idle();
         self.counters.events += events;
@@ -198,12 +201,12 @@ impl Inner {
         self.heap.now = now;
     }
 
-    fn carry_out(&mut self, event: Scheduled) {
+    fn handle_event(&mut self, event: Scheduled) {
         match event {
             Scheduled::Timer { host, waker, .. } => {
-                self.begin(host, Kind::Timer, 0);
+                self.begin_event(host, Kind::Timer, 0);
                 self.counters.timers += 1;
-                self.ring(host, waker);
+                self.fire_timer(host, waker);
             }
             Scheduled::Deliver(pipe) => self.deliver(pipe),
             Scheduled::Credit(pipe) => self.credit(pipe),
@@ -212,16 +215,18 @@ impl Inner {
             Scheduled::Reset(conn, side) => self.reset_arrives(conn, side),
             Scheduled::Syn(attempt) => self.syn_arrives(attempt),
             Scheduled::ConnectResult(attempt, outcome) => self.connect_result_arrives(attempt, outcome),
-            Scheduled::Established(conn, tries) => self.established(conn, tries),
-            Scheduled::Disk(event) => self.disk_done(event),
+            Scheduled::Established(conn, tries) => self.on_final_ack(conn, tries),
+            Scheduled::Disk(event) => self.complete_disk_operation(event),
             Scheduled::Fault(id, step) => self.fault_step(id, step),
-            Scheduled::Thread(step) => self.thread_goes_on(step),
+            Scheduled::Thread(step) => self.continue_thread(step),
             Scheduled::SleepEnds(host) => self.notice_timers(host),
-            Scheduled::JobEnds(lane) => self.job_ends(lane),
+            Scheduled::JobEnds(lane) => self.on_job_end(lane),
             Scheduled::PauseEnds(host) => self.wake_thread(host),
         }
     }
 
+    /// Schedules a timer for the monotonic time `mono`. If `slot` is a timer that is still scheduled, only its waker is
+    /// updated.
     pub fn timer(&mut self, host: Option<HostId>, mono: u64, waker: &Waker, slot: Option<Key>) -> Key {
         if let Some(key) = slot
             && let Some(Scheduled::Timer { waker: old, .. }) = self.heap.get_mut(key)
@@ -232,31 +237,35 @@ impl Inner {
             }
             return key;
         }
-        let mono = self.timer_end(host, mono);
+
+        let mono = self.round_to_timer_tick(host, mono);
         let at = host.map_or(mono, |host| self.host(host).clock.true_time(mono));
         self.heap.push(at.max(self.now), Scheduled::Timer { host, mono, waker: waker.clone() })
     }
 
-    /// Ends the process on `host`, if one is running.
-    pub fn end(&mut self, host: HostId, end: End, machine_stays: bool) {
+    /// Ends the process on `host`, if one is running. Unless `machine_stays_up`, the host also vanishes from the
+    /// network.
+    pub fn end_process(&mut self, host: HostId, end: End, machine_stays_up: bool) {
         let state = &mut self.hosts[host.index()];
-        if !machine_stays {
+        if !machine_stays_up {
             state.up = false;
         }
         let Some(process) = state.process.take() else {
-            if !machine_stays {
-                // Connections that an older process left to the machine are lost with it.
+            if !machine_stays_up {
+                // Connections that an earlier process has left to the kernel are lost with the machine.
                 self.close_all(host, 0, false);
             }
             return;
         };
-        // The process is dead for the world before its tasks end. Their destructors run later in any order, and their
-        // calls have no effect.
+
+        // Mark the process as dead before its tasks end. Their destructors run later in any order, and their calls to
+        // the world then have no effect.
         process.alive.store(false, std::sync::atomic::Ordering::Relaxed);
         state.last_end = Some(end.clone());
         state.paused = 0;
         let parked = std::mem::take(&mut state.parked);
         let waiters = std::mem::take(&mut state.end_waiters);
+
         let how = match end {
             End::Exited => ProcessEnd::Exited,
             End::Killed => ProcessEnd::Killed,
@@ -264,10 +273,11 @@ impl Inner {
             End::Panicked { .. } => ProcessEnd::Panicked,
         };
         let why = if let End::Panicked { task, message } = end { format!("{task}: {message}") } else { String::new() };
-        let cause = Cause(self.begin(Some(host), Kind::Ended, how as u64));
+        let cause = Cause(self.begin_event(Some(host), Kind::Ended, how as u64));
         self.observe(Some(host), cause, Observation::ProcessEnded { how, why });
+
         self.out.garbage.extend(parked.into_iter().map(|parked| Garbage::Completion(parked.done, Some(parked.result))));
-        self.close_all(host, process.start, machine_stays);
+        self.close_all(host, process.start, machine_stays_up);
         self.close_files(host);
         for waker in waiters {
             self.wake(Some(waker));
@@ -282,7 +292,7 @@ impl Inner {
         state.paused += 1;
         if state.paused == 1 {
             process.node.pause();
-            self.begin(Some(host), Kind::Paused, 0);
+            self.begin_event(Some(host), Kind::Paused, 0);
         }
     }
 
@@ -292,10 +302,11 @@ impl Inner {
         if state.paused > 0 {
             return;
         }
+
         let parked = std::mem::take(&mut state.parked);
         let Some(process) = &state.process else { return };
         process.node.resume();
-        self.begin(Some(host), Kind::Resumed, 0);
+        self.begin_event(Some(host), Kind::Resumed, 0);
         self.wake_thread(host);
         self.out.completions.extend(parked);
     }

@@ -47,7 +47,7 @@ impl World {
         RUNNING.get()
     }
 
-    /// From now on each panic of a process leaves its backtrace. The trace hash does not depend on that.
+    /// Keeps a backtrace of each panic of a process from now on. This does not affect the trace hash.
     pub fn keep_backtraces(&self) {
         KEEPS_BACKTRACES.set(true);
     }
@@ -57,12 +57,12 @@ impl World {
         LAST_BACKTRACE.take()
     }
 
-    /// Puts the frames that processes write on this tape.
+    /// Records the frames that processes write in `tape`.
     pub fn record_frames(&self, tape: Tape<SentFrame>) {
         self.with(|inner| inner.trace.frames = tape);
     }
 
-    /// Takes the frames from their tape.
+    /// Takes the frames that have been recorded.
     pub fn take_frames(&self) -> Vec<SentFrame> {
         self.with(|inner| inner.trace.frames.take())
     }
@@ -99,18 +99,19 @@ impl World {
         self.with(|inner| inner.net.buffers.insert(host, HostBuffers { connecting, accepted }));
     }
 
-    /// What has arrived since the first call of this function, by sender and receiver.
+    /// The bytes that have arrived since the first call of this function, by sender and receiver.
     pub fn carried(&self) -> BTreeMap<(HostId, HostId), Carried> {
         self.with(|inner| inner.net.carried.get_or_insert_default().clone())
     }
 
-    /// How long each link of limited width has been sending so far, in ns, without the time in which faults slowed it.
-    /// The key is sender and receiver.
+    /// How long each link with limited bandwidth has been sending, in ns, excluding the time in which faults slowed it.
+    /// The key is the sender and the receiver.
     pub fn busy_links(&self) -> BTreeMap<(HostId, HostId), u64> {
         self.with(|inner| inner.net.links.busy(inner.now).collect())
     }
 
-    /// When the last operation completes that `slow_disk` has delayed. That may be long after the end of the fault.
+    /// The time at which the last operation that `slow_disk` has delayed completes. That may be long after the fault
+    /// ends.
     pub fn disks_slowed_until(&self) -> Time {
         self.with(|inner| {
             let devices = inner.hosts.iter().flat_map(|host| host.devices.values());
@@ -162,22 +163,22 @@ impl World {
         self.with(|inner| inner.host(host).devices.get(device).map(|it| it.packed_contents(wanted)).unwrap_or_default())
     }
 
-    /// Every file of a disk, as it would be after a power loss that takes everything that is not durable.
+    /// Every file of a disk as it would be after a power loss that discards everything that is not durable.
     pub fn durable_files(&self, host: HostId, device: &str) -> BTreeMap<String, Chunks> {
         self.with(|inner| inner.host(host).devices.get(device).map(Device::durable).unwrap_or_default())
     }
 
-    /// The files that a power loss would now take with both their names, because `lost_rename` is at work and their
-    /// renames are not durable.
+    /// The files that a power loss would now remove under both their old and their new name, because `lost_rename` is
+    /// active and their renames are not durable.
     pub fn endangered_files(&self, host: HostId, device: &str) -> Vec<String> {
         self.with(|inner| {
-            let device = inner.host(host).devices.get(device).filter(|it| it.troubles.lost_names().is_some());
+            let device = inner.host(host).devices.get(device).filter(|it| it.active_faults.lost_names().is_some());
             device.into_iter().flat_map(|it| it.names.renaming()).map(str::to_owned).collect()
         })
     }
 
-    /// The bytes of a disk that faults have corrupted and that have not been written again: rotten bits, misdirected
-    /// sectors, and what a power loss took although an fsync had called it durable.
+    /// The byte ranges of a disk that faults have corrupted and that have not been overwritten since: flipped bits,
+    /// misdirected sectors, and data that a power loss destroyed although an fsync had reported it as durable.
     pub fn damage(&self, host: HostId, device: &str) -> Vec<Damage> {
         self.with(|inner| inner.host(host).devices.get(device).map(Device::damage).unwrap_or_default())
     }

@@ -12,6 +12,13 @@
 //! inputs.
 //!
 //! The world deliberately has no packets, kernels or real threads.
+//!
+//! Some terms recur in this crate:
+//!
+//! - *True time* is the world's own clock, in ns since the start of the run. The clocks of a host may differ from it.
+//! - A *start number* counts the processes that were started on a host, and so identifies one of them.
+//! - A *flight* is a piece of a TCP stream that travels as a unit, from its departure to its arrival.
+//! - A *hit* is one effect of a fault, such as a lost flight or a failed write. Hits show whether a fault mattered.
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 #![allow(unexpected_cfgs, reason = "the users of madsim set `madsim`")]
@@ -50,12 +57,12 @@ pub use crate::{
     clock::ClockSetting,
     disk::rot::{Locator, StoredFile},
     disk::{
+        active_fault::Which,
         device::Damage,
         glob::Glob,
         image::DiskImage,
         loss::{FileLoss, Lose, PowerLoss},
         profile::DiskProfile,
-        trouble::Which,
     },
     event::{Event, FactEvent},
     fault::{

@@ -1,12 +1,12 @@
 //! Intercepts calls of the C library for time, entropy and threads.
 //!
-//! The project's own code uses [`Env`](runtime::Env), but a library may not: a hasher takes entropy, a log line takes
-//! the date. So every program with a world replaces these functions of the C library. Inside a world ([`within`]) the
-//! seed gives the entropy, the clocks stand still, and no thread can start. Everywhere else the C library's own
-//! functions respond.
+//! The project's own code uses [`Env`](runtime::Env), but a library may not: a hasher reads entropy, and a log line
+//! reads the date. So every program that contains a world replaces these functions of the C library. Inside a world
+//! ([`within`]), entropy comes from the seed, the clocks stand still, and no thread can start. Everywhere else the
+//! calls are passed on to the C library.
 //!
-//! On systems other than Linux nothing is intercepted. There only the comparison of two runs finds such a call.
-//! With `--cfg madsim` the same functions are madsim's, and a program cannot have both.
+//! Nothing is intercepted on systems other than Linux, where only comparing two runs finds such a call. With `--cfg
+//! madsim`, madsim replaces the same functions, and a program cannot have both.
 
 use std::cell::Cell;
 
@@ -26,13 +26,13 @@ pub(crate) fn outside<R>(f: impl FnOnce() -> R) -> R {
 }
 
 fn with<R>(inside: Option<u64>, f: impl FnOnce() -> R) -> R {
-    struct Before(Option<u64>);
-    impl Drop for Before {
+    struct RestoreOnDrop(Option<u64>);
+    impl Drop for RestoreOnDrop {
         fn drop(&mut self) {
             INSIDE.set(self.0);
         }
     }
-    let _before = Before(INSIDE.replace(inside));
+    let _before = RestoreOnDrop(INSIDE.replace(inside));
     f()
 }
 
@@ -55,10 +55,10 @@ mod linux {
     use crate::libc_interception::{INSIDE, entropy};
 
     /// The time of every clock inside a world: 2020-01-01, in seconds since 1970.
-    const FIXED_TIME: libc::time_t = 1_577_836_800;
+    const FIXED_TIME_SECONDS: libc::time_t = 1_577_836_800;
 
-    /// Defines a function that calls the C library's own function of this name. In a static program that function has
-    /// another name.
+    /// Defines a function that calls the C library's original. In a statically linked program the original has another
+    /// name.
     macro_rules! own {
         ($own:ident = $name:literal or $inner:ident ($($argument:ident: $type:ty),*) -> $result:ty) => {
             #[cfg(target_feature = "crt-static")]
@@ -99,7 +99,7 @@ mod linux {
             return unsafe { own_clock(clock, time) };
         }
         // SAFETY: the caller gives a place for the time.
-        unsafe { time.write(timespec { tv_sec: FIXED_TIME, tv_nsec: 0 }) };
+        unsafe { time.write(timespec { tv_sec: FIXED_TIME_SECONDS, tv_nsec: 0 }) };
         0
     }
 
@@ -145,20 +145,20 @@ mod tests {
 
     use crate::libc_interception::within;
 
-    /// A hash in a new thread, which has made no hasher before.
+    /// Hashes a key in a new thread, because a thread reads its hasher entropy only once.
     fn hash(seed: u64) -> u64 {
         let thread = std::thread::spawn(move || within(seed, || RandomState::new().hash_one("key")));
         thread.join().expect("a hash")
     }
 
     #[test]
-    fn hashers_follow_the_seed() {
+    fn standard_hasher_is_determined_by_the_seed_inside_a_world() {
         assert_eq!(hash(1), hash(1));
         assert_ne!(hash(1), hash(2));
     }
 
     #[test]
-    fn clocks_stand_inside_and_go_on_outside() {
+    fn system_clocks_stand_still_inside_a_world_and_run_outside() {
         let before = Instant::now();
         within(1, || {
             let instant = Instant::now();
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn no_thread_begins_inside() {
+    fn spawning_a_thread_fails_inside_a_world_and_works_outside() {
         let begun = std::panic::catch_unwind(|| within(1, || std::thread::spawn(|| ())));
         assert!(begun.is_err(), "a thread would run beside the world");
         assert!(std::thread::spawn(|| ()).join().is_ok(), "outside of it all is as before");

@@ -1,4 +1,4 @@
-//! What a world needs to run beside real programs: inputs with instants of their own, the date, and the state of ports.
+//! What a world needs in order to run alongside real programs: external inputs, the real date, and the state of ports.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -8,7 +8,7 @@ use crate::ids::HostId;
 use crate::inner::Inner;
 use crate::words::Kind;
 
-/// What an attempt to connect meets.
+/// The outcome that a connection attempt would have.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum PortState {
@@ -20,17 +20,17 @@ pub enum PortState {
 }
 
 impl Inner {
-    /// Returns the number of the event.
+    /// Advances the time to an external input and adds it to the trace. Returns the number of its event.
     pub fn arrive(&mut self, at: Time, digest: u64) -> u64 {
         let is_in_order = self.now <= at.0 && self.heap.next().is_none_or(|next| at.0 < next);
         assert!(is_in_order, "an input at {} ns is out of order at {} ns", at.0, self.now);
         self.move_to(at.0);
         self.counters.instants += 1;
         self.counters.events += 1;
-        self.begin(None, Kind::Input, digest)
+        self.begin_event(None, Kind::Input, digest)
     }
 
-    /// Unlike an attempt, this draws no random number and counts as no hit of a fault.
+    /// Unlike a real connection attempt, this draws no random number and counts no hit of a fault.
     pub fn port_state(&mut self, from: HostId, to: HostId, port: u16) -> PortState {
         let mut is_cut = |from, to| !self.net.links.get(self.streams, &self.hosts, from, to).cuts.is_empty();
         let is_silent = is_cut(from, to) || is_cut(to, from);

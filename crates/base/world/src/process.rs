@@ -1,4 +1,4 @@
-//! One start of a process on a simulated host.
+//! A process on a simulated host, which implements [`Host`] for the code that runs in it.
 
 use std::io;
 use std::sync::Arc;
@@ -56,6 +56,7 @@ impl World {
             if let Some(pools) = inner.hardware.pools(host) {
                 pools.restart();
             }
+
             let state = inner.host_mut(host);
             assert!(state.process.is_none(), "a process runs on {} already", state.name);
             state.up = true;
@@ -64,7 +65,8 @@ impl World {
             let running = RunningProcess { start: state.starts, node, alive: Arc::new(AtomicBool::new(true)), armed };
             let process = Process::new(self.clone(), host, &running, Arc::clone(&state.clock), has_cores, pools);
             state.process = Some(running);
-            let cause = Cause(inner.begin(Some(host), Kind::Started, 0));
+
+            let cause = Cause(inner.begin_event(Some(host), Kind::Started, 0));
             inner.observe(Some(host), cause, Observation::ProcessStarted);
             process
         });
@@ -107,7 +109,8 @@ impl Process {
     }
 }
 
-/// Unwinds a task whose process has ended at an effect. This is not a panic: no hook runs, and nothing is reported.
+/// The payload that unwinds a task whose process `crash_at` has ended. It is not a panic, so no hook runs and nothing
+/// is reported.
 struct EndedAtEffect;
 
 /// Ends a process when one of its tasks panics.
@@ -121,7 +124,7 @@ impl OnPanic for Crash {
     fn panicked(&self, task: &'static str, message: String) {
         self.world.with(|inner| {
             if inner.is_running(self.host, self.start) {
-                inner.end(self.host, End::Panicked { task, message }, true);
+                inner.end_process(self.host, End::Panicked { task, message }, true);
             }
         });
     }
@@ -141,8 +144,8 @@ impl Host for Process {
     }
 
     fn timer(&self, at: Monotonic, waker: &Waker, slot: &mut Option<TimerId>) {
-        // A timer that never ends is not put on the heap. Otherwise the heap would never be empty, and a stalled run
-        // would not be noticed.
+        // A timer that never expires is not queued. Otherwise the queue would never be empty, and a stalled run would
+        // go unnoticed.
         if !self.is_alive() || at == Monotonic::NEVER {
             return;
         }
@@ -206,7 +209,7 @@ impl Host for Process {
         if !self.armed.load(Relaxed) || !self.is_alive() {
             return;
         }
-        if self.world.with(|inner| inner.crashes_at(self.host, effect, side)) {
+        if self.world.with(|inner| inner.maybe_crash_at(self.host, effect, side)) {
             std::panic::resume_unwind(Box::new(EndedAtEffect));
         }
     }

@@ -1,4 +1,4 @@
-//! Named streams of random numbers. Each name has its own stream of a seed, which no other stream influences.
+//! Named streams of random numbers. For a given seed, each name has its own stream, which no other stream influences.
 
 use protocol::hash::{fnv1a, mix64};
 use rand::{Rng, SeedableRng};
@@ -24,13 +24,13 @@ pub fn stream(seed: u64, name: &str) -> ChaCha8Rng {
     Streams { seed }.get(name)
 }
 
-/// A number below `n`. It takes one draw and multiplies, with a bias below 2^-64 · n.
+/// A random number below `n`. It uses exactly one draw, and its bias is below 2^-64 · n.
 pub fn below(rng: &mut ChaCha8Rng, n: u64) -> u64 {
     ((u128::from(rng.next_u64()) * u128::from(n)) >> 64) as u64
 }
 
-/// Whether something happens that has a chance of `share` parts per million.
-pub(crate) fn strikes(rng: &mut ChaCha8Rng, share: u32) -> bool {
+/// Returns `true` with a probability of `share` parts per million.
+pub(crate) fn draw_probability(rng: &mut ChaCha8Rng, share: u32) -> bool {
     below(rng, 1_000_000) < u64::from(share)
 }
 
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_always_means_the_same_stream() {
+    fn same_seed_and_name_give_the_same_stream_and_other_names_give_another() {
         assert_eq!(hash("net/a/b"), 2_928_849_341_093_152_680);
         let streams = Streams { seed: 42 };
         let mut rng = streams.get("net/a/b");

@@ -1,4 +1,4 @@
-//! What checks read of hosts and links from time to time. Reading it changes nothing in the run.
+//! The state of hosts and links that checks sample periodically. Reading it does not affect the run.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
@@ -11,7 +11,7 @@ use crate::fault::registry::AnyFault;
 use crate::ids::HostId;
 use crate::world::World;
 
-/// A link or a card with bytes for so long is taken for full.
+/// A link or a network card with a backlog of this length is considered saturated.
 const BACKLOG_NS: u64 = 1_000_000;
 
 /// A file without its content.
@@ -20,7 +20,7 @@ const BACKLOG_NS: u64 = 1_000_000;
 pub struct ListedFile {
     /// Its path on the disk.
     pub path: String,
-    /// Tells it from other files that had this path. It stays when the file is renamed.
+    /// Distinguishes the file from others that had the same path. It does not change when the file is renamed.
     pub id: u64,
     /// Its length in bytes.
     pub size: u64,
@@ -60,7 +60,7 @@ impl World {
         self.with(|inner| inner.net.accepted())
     }
 
-    /// What the wall clock of a host shows. This is no reading that counts as the effect of a fault.
+    /// The value of a host's wall clock. This reading does not count as a hit of a clock fault.
     #[doc(hidden)]
     pub fn wall_clock(&self, host: HostId) -> Timestamp {
         self.with(|inner| {
@@ -70,7 +70,7 @@ impl World {
         })
     }
 
-    /// At how many ports a host listens.
+    /// The number of ports on which a host listens.
     #[doc(hidden)]
     pub fn listeners(&self, host: HostId) -> usize {
         self.with(|inner| inner.host(host).net.listeners.len())
@@ -82,8 +82,9 @@ impl World {
         self.with(|inner| inner.host(host).net.has_closed_listener)
     }
 
-    /// The pairs of these hosts between which a fault may have struck a message since a time, an attempt to connect
-    /// has to be repeated, or bytes wait for a link or a network card. A pair may be there in one order or in both.
+    /// The pairs of `hosts` whose communication may be disturbed: a fault may have hit a message between them since the
+    /// given time, a connection attempt is being retried, or data is queued for a link or a network card. A pair may be
+    /// listed in one order or in both.
     #[doc(hidden)]
     pub fn disturbed_links(&self, hosts: &[HostId], since: Time) -> BTreeSet<(HostId, HostId)> {
         let around = |some: &[HostId]| Link { from: some.to_vec(), to: hosts.to_vec(), both: false }.pairs();
@@ -95,6 +96,7 @@ impl World {
                 if ended.is_some_and(|ended| ended < since) {
                     continue;
                 }
+
                 let fault = match &state.fault {
                     AnyFault::Network(fault) => fault,
                     AnyFault::ForceError(fault) => {
@@ -103,6 +105,7 @@ impl World {
                     }
                     AnyFault::Process(_) | AnyFault::Disk(_) | AnyFault::Clock(_) => continue,
                 };
+
                 // A node also sends requests to itself.
                 if let NetworkFault::RefuseConnections(host) | NetworkFault::Hang(host) = fault {
                     pairs.insert((*host, *host));
@@ -122,6 +125,7 @@ impl World {
                     NetworkFault::Swizzle { hosts, .. } => around(hosts),
                 });
             }
+
             let soon = inner.now.saturating_add(BACKLOG_NS);
             for &from in hosts {
                 let is_card_full = inner.hardware.is_card_busy_at(from, soon);
@@ -131,6 +135,7 @@ impl World {
                     }
                 }
             }
+
             for attempt in inner.net.attempts.values() {
                 if attempt.tries > 0 {
                     pairs.insert((attempt.from, attempt.to));

@@ -1,4 +1,4 @@
-//! Keeps the last things that happened, for reports. The trace hash does not depend on it.
+//! A bounded history of recent items, for reports. It does not affect the trace hash.
 
 use std::collections::VecDeque;
 
@@ -6,7 +6,7 @@ use runtime::Frame;
 
 use crate::ids::HostId;
 
-/// The last items up to a time. The default keeps none.
+/// The most recent items up to a cut-off time. The default keeps none.
 #[derive(Clone, Debug)]
 pub struct Tape<T> {
     /// Invariant: there are at most `most`.
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tape_keeps_the_last_items_before_its_end() {
+    fn tape_keeps_only_the_most_recent_items_up_to_its_cutoff_time() {
         let mut tape = Tape::new(3, 6);
         for at in 1..10 {
             tape.push(at, at);

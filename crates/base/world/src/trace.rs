@@ -1,7 +1,7 @@
-//! The trace hash, a rolling hash of everything that happened. Two runs with one seed must have the same.
+//! The trace hash, a rolling hash of everything that has happened. Two runs with the same seed must have the same hash.
 //!
-//! To find where two runs differ, their [`Checkpoint`]s first narrow down the place. Then a second pair of runs records
-//! every event there ([`Recorded`]).
+//! To find where two runs diverge, their [`Checkpoint`]s first narrow down the range of events. Then a second pair of
+//! runs records every event in that range ([`Recorded`]).
 
 use std::fmt;
 use std::hash::Hasher;
@@ -13,7 +13,7 @@ use runtime::cause::Cause;
 
 use crate::ids::HostId;
 use crate::tape::{SentFrame, Tape};
-use crate::words::{NO_HOST, words};
+use crate::words::{NO_HOST, describe_event};
 
 /// 128 bits that depend on time, host, kind, size, batch CRCs and draws of all events so far.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -86,7 +86,7 @@ impl Trace {
             recorded: Vec::new(),
             frames: Tape::default(),
         };
-        trace.word(seed);
+        trace.mix_word(seed);
         trace
     }
 
@@ -96,8 +96,8 @@ impl Trace {
         if self.window.contains(&(self.events + 1)) {
             self.record(at, host, kind, size);
         }
-        self.word(at);
-        self.word((u64::from(host) << 48) | (u64::from(kind) << 40) | (size & 0xff_ffff_ffff));
+        self.mix_word(at);
+        self.mix_word((u64::from(host) << 48) | (u64::from(kind) << 40) | (size & 0xff_ffff_ffff));
         self.events += 1;
         if self.events.is_multiple_of(CHECKPOINT_EVERY) {
             self.checkpoints.push(Checkpoint { at, events: self.events, hash: self.hash() });
@@ -108,14 +108,14 @@ impl Trace {
     #[cold]
     fn record(&mut self, at: u64, host: u32, kind: u8, size: u64) {
         let host = (host != NO_HOST).then_some(HostId(host));
-        let text = words(kind, size);
+        let text = describe_event(kind, size);
         let id = self.events + 1;
         let before = self.hash();
         self.recorded.push(Recorded { id, at: Time(at), host, text, what: None, cause: Cause::NONE, before });
     }
 
-    /// Adds cause and observation to the last event, if that is recorded.
-    pub fn was(&mut self, cause: Cause, what: &Observation) {
+    /// Adds the cause and the observation to the last event, if that event is being recorded.
+    pub fn annotate_last_event(&mut self, cause: Cause, what: &Observation) {
         if let Some(last) = self.recorded.last_mut()
             && last.id == self.events
         {
@@ -125,7 +125,7 @@ impl Trace {
     }
 
     #[inline]
-    pub fn word(&mut self, x: u64) {
+    pub fn mix_word(&mut self, x: u64) {
         self.a = fold(self.a ^ x, 0xa076_1d64_78bd_642f);
         self.b = fold(self.b.rotate_left(29) ^ x.wrapping_add(0x9e37_79b9_7f4a_7c15), 0xe703_7ed1_a0b4_28db);
     }
@@ -150,12 +150,12 @@ impl Hasher for Trace {
     fn write(&mut self, bytes: &[u8]) {
         let (words, rest) = bytes.as_chunks();
         for word in words {
-            self.word(u64::from_le_bytes(*word));
+            self.mix_word(u64::from_le_bytes(*word));
         }
         if !rest.is_empty() {
             let mut last = [0; 8];
             last[..rest.len()].copy_from_slice(rest);
-            self.word(u64::from_le_bytes(last) ^ ((rest.len() as u64) << 56));
+            self.mix_word(u64::from_le_bytes(last) ^ ((rest.len() as u64) << 56));
         }
     }
 }
@@ -165,8 +165,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn recording_events_changes_no_hash() {
-        let of = |window: Range<u64>| {
+    fn recording_a_window_of_events_does_not_change_the_hash() {
+        let trace_of = |window: Range<u64>| {
             let mut trace = Trace::new(1);
             trace.window = window;
             for at in 1..=5 {
@@ -174,30 +174,30 @@ mod tests {
             }
             trace
         };
-        let kept = of(2..4);
-        let plain = of(0..0);
+        let kept = trace_of(2..4);
+        let plain = trace_of(0..0);
         assert_eq!(kept.hash(), plain.hash());
         assert_eq!(kept.recorded.iter().map(|event| (event.id, event.at.0)).collect::<Vec<_>>(), [(2, 2), (3, 3)]);
         assert!(plain.recorded.is_empty());
     }
 
     #[test]
-    fn the_hash_sees_order_and_every_field() {
-        let of = |events: &[(u64, u32, u8, u64)]| {
+    fn hash_depends_on_the_order_of_events_and_on_every_field() {
+        let trace_of = |events: &[(u64, u32, u8, u64)]| {
             let mut trace = Trace::new(1);
             for &(at, host, kind, size) in events {
                 trace.event(at, host, kind, size);
             }
             trace.hash()
         };
-        let base = of(&[(1, 2, 3, 4), (5, 6, 7, 8)]);
+        let base = trace_of(&[(1, 2, 3, 4), (5, 6, 7, 8)]);
         for other in [
-            of(&[(5, 6, 7, 8), (1, 2, 3, 4)]),
-            of(&[(2, 2, 3, 4), (5, 6, 7, 8)]),
-            of(&[(1, 1, 3, 4), (5, 6, 7, 8)]),
-            of(&[(1, 2, 2, 4), (5, 6, 7, 8)]),
-            of(&[(1, 2, 3, 5), (5, 6, 7, 8)]),
-            of(&[(1, 2, 3, 4)]),
+            trace_of(&[(5, 6, 7, 8), (1, 2, 3, 4)]),
+            trace_of(&[(2, 2, 3, 4), (5, 6, 7, 8)]),
+            trace_of(&[(1, 1, 3, 4), (5, 6, 7, 8)]),
+            trace_of(&[(1, 2, 2, 4), (5, 6, 7, 8)]),
+            trace_of(&[(1, 2, 3, 5), (5, 6, 7, 8)]),
+            trace_of(&[(1, 2, 3, 4)]),
         ] {
             assert_ne!(base, other);
         }

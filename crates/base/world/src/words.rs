@@ -1,4 +1,4 @@
-//! The kinds of events in the trace, and words that describe them.
+//! The kinds of events in the trace, and their descriptions.
 
 /// A kind of event. The trace hash contains the number, so it must not change.
 #[derive(Clone, Copy)]
@@ -29,7 +29,7 @@ pub(crate) enum Kind {
 /// The host in the trace of an event that belongs to no host.
 pub(crate) const NO_HOST: u32 = u16::MAX as u32;
 
-/// The words for each [`Kind`].
+/// The description of each [`Kind`], indexed by its number.
 const EVENTS: [&str; 21] = [
     "",
     "a timer ends",
@@ -54,7 +54,7 @@ const EVENTS: [&str; 21] = [
     "an input comes from outside",
 ];
 
-/// The words for each code of a disk operation in the trace.
+/// The name of each disk operation, indexed by its code in the trace.
 const OPERATIONS: [&str; 14] = [
     "",
     "open",
@@ -73,7 +73,7 @@ const OPERATIONS: [&str; 14] = [
 ];
 
 /// An event in a few words. The text is empty for an observation, which describes itself.
-pub(crate) fn words(kind: u8, size: u64) -> String {
+pub(crate) fn describe_event(kind: u8, size: u64) -> String {
     let of = |list: &[&'static str], index: u64| {
         usize::try_from(index).ok().and_then(|index| list.get(index)).copied().unwrap_or("something unnamed")
     };
@@ -96,10 +96,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_and_operation_has_words() {
-        assert_eq!(words(Kind::PowerLoss as u8, 0), "power is lost");
-        assert_eq!(words(Kind::Wiped as u8, 0), "disks are replaced");
-        assert_eq!(words(Kind::Disk as u8, (13 << 32) | 7), "a disk operation is done: sync directory, 7 bytes");
-        assert_eq!(words(Kind::Observed as u8, 3), "");
+    fn events_and_disk_operations_are_described_by_their_kind_and_size() {
+        assert_eq!(describe_event(Kind::PowerLoss as u8, 0), "power is lost");
+        assert_eq!(describe_event(Kind::Wiped as u8, 0), "disks are replaced");
+        assert_eq!(
+            describe_event(Kind::Disk as u8, (13 << 32) | 7),
+            "a disk operation is done: sync directory, 7 bytes"
+        );
+        assert_eq!(describe_event(Kind::Observed as u8, 3), "");
     }
 }

@@ -27,7 +27,7 @@ use crate::hardware::machine::Hardware;
 use crate::heap::{Heap, Key};
 use crate::host::{End, HostState, Stop};
 use crate::ids::HostId;
-use crate::inner::{Counters, Inner, Out};
+use crate::inner::{Counters, Deferred, Inner};
 use crate::kernel::Kernel;
 use crate::libc_interception;
 use crate::net::link::LinkProfile;
@@ -62,8 +62,9 @@ pub struct Stalled {
 #[derive(Clone)]
 pub struct World(Arc<Shared>);
 
-/// Is called whenever no task is ready, with the time of the next event, and has real clocks and threads. It returns
-/// `false` when that event is due, or `true` after an input that came sooner ([`World::arrive`]) or if it woke a task.
+/// Controls how fast a world's time advances. It is called with the time of the next event whenever no task is ready,
+/// and may use real clocks and threads. It returns `false` when that event is due. It returns `true` if an input came
+/// sooner ([`World::arrive`]) or if it has woken a task.
 pub type Pace<'a> = &'a mut dyn FnMut(&World, Option<Time>) -> bool;
 
 type Subscriber = Box<dyn FnMut(&Event) + Send>;
@@ -76,16 +77,16 @@ struct Shared {
     executor: Executor,
     subscribers: SpinLock<Vec<Subscriber>>,
     fact_subscriber: SpinLock<Option<FactSubscriber>>,
-    /// Events that a subscriber caused while it received another one.
-    later: SpinLock<Vec<Event>>,
-    has_later: AtomicBool,
+    /// The events that a subscriber has caused while it was handling another event.
+    nested_events: SpinLock<Vec<Event>>,
+    has_nested_events: AtomicBool,
     stalled: AtomicBool,
     main: SpinLock<Option<Waker>>,
 }
 
 thread_local! {
-    /// Empty lists whose memory is used again.
-    static SPARE: Cell<Option<Box<Out>>> = const { Cell::new(None) };
+    /// Empty lists that are kept in order to reuse their allocations.
+    static SPARE: Cell<Option<Box<Deferred>>> = const { Cell::new(None) };
 }
 
 impl std::fmt::Debug for World {
@@ -95,7 +96,7 @@ impl std::fmt::Debug for World {
 }
 
 impl World {
-    /// Runs `f` beside a world with default settings. When `f` has ended, all processes are ended.
+    /// Creates a world with default settings and runs `f` in it. When `f` returns, all processes are ended.
     ///
     /// # Panics
     /// If `f` panics; if there are no more events before `f` ends ([`Stalled`]); if the thread is inside a tokio
@@ -109,7 +110,7 @@ impl World {
         Self::run_paced(seed, config, None, f)
     }
 
-    /// Like [`World::run_with`]. Time moves only as `pace` lets it, if there is one.
+    /// Like [`World::run_with`], but time advances only as `pace` allows, if it is given.
     pub fn run_paced<F: Future>(
         seed: u64,
         config: Config,
@@ -120,6 +121,7 @@ impl World {
             tokio::runtime::Handle::try_current().is_err(),
             "a world must not run inside a tokio runtime: its timers would end at once"
         );
+
         let streams = Streams { seed };
         let world = Self::new(streams, config);
         let mut output = None;
@@ -128,7 +130,7 @@ impl World {
         Ok(output.expect("the future has ended"))
     }
 
-    /// Runs the world until `main` ends. It takes any future, so that the compiler makes this once.
+    /// Runs the world until `main` ends. The future is boxed so that this function is compiled only once.
     fn drive(
         &self,
         streams: Streams,
@@ -136,7 +138,7 @@ impl World {
         main: Pin<Box<dyn Future<Output = ()> + '_>>,
     ) -> Result<(), Stalled> {
         let main = async move {
-            let mut future = pin!(catching(main));
+            let mut future = pin!(catch_panic(main));
             let output = poll_fn(|cx| {
                 *self.0.main.lock() = Some(cx.waker().clone());
                 if self.0.stalled.load(Relaxed) {
@@ -145,13 +147,15 @@ impl World {
                 future.as_mut().poll(cx).map(Ok)
             })
             .await;
-            self.end_all();
+            self.end_all_processes();
             output
         };
-        let mut out = Out::default();
+
+        let mut out = Deferred::default();
         let output = self.0.executor.block_on(streams.get("scheduler"), || self.idle(&mut out, &mut pace), main);
         self.clear();
         cause_log::stop_listening();
+
         match output {
             Ok(Ok(())) => Ok(()),
             Ok(Err(payload)) => resume_unwind(payload),
@@ -173,7 +177,7 @@ impl World {
                 streams,
                 trace: Trace::new(streams.seed),
                 counters: Counters::default(),
-                out: Out::default(),
+                out: Deferred::default(),
                 observed: false,
                 reports_facts: false,
                 disk_profile: config.disk,
@@ -185,8 +189,8 @@ impl World {
             executor: Executor::default(),
             subscribers: SpinLock::default(),
             fact_subscriber: SpinLock::default(),
-            later: SpinLock::default(),
-            has_later: AtomicBool::new(false),
+            nested_events: SpinLock::default(),
+            has_nested_events: AtomicBool::new(false),
             stalled: AtomicBool::new(false),
             main: SpinLock::default(),
         }))
@@ -234,9 +238,9 @@ impl World {
     /// Ends the process on `host`, if one is running. With [`Stop::Lost`] the machine disappears too.
     pub fn stop(&self, host: HostId, how: Stop) {
         self.with(|inner| match how {
-            Stop::Exit => inner.end(host, End::Exited, true),
-            Stop::Kill => inner.end(host, End::Killed, true),
-            Stop::Lost => inner.end(host, End::Lost, false),
+            Stop::Exit => inner.end_process(host, End::Exited, true),
+            Stop::Kill => inner.end_process(host, End::Killed, true),
+            Stop::Lost => inner.end_process(host, End::Lost, false),
         });
     }
 
@@ -263,8 +267,8 @@ impl World {
         .await
     }
 
-    /// Pauses the process on `host`, while its machine goes on. Timers that end meanwhile ring when the process
-    /// resumes.
+    /// Suspends the process on `host`, while its machine keeps running. Timers that expire meanwhile fire when the
+    /// process resumes.
     pub fn pause(&self, host: HostId) {
         self.with(|inner| inner.pause(host));
     }
@@ -274,8 +278,8 @@ impl World {
         self.with(|inner| inner.resume(host));
     }
 
-    /// For a [`Pace`]: moves the time to an input, which comes before the next event. `digest` stands for its content
-    /// in the trace. Tasks are to be woken only after this.
+    /// For a [`Pace`]: advances the time to an input that comes before the next event. `digest` represents the input's
+    /// content in the trace. Wake tasks only after this call.
     pub fn arrive(&self, at: Time, digest: u64) {
         cause::set(Cause(self.with(|inner| inner.arrive(at, digest))));
         self.0.now.store(at.0, Relaxed);
@@ -302,12 +306,12 @@ impl World {
     #[doc(hidden)]
     pub const START_DATE: Duration = Duration::from_millis(EPOCH_MS as u64);
 
-    /// What a connection from one host to a port of another would meet now.
+    /// The outcome that a connection attempt from one host to a port of another would have now.
     pub fn port_state(&self, from: HostId, to: HostId, port: u16) -> PortState {
         self.with(|inner| inner.port_state(from, to, port))
     }
 
-    /// Makes this the true date, in ms since 1970. All wall clocks move with it.
+    /// Sets the true date, in ms since 1970. All wall clocks move with it.
     pub fn set_date(&self, date_ms: i64) {
         self.with(|inner| inner.set_date(date_ms));
     }
@@ -375,7 +379,7 @@ impl World {
     /// Reports that something happened to the world, or to `host` from outside.
     pub fn observe(&self, host: Option<HostId>, what: Observation) {
         let cause = cause::current();
-        if let Some((id, at)) = self.with(|inner| inner.stamp(host, cause, &what)) {
+        if let Some((id, at)) = self.with(|inner| inner.trace_observation(host, cause, &what)) {
             self.publish(&[Event { id, at, host, cause, what }]);
         }
     }
@@ -385,7 +389,7 @@ impl World {
         self.0.executor.node()
     }
 
-    /// Calls `f` while holding the lock, and then runs what `f` left in [`Out`].
+    /// Calls `f` while holding the lock, and then runs the work that `f` has left in [`Deferred`].
     pub(crate) fn with<R>(&self, f: impl FnOnce(&mut Inner) -> R) -> R {
         let mut inner = self.0.inner.lock();
         let result = f(&mut inner);
@@ -395,7 +399,7 @@ impl World {
         result
     }
 
-    /// Releases the lock, and runs what was left in [`Out`]. It is a function of its own so that it is compiled once.
+    /// Releases the lock and runs the deferred work. This is a separate function so that it is compiled only once.
     #[inline(never)]
     fn release(&self, mut inner: SpinGuard<'_, Inner>) {
         let mut out = SPARE.try_with(Cell::take).ok().flatten().unwrap_or_default();
@@ -403,13 +407,14 @@ impl World {
         drop(inner);
         self.flush(&mut out);
         if out.is_empty() {
-            // A thread that is ending keeps nothing.
+            // The thread-local is already gone if the thread is exiting.
             let _ending = SPARE.try_with(|spare| spare.set(Some(out)));
         }
     }
 
-    /// Moves time until an event wakes a task or completes an operation. `out` is empty and only provides its memory.
-    fn idle(&self, out: &mut Out, pace: &mut Option<Pace<'_>>) {
+    /// Advances the time until an event wakes a task or completes an operation. `out` is empty, and is passed only to
+    /// reuse its allocations.
+    fn idle(&self, out: &mut Deferred, pace: &mut Option<Pace<'_>>) {
         loop {
             if let Some(pace) = pace {
                 let next = self.with(|inner| inner.heap.next()).map(Time);
@@ -417,14 +422,17 @@ impl World {
                     return;
                 }
             }
+
             let mut inner = self.0.inner.lock();
-            let moved = inner.advance();
+            let has_advanced = inner.advance();
             self.0.now.store(inner.now, Relaxed);
             std::mem::swap(&mut inner.out, out);
             drop(inner);
-            let concerns = !out.wakes.is_empty() || !out.completions.is_empty();
+
+            let has_woken_task = !out.wakes.is_empty() || !out.completions.is_empty();
             self.flush(out);
-            if !moved {
+            // No event is left. Wake the main future, so that it reports the deadlock.
+            if !has_advanced {
                 self.0.stalled.store(true, Relaxed);
                 let main = self.0.main.lock().take();
                 if let Some(waker) = main {
@@ -432,13 +440,14 @@ impl World {
                 }
                 return;
             }
-            if concerns {
+            if has_woken_task {
                 return;
             }
         }
     }
 
-    fn flush(&self, out: &mut Out) {
+    /// Runs deferred work without the lock: subscribers first, then wakers and disk completions, then destructors.
+    fn flush(&self, out: &mut Deferred) {
         let before = cause::current();
         if !out.events.is_empty() {
             self.publish(&out.events);
@@ -451,6 +460,7 @@ impl World {
                 subscriber(fact);
             }
         }
+
         for (event, waker) in out.wakes.drain(..) {
             cause::set(Cause(event));
             waker.wake();
@@ -460,11 +470,12 @@ impl World {
             if let Err(Panic { message }) = quietly(|| done(result)) {
                 self.with(|inner| {
                     if inner.is_running(host, start) {
-                        inner.end(host, End::Panicked { task: "disk completion", message }, true);
+                        inner.end_process(host, End::Panicked { task: "disk completion", message }, true);
                     }
                 });
             }
         }
+
         cause::set(before);
         out.garbage.clear();
     }
@@ -472,9 +483,9 @@ impl World {
     /// Passes events to the subscribers. Events that a subscriber causes follow after it has returned.
     fn publish(&self, events: &[Event]) {
         let Some(mut subscribers) = self.0.subscribers.try_lock() else {
-            // A subscriber caused these events. The running call of this function passes them on.
-            self.0.later.lock().extend_from_slice(events);
-            self.0.has_later.store(true, Relaxed);
+            // A subscriber has caused these events. The outer call of this function publishes them when it returns.
+            self.0.nested_events.lock().extend_from_slice(events);
+            self.0.has_nested_events.store(true, Relaxed);
             return;
         };
         for event in events {
@@ -482,10 +493,11 @@ impl World {
                 subscriber(event);
             }
         }
-        while self.0.has_later.load(Relaxed) {
-            self.0.has_later.store(false, Relaxed);
-            let later = std::mem::take(&mut *self.0.later.lock());
-            for event in later {
+
+        while self.0.has_nested_events.load(Relaxed) {
+            self.0.has_nested_events.store(false, Relaxed);
+            let nested_events = std::mem::take(&mut *self.0.nested_events.lock());
+            for event in nested_events {
                 for subscriber in subscribers.iter_mut() {
                     subscriber(&event);
                 }
@@ -493,7 +505,7 @@ impl World {
         }
     }
 
-    fn end_all(&self) {
+    fn end_all_processes(&self) {
         let hosts = self.with(|inner| inner.hosts.len() as u32);
         for host in (0..hosts).map(HostId) {
             let node = self.with(|inner| {
@@ -543,7 +555,7 @@ impl Drop for WorldTimer<'_> {
 }
 
 /// Runs a future and returns its panic as an error.
-async fn catching<F: Future>(future: F) -> Result<F::Output, Box<dyn std::any::Any + Send>> {
+async fn catch_panic<F: Future>(future: F) -> Result<F::Output, Box<dyn std::any::Any + Send>> {
     let mut future = pin!(future);
     poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
         Ok(Poll::Pending) => Poll::Pending,

@@ -1,4 +1,4 @@
-//! The access of a process to a disk. Operations are submitted here, and their completions go back from here.
+//! A process's access to a disk: submits operations, computes when they complete, and delivers their results.
 
 use std::io;
 use std::sync::Arc;
@@ -20,11 +20,13 @@ use crate::inner::{Garbage, Inner};
 use crate::words::Kind;
 use crate::world::World;
 
-/// Packing takes time, so files are packed only once all disks of a world together have got so many bytes.
-const PACKS_FROM: u64 = 384 << 20;
+/// Packing compresses file contents to save memory. It costs time, so it starts only once this many bytes have been
+/// written to all disks of a world together.
+const PACKING_THRESHOLD_BYTES: u64 = 384 << 20;
 
-/// The most bytes of an fsync for which its task pays. Another thread does a real fsync, so a long one stops no task.
-const SYNC_CHARGED: u64 = 1 << 20;
+/// The most bytes of an fsync that are charged to the calling task as CPU time. A real fsync runs on another thread, so
+/// a long one does not block any task.
+const MAX_CHARGED_SYNC_BYTES: u64 = 1 << 20;
 
 /// A device as a process sees it.
 pub(crate) struct SimDisk {
@@ -37,7 +39,7 @@ pub(crate) struct SimDisk {
 }
 
 impl SimDisk {
-    /// Opens the device for the process with the number `start` on this host.
+    /// Opens a device for the process with this start number.
     pub fn open(world: &World, host: HostId, start: u32, alive: &Arc<AtomicBool>, device: &str) -> Arc<dyn RawDisk> {
         let part_bytes_min = world.with(|inner| inner.kernel.sendfile);
         Arc::new(Self {
@@ -54,7 +56,8 @@ impl SimDisk {
 impl RawDisk for SimDisk {
     fn submit(&self, op: DiskOp, done: Completion) {
         if self.alive.load(Relaxed) {
-            // This may drop the last handle of a file, so it happens after the lock is released.
+            // Submitting returns the operation's file handle. Dropping the last one takes the world's lock, so it must
+            // be dropped outside.
             drop(self.world.with(|inner| inner.submit(&self.world, self, op, done)));
         }
     }
@@ -68,7 +71,7 @@ impl RawDisk for SimDisk {
     }
 }
 
-/// The paths that an operation concerns. That of an open file is the one by which it was opened.
+/// The paths that an operation affects. For an open file, this is the path with which it was opened.
 fn paths(op: &DiskOp) -> [Option<&str>; 2] {
     match op {
         DiskOp::Append { file, .. }
@@ -88,7 +91,7 @@ fn paths(op: &DiskOp) -> [Option<&str>; 2] {
     }
 }
 
-/// The path of an operation that has no open file, unless that is the device's own directory.
+/// The path of an operation that has no open file, unless it is the device's root directory.
 fn name_of(op: &DiskOp) -> Option<&str> {
     match op {
         DiskOp::Open { path, .. }
@@ -103,15 +106,16 @@ fn name_of(op: &DiskOp) -> Option<&str> {
 }
 
 impl Inner {
+    /// Returns a disk of a host. A disk is created on first use, with the faults that are active at that time.
     pub fn device_mut(&mut self, host: HostId, device: &str) -> &mut Device {
         let profile = self.disk_profile;
         let streams = self.streams;
         let state = &mut self.hosts[host.index()];
         if !state.devices.contains_key(device) {
             let rng = streams.get(&format!("disk/{}/{device}", state.name));
-            let mut made = Device::new(profile, rng);
-            self.faults.of_disk(host, device, streams, &mut made);
-            state.devices.insert(device.into(), made);
+            let mut new_device = Device::new(profile, rng);
+            self.faults.apply_to_new_disk(host, device, streams, &mut new_device);
+            state.devices.insert(device.into(), new_device);
         }
         state.devices.get_mut(device).expect("just made")
     }
@@ -128,7 +132,7 @@ impl Inner {
         self.count_operation(cost, drive_bytes, at);
 
         let device = self.device_mut(disk.host, &disk.device);
-        let boot = device.boot;
+        let power_cycle = device.power_cycle;
         if !device.hits.is_empty() {
             let path = match &file {
                 Some(file) => &file.open.path,
@@ -139,40 +143,46 @@ impl Inner {
         self.report_if_busy(disk.host, self.now, at, true);
 
         let device = Arc::clone(&disk.device);
-        let event = DiskEvent { host: disk.host, start: disk.start, device, boot, syncs, code, bytes, done, result };
+        let event =
+            DiskEvent { host: disk.host, start: disk.start, device, power_cycle, syncs, code, bytes, done, result };
         self.heap.push(at, Scheduled::Disk(Box::new(event)));
         file
     }
 
-    /// Lets an operation change the page cache, under the faults that concern its paths.
+    /// Applies an operation to the page cache, subject to the faults that match its paths.
     fn perform(&mut self, world: &World, disk: &SimDisk, op: DiskOp) -> Performed {
         let now = self.now;
-        let is_meant = |files: &Glob| paths(&op).into_iter().flatten().any(|path| files.matches(path));
-        let of_files = self.faults.of_files.iter().map(|(fault, files)| (*fault, is_meant(files))).collect();
+        let matches_operation = |files: &Glob| paths(&op).into_iter().flatten().any(|path| files.matches(path));
+        let of_files = self.faults.of_files.iter().map(|(fault, files)| (*fault, matches_operation(files))).collect();
         let descriptor = if matches!(op, DiskOp::Open { .. }) { self.check_descriptors(disk.host) } else { Ok(()) };
-        let packs = self.counters.bytes_written > PACKS_FROM;
+        let should_pack = self.counters.bytes_written > PACKING_THRESHOLD_BYTES;
+
         let device = self.device_mut(disk.host, &disk.device);
-        device.troubles.of_files = of_files;
+        device.active_faults.of_files = of_files;
         let touched = Touched::default();
-        let operation = Operation { world, host: disk.host, device_name: &disk.device, device, now, packs, touched };
+        let operation =
+            Operation { world, host: disk.host, device_name: &disk.device, device, now, should_pack, touched };
         operation.perform(op, descriptor)
     }
 
-    /// When an operation completes: not before the earlier ones on its file, or on the names if it has no file.
+    /// The time at which an operation completes. Operations on one file complete in order, and so do directory
+    /// operations.
     fn completion_time(&mut self, disk: &SimDisk, cost: Cost, touched: &Touched, bytes: u64) -> u64 {
         let file = touched.file.as_ref().map(|file| file.sim.file);
         let (time, slowed_by) = self.device_mut(disk.host, &disk.device).time(cost);
-        let ends = self.end_of(disk, cost, time, file, touched.position..touched.position + bytes);
+        let ends = self.operation_end_time(disk, cost, time, file, touched.position..touched.position + bytes);
+
         let device = self.device_mut(disk.host, &disk.device);
         let last = match file {
-            Some(id) => &mut device.file(id).last_done,
-            None => &mut device.names_done,
+            Some(id) => &mut device.file(id).last_op_done_at,
+            None => &mut device.directory_ops_done_at,
         };
         let at = ends.max(*last);
         *last = at;
+
         if let Some(fault) = slowed_by {
             device.slowed_until = device.slowed_until.max(at);
-            self.harms(fault, disk.host, disk.host, Harm::Delays);
+            self.record_fault_hit(fault, disk.host, disk.host, Harm::Delays);
         }
         at
     }
@@ -189,13 +199,24 @@ impl Inner {
         }
     }
 
-    /// When an operation on a range of a file ends. Without a machine it takes `time`.
-    fn end_of(&mut self, disk: &SimDisk, cost: Cost, time: u64, file: Option<u64>, range: std::ops::Range<u64>) -> u64 {
+    /// The time at which an operation on a range of a file ends. On a host without a modelled drive it simply takes
+    /// `time`.
+    fn operation_end_time(
+        &mut self,
+        disk: &SimDisk,
+        cost: Cost,
+        time: u64,
+        file: Option<u64>,
+        range: std::ops::Range<u64>,
+    ) -> u64 {
         let bytes = range.end - range.start;
-        // The disks of a host share its drive, and each numbers its own files.
+
+        // All disks of a host share its drive, but each numbers its own files. So the key includes the disk's index.
         let devices = &self.hosts[disk.host.index()].devices;
         let device = if devices.len() > 1 { devices.keys().filter(|name| **name < disk.device).count() } else { 0 };
         let file = file.map(|file| (disk.host.0, file | (device as u64) << 48));
+
+        // Charge the CPU time of the system call.
         let (work, runs, moved) = match cost {
             Cost::Read => (Work::File, 0, bytes),
             // Linux adds pages to a file in runs whose lengths are powers of two.
@@ -205,12 +226,16 @@ impl Inner {
             Cost::Sync => (
                 Work::Sync,
                 0,
-                self.hardware.drive(disk.host).zip(file).map_or(0, |(drive, file)| drive.dirty(file).min(SYNC_CHARGED)),
+                self.hardware
+                    .drive(disk.host)
+                    .zip(file)
+                    .map_or(0, |(drive, file)| drive.dirty(file).min(MAX_CHARGED_SYNC_BYTES)),
             ),
         };
         self.hardware.charge(work, runs.into(), moved);
         let spent = self.hardware.spent();
         let Some(drive) = self.hardware.drive(disk.host) else { return self.now + spent + time };
+
         let (all, sync) = self.hosts[disk.host.index()].devices[&disk.device].slower();
         drive.catch_up(self.now);
         drive.slow(all);
@@ -227,12 +252,13 @@ impl Inner {
         self.hardware.end_in_job(own_time, ends, is_fsync).unwrap_or(ends + spent)
     }
 
-    /// Counts the effects of faults on an operation, and reports failed operations and corrupted bytes as observations.
+    /// Counts the hits of faults on an operation, and reports failed operations and corrupted bytes as observations.
     fn report_hits(&mut self, disk: &SimDisk, path: &str, error: Option<&io::Error>) {
         for fault in self.count_hits(disk.host) {
             if error.is_some() {
-                self.note_effect(fault, disk.host, disk.host, Harm::Blocks);
+                self.log_fault_effect(fault, disk.host, disk.host, Harm::Blocks);
             }
+
             let word = self.faults.word(fault);
             let device = self.device_mut(disk.host, &disk.device);
             // A full disk is reported once for each process, because it makes all further writes fail.
@@ -241,8 +267,8 @@ impl Inner {
             if (error.is_some() && !reported) || word == "misdirected_write" {
                 let error = error.is_some();
                 // A misdirected sector corrupts two files: the one that lacks it, and the one that received it.
-                let struck = std::mem::take(&mut device.struck);
-                let named = device.names.files().filter(|(_, id)| struck.contains(id));
+                let misdirected_into = std::mem::take(&mut device.misdirected_into);
+                let named = device.names.files().filter(|(_, id)| misdirected_into.contains(id));
                 let victims = named.map(|(victim, _)| victim.to_owned()).filter(|victim| victim != path);
                 for path in std::iter::once(path.to_owned()).chain(victims.collect::<Vec<_>>()) {
                     let cause = Cause(self.current);
@@ -261,7 +287,7 @@ impl Inner {
         }
     }
 
-    /// Counts the effects of faults on the disks of a host.
+    /// Counts the hits that the disks of a host have collected, and returns their faults.
     pub fn count_hits(&mut self, host: HostId) -> Vec<FaultId> {
         let mut hits = Vec::new();
         for device in self.hosts[host.index()].devices.values_mut() {
@@ -273,22 +299,27 @@ impl Inner {
         hits
     }
 
-    pub fn disk_done(&mut self, event: Box<DiskEvent>) {
+    /// Completes a disk operation, and passes its result to the process.
+    pub fn complete_disk_operation(&mut self, event: Box<DiskEvent>) {
+        // A stalled disk holds the operation back until the fault ends.
         let state = &mut self.hosts[event.host.index()];
         if let Some(device) = state.devices.get_mut(&event.device)
-            && let Some(fault) = device.troubles.stalls()
+            && let Some(fault) = device.active_faults.stalls()
         {
             let host = event.host;
             device.held.push_back(event);
-            self.harms(fault, host, host, Harm::Blocks);
+            self.record_fault_hit(fault, host, host, Harm::Blocks);
             return;
         }
-        let DiskEvent { host, start, device, boot, syncs, code, bytes, done, result } = *event;
-        self.begin(Some(host), Kind::Disk, (u64::from(code) << 32) | (bytes & 0xffff_ffff));
+
+        let DiskEvent { host, start, device, power_cycle, syncs, code, bytes, done, result } = *event;
+        self.begin_event(Some(host), Kind::Disk, (u64::from(code) << 32) | (bytes & 0xffff_ffff));
         let current = self.current;
+
+        // An fsync takes effect only now, and only if the power has not failed since it was submitted.
         let state = &mut self.hosts[host.index()];
         if let Some(device) = state.devices.get_mut(&device)
-            && device.boot == boot
+            && device.power_cycle == power_cycle
             && let Some((what, effect)) = syncs
         {
             device.complete_sync(what, effect);
@@ -296,6 +327,8 @@ impl Inner {
         if !state.devices.get(&device).is_none_or(|device| device.hits.is_empty()) {
             self.count_hits(host);
         }
+
+        // The result is dropped if its process has ended, and kept for later if the process is paused.
         let state = &mut self.hosts[host.index()];
         if state.process.as_ref().is_none_or(|process| process.start != start) {
             self.out.garbage.push(Garbage::Completion(done, Some(result)));
@@ -306,21 +339,21 @@ impl Inner {
         }
     }
 
-    /// Completes the operations of disks that are not stalled any more.
+    /// Completes the operations that were held back on disks that are not stalled any more.
     pub fn release_held(&mut self, host: HostId) {
         let now = self.now;
         let state = &mut self.hosts[host.index()];
-        for device in state.devices.values_mut().filter(|device| device.troubles.stalls().is_none()) {
+        for device in state.devices.values_mut().filter(|device| device.active_faults.stalls().is_none()) {
             for event in device.held.drain(..) {
                 self.heap.push(now, Scheduled::Disk(event));
             }
         }
     }
 
-    /// Closes the files of a process that ends.
+    /// Closes all files of a process that is ending.
     pub fn close_files(&mut self, host: HostId) {
         for device in self.host_mut(host).devices.values_mut() {
-            device.handles += 1;
+            device.handle_generation += 1;
             let ids: Vec<u64> = device.files.keys().copied().collect();
             for id in ids {
                 device.file(id).handles = 0;

@@ -1,4 +1,4 @@
-//! The bytes of a file, as shared pieces with holes between them.
+//! The content of a file, stored as extents that share memory with the written buffers, with holes between them.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use runtime::Packed;
 
 static ZEROS: [u8; 4096] = [0; 4096];
 
-/// The pieces of a file, by position. Holes read as zeros. Invariant: the pieces are sorted, do not overlap, and are
+/// The extents of a file, by position. Holes read as zeros. Invariant: the extents are sorted, do not overlap, and are
 /// not empty.
 #[derive(Default, Clone)]
 pub(crate) struct Extents(Vec<Extent>);
@@ -47,15 +47,15 @@ impl Extent {
 }
 
 impl Extents {
-    /// Writes `bytes` at `at`. A write that replaces whole pieces moves no other piece, so writing a log again piece by
-    /// piece costs no more than writing it first.
+    /// Writes `bytes` at position `at`. Overwriting exactly one extent moves no other, so rewriting a log batch by
+    /// batch costs no more than writing it did.
     pub fn write(&mut self, at: u64, bytes: Bytes) {
         if !bytes.is_empty() {
             self.put(Extent { at, bytes: Piece::Plain(bytes) });
         }
     }
 
-    /// Keeps the bytes `from..to` in less memory, if that is possible.
+    /// Compresses the bytes `from..to` to save memory, if they are compressible.
     pub fn pack(&mut self, from: u64, to: u64) {
         if let Some(packed) = Packed::of(&self.read(from, to).into_contiguous()) {
             self.put(Extent { at: from, bytes: Piece::Packed(packed, 0..(to - from) as usize) });
@@ -65,21 +65,24 @@ impl Extents {
     fn put(&mut self, new: Extent) {
         let at = new.at;
         let end = new.end();
+        // Most writes are appends.
         if self.0.last().is_none_or(|last| last.end() <= at) {
             self.0.push(new);
             return;
         }
+
+        // Replace the overlapped extents, keeping the parts of the first and last one that stick out.
         let first = self.0.partition_point(|extent| extent.end() <= at);
         let count = self.0[first..].iter().take_while(|extent| extent.at < end).count();
-        let under = &self.0[first..first + count];
-        let before = under.first().filter(|extent| extent.at < at).map(|extent| extent.slice(extent.at, at));
-        let after = under.last().filter(|extent| extent.end() > end).map(|extent| extent.slice(end, extent.end()));
+        let overlapped = &self.0[first..first + count];
+        let before = overlapped.first().filter(|extent| extent.at < at).map(|extent| extent.slice(extent.at, at));
+        let after = overlapped.last().filter(|extent| extent.end() > end).map(|extent| extent.slice(end, extent.end()));
         if count == 1 && before.is_none() && after.is_none() {
             self.0[first] = new;
             return;
         }
         self.0.splice(first..first + count, before.into_iter().chain([new]).chain(after));
-        self.fit();
+        self.maybe_shrink();
     }
 
     /// Removes the bytes `from..to`, and returns them.
@@ -89,6 +92,7 @@ impl Extents {
         if first == last {
             return Self::default();
         }
+
         let mut taken = Vec::with_capacity(last - first);
         let mut kept = Vec::new();
         for extent in &self.0[first..last] {
@@ -100,25 +104,26 @@ impl Extents {
                 kept.push(extent.slice(to, extent.end()));
             }
         }
+
         self.0.splice(first..last, kept);
-        self.fit();
+        self.maybe_shrink();
         Self(taken)
     }
 
-    fn fit(&mut self) {
+    fn maybe_shrink(&mut self) {
         if self.0.capacity() > 64 && self.0.len() < self.0.capacity() / 4 {
             self.0.shrink_to_fit();
         }
     }
 
-    /// The pieces that overlap `from..to`.
+    /// The extents that overlap `from..to`.
     fn within(&self, from: u64, to: u64) -> &[Extent] {
         let first = self.0.partition_point(|extent| extent.end() <= from);
         let behind = self.0[first..].partition_point(|extent| extent.at < to);
         &self.0[first..first + behind]
     }
 
-    /// The pieces in `from..to`, which share their memory, without the holes.
+    /// The extents within `from..to`. They share their memory with this file.
     pub fn copy(&self, from: u64, to: u64) -> Self {
         let inside = self.within(from, to).iter();
         Self(inside.map(|extent| extent.slice(extent.at.max(from), extent.end().min(to))).collect())
@@ -129,27 +134,28 @@ impl Extents {
         Packed::in_memory(self.read_packed(from, to))
     }
 
-    /// The same, where packed bytes stay so.
+    /// Like [`Self::read`], but does not decompress packed extents.
     pub fn read_packed(&self, from: u64, to: u64) -> Chunks {
         let inside = self.within(from, to);
         let mut out = Chunks::new();
         out.reserve(inside.len());
+
         let mut at = from;
         for extent in inside {
             let start = extent.at.max(from);
             let end = extent.end().min(to);
-            zeros(&mut out, start - at);
+            push_zeros(&mut out, start - at);
             match extent.slice(start, end).bytes {
                 Piece::Plain(bytes) => out.push(bytes),
                 Piece::Packed(packed, range) => out.push_file(packed.part(range)),
             }
             at = end;
         }
-        zeros(&mut out, to - at);
+        push_zeros(&mut out, to - at);
         out
     }
 
-    /// Writes all pieces of `other`.
+    /// Writes all extents of `other` over this content.
     pub fn overlay(&mut self, other: Self) {
         for extent in other.0 {
             self.put(extent);
@@ -162,7 +168,7 @@ impl Extents {
     }
 }
 
-fn zeros(out: &mut Chunks, mut len: u64) {
+fn push_zeros(out: &mut Chunks, mut len: u64) {
     while len > 0 {
         let piece = len.min(ZEROS.len() as u64);
         out.push(Bytes::from_static(&ZEROS[..piece as usize]));
@@ -175,45 +181,49 @@ fn zeros(out: &mut Chunks, mut len: u64) {
 pub(crate) struct Ranges(Vec<(u64, u64)>);
 
 impl Ranges {
-    /// Adds `from..to`, and calls `fresh` with each part that was not included before.
-    pub fn add(&mut self, from: u64, to: u64, mut fresh: impl FnMut(u64, u64)) {
+    /// Adds `from..to`, and calls `on_new` for each part of it that was not included before.
+    pub fn add(&mut self, from: u64, to: u64, mut on_new: impl FnMut(u64, u64)) {
         if from >= to {
             return;
         }
+
         // In most cases the range is at the end.
         match self.0.last_mut() {
             None => {
-                fresh(from, to);
+                on_new(from, to);
                 self.0.push((from, to));
                 return;
             }
             Some(last) if from > last.1 => {
-                fresh(from, to);
+                on_new(from, to);
                 self.0.push((from, to));
                 return;
             }
             Some(last) if from == last.1 => {
-                fresh(from, to);
+                on_new(from, to);
                 last.1 = to;
                 return;
             }
             Some(_) => {}
         }
+
+        // Merge all ranges that overlap or touch the new one. The gaps between them are the new parts.
         let first = self.0.partition_point(|range| range.1 < from);
         let last = self.0.partition_point(|range| range.0 <= to).max(first);
         let mut start = from;
         let mut end = to;
         let mut at = from;
+
         for &(range_from, range_to) in &self.0[first..last] {
             if at < range_from {
-                fresh(at, range_from.min(to));
+                on_new(at, range_from.min(to));
             }
             at = at.max(range_to);
             start = start.min(range_from);
             end = end.max(range_to);
         }
         if at < to {
-            fresh(at, to);
+            on_new(at, to);
         }
         self.0.splice(first..last, [(start, end)]);
     }
@@ -262,7 +272,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn extents_read_like_an_array(ops in prop::collection::vec((0_u64..200, 1_usize..50, any::<bool>()), 1..40)) {
+        fn extents_match_a_byte_array_after_random_writes_and_cuts(
+            ops in prop::collection::vec((0_u64..200, 1_usize..50, any::<bool>()), 1..40),
+        ) {
             let mut extents = Extents::default();
             let mut array = vec![0_u8; 300];
             for (index, (at, len, cuts)) in ops.into_iter().enumerate() {
@@ -282,14 +294,16 @@ mod tests {
         }
 
         #[test]
-        fn ranges_say_what_is_fresh(ops in prop::collection::vec((0_u64..100, 1_u64..30), 1..30)) {
+        fn adding_a_range_reports_exactly_the_positions_that_were_missing(
+            ops in prop::collection::vec((0_u64..100, 1_u64..30), 1..30),
+        ) {
             let mut ranges = Ranges::default();
             let mut array = [false; 130];
             for (from, len) in ops {
-                let mut fresh = Vec::new();
-                ranges.add(from, from + len, |from, to| fresh.extend(from..to));
+                let mut added = Vec::new();
+                ranges.add(from, from + len, |from, to| added.extend(from..to));
                 let expected: Vec<u64> = (from..from + len).filter(|at| !array[*at as usize]).collect();
-                prop_assert_eq!(fresh, expected);
+                prop_assert_eq!(added, expected);
                 array[from as usize..(from + len) as usize].fill(true);
                 let all: Vec<u64> = ranges.iter().flat_map(|(from, to)| from..to).collect();
                 prop_assert_eq!(all, (0..130).filter(|at| array[*at as usize]).collect::<Vec<u64>>());
@@ -299,7 +313,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn taking_a_range_removes_it(
+        fn taking_a_range_returns_and_removes_exactly_the_included_positions(
             ops in prop::collection::vec((0_u64..100, 1_u64..30, any::<bool>()), 1..30),
         ) {
             let mut ranges = Ranges::default();
@@ -321,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn writing_over_whole_pieces_leaves_as_many() {
+    fn overwriting_whole_extents_does_not_increase_their_number() {
         let mut extents = Extents::default();
         for at in 0..100 {
             extents.write(at * 10, Bytes::from(vec![1; 10]));
@@ -339,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn appending_copies_nothing() {
+    fn appended_bytes_share_memory_with_the_written_buffer() {
         let mut extents = Extents::default();
         let bytes = Bytes::from(vec![7; 1000]);
         extents.write(0, bytes.clone());

@@ -1,4 +1,4 @@
-//! One disk of a host with its names and files.
+//! One disk of a host, with its directory tree and its files.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -11,11 +11,11 @@ use rand_chacha::ChaCha8Rng;
 pub use runtime::Damage;
 use runtime::{DiskOutput, DiskSpace, OpenMode, Packed};
 
+use crate::disk::active_fault::ActiveFaults;
 use crate::disk::event::DiskEvent;
 use crate::disk::file::{DamagedRange, File};
 use crate::disk::names::{Names, Node};
 use crate::disk::profile::{Cost, DiskProfile, SlowDisk};
-use crate::disk::trouble::Troubles;
 use crate::ids::FaultId;
 
 /// One disk of a host. It survives the processes that use it.
@@ -25,29 +25,29 @@ pub(crate) struct Device {
     pub names: Names,
     pub files: SortedMap<u64, File>,
     pub next_file: u64,
-    pub next_ticket: u64,
-    /// Handles with an older number belong to a process that has ended.
-    pub handles: u32,
-    /// Fsyncs with an older number were submitted before a power loss and have no effect.
-    pub boot: u32,
-    /// When the last operation on names completes.
-    pub names_done: u64,
-    /// When the last operation completes that `slow_disk` has delayed.
+    pub next_sync_id: u64,
+    /// Increases when a process ends or the disk is wiped. A file handle from an older generation is invalid.
+    pub handle_generation: u32,
+    /// Increases with each power loss. An fsync that was submitted before the last one has no effect.
+    pub power_cycle: u32,
+    /// The time at which the last directory operation completes.
+    pub directory_ops_done_at: u64,
+    /// The time at which the last operation that `slow_disk` has delayed completes.
     pub slowed_until: u64,
     /// The most bytes that the disk can hold.
     pub capacity: Option<u64>,
     pub rng: ChaCha8Rng,
-    /// The faults of this disk.
-    pub troubles: Troubles,
-    /// Faults that had an effect that is not counted yet.
+    /// The faults that are active on this disk.
+    pub active_faults: ActiveFaults,
+    /// One entry for each hit of a fault that has not been counted yet.
     pub hits: Vec<FaultId>,
-    /// Files that received a misdirected sector that is not reported yet.
-    pub struck: Vec<u64>,
-    /// Operations that do not complete while the disk is stalled, in order.
+    /// The files that were overwritten by a misdirected sector and have not been reported yet.
+    pub misdirected_into: Vec<u64>,
+    /// The operations whose completion is held back while the disk is stalled, in order.
     pub held: VecDeque<Box<DiskEvent>>,
-    /// The process and the fault for which a full disk was last reported.
+    /// The start number of the process and the fault for which a full disk was last reported.
     pub full_reported: Option<(u32, FaultId)>,
-    /// Names that are gone although an fsync had called them durable, with the word of the fault.
+    /// The paths that were lost although an fsync had reported them as durable, each with the name of the fault.
     pub vanished: Vec<(String, &'static str)>,
 }
 
@@ -59,16 +59,16 @@ impl Device {
             names: Names::default(),
             files: SortedMap::new(),
             next_file: 1,
-            next_ticket: 1,
-            handles: 0,
-            boot: 0,
-            names_done: 0,
+            next_sync_id: 1,
+            handle_generation: 0,
+            power_cycle: 0,
+            directory_ops_done_at: 0,
             slowed_until: 0,
             capacity: None,
             rng,
-            troubles: Troubles::default(),
+            active_faults: ActiveFaults::default(),
             hits: Vec::new(),
-            struck: Vec::new(),
+            misdirected_into: Vec::new(),
             held: VecDeque::new(),
             full_reported: None,
             vanished: Vec::new(),
@@ -76,7 +76,7 @@ impl Device {
     }
 
     pub fn free_if_unused(&mut self, id: u64) {
-        if self.files.get(&id).is_some_and(|file| file.handles == 0 && file.names == 0 && file.pending == 0) {
+        if self.files.get(&id).is_some_and(|file| file.handles == 0 && file.names == 0 && file.restorable_names == 0) {
             self.files.remove(&id);
         }
     }
@@ -88,14 +88,14 @@ impl Device {
         id
     }
 
-    /// The number of bytes of all files, including those without a name.
+    /// The total size of all files in bytes, including deleted files that still occupy space.
     pub fn used(&self) -> u64 {
         self.files.values().map(|file| file.len).sum()
     }
 
-    /// The number of bytes that the disk can hold, which its own size and its faults limit.
+    /// The capacity in bytes: the lower of the disk's size and the limit of a `disk_full` fault.
     fn limit(&self) -> Option<u64> {
-        self.troubles.full().map(|(_, capacity)| capacity).into_iter().chain(self.capacity).min()
+        self.active_faults.full().map(|(_, capacity)| capacity).into_iter().chain(self.capacity).min()
     }
 
     pub fn space(&self) -> DiskSpace {
@@ -103,35 +103,37 @@ impl Device {
         DiskSpace { total, free: total.saturating_sub(self.used()) }
     }
 
-    /// Refuses `more` bytes if they do not fit.
+    /// Fails with ENOSPC unless `more` additional bytes fit.
     pub fn check_room(&mut self, more: u64) -> io::Result<()> {
-        let full = self.troubles.full();
+        let full = self.active_faults.full();
         let Some(capacity) = self.limit() else { return Ok(()) };
         if more == 0 || self.used() + more <= capacity {
             return Ok(());
         }
+
         // Deleted files keep their space until the journal is committed. If space is short, that happens before an
         // operation fails, as in ext4 (`ext4_should_retry_alloc`).
-        if self.troubles.lies().is_none() && self.troubles.lost_names().is_none() {
-            let kept = self.names.settle();
-            self.forget(kept);
+        if self.active_faults.lies().is_none() && self.active_faults.lost_names().is_none() {
+            let kept = self.names.make_all_durable();
+            self.release_files(kept);
             if self.used() + more <= capacity {
                 return Ok(());
             }
         }
+
         self.hits.extend(full.filter(|(_, full)| *full == capacity).map(|(fault, _)| fault));
         Err(io::Error::from_raw_os_error(ENOSPC))
     }
 
-    /// Refuses an operation if a fault makes it fail.
+    /// Fails with EIO if a fault hits this operation.
     pub fn check_faults(&mut self, cost: Cost) -> io::Result<()> {
-        let fault = self.troubles.fails(cost);
+        let fault = self.active_faults.fails(cost);
         self.fail_by(fault)
     }
 
-    /// The same for a change of names.
-    fn check_names(&mut self) -> io::Result<()> {
-        let fault = self.troubles.fails_names();
+    /// Like [`Self::check_faults`], for a directory operation.
+    fn check_directory_faults(&mut self) -> io::Result<()> {
+        let fault = self.active_faults.fails_names();
         self.fail_by(fault)
     }
 
@@ -159,8 +161,8 @@ impl Device {
             }
             (None, OpenMode::Create | OpenMode::CreateNew | OpenMode::Truncate) => {
                 self.names.check_parent(path)?;
-                self.check_names()?;
-                // A name needs hardly any space, but it needs some.
+                self.check_directory_faults()?;
+                // A directory entry needs very little space, but creating one fails on a full disk.
                 self.check_room(1)?;
                 let id = self.new_file();
                 self.change(now, vec![(path.to_owned(), Some(Node::File(id)))]);
@@ -171,7 +173,7 @@ impl Device {
         Ok(id)
     }
 
-    /// Changes names in one step. An fsync of their directories makes the change durable.
+    /// Applies directory changes atomically. An fsync of the affected directories makes them durable.
     pub fn change(&mut self, now: u64, changes: Vec<(String, Option<Node>)>) {
         let op = self.names.change(now, changes);
         let mut gained = Vec::new();
@@ -180,29 +182,32 @@ impl Device {
             gained.extend(after);
             lost.extend(before);
         }
+
+        // A file that loses a name is kept until the change is durable, because a power loss could restore the name.
         for id in gained {
             self.file(id).names += 1;
         }
         for id in lost {
             let file = self.file(id);
             file.names -= 1;
-            file.pending += 1;
+            file.restorable_names += 1;
         }
-        let old = self.names.take_old(now);
-        self.forget(old);
+
+        let old = self.names.write_back_old(now);
+        self.release_files(old);
     }
 
-    /// Releases files that were kept for a change of names that is durable now.
-    pub fn forget(&mut self, files: Vec<u64>) {
+    /// Releases the files that were kept in case of a power loss, now that their directory changes are durable.
+    pub fn release_files(&mut self, files: Vec<u64>) {
         for id in files {
-            self.file(id).pending -= 1;
+            self.file(id).restorable_names -= 1;
             self.free_if_unused(id);
         }
     }
 
     pub fn rename(&mut self, now: u64, from: &str, to: &str) -> io::Result<()> {
         let changes = self.names.rename(from, to)?;
-        self.check_names()?;
+        self.check_directory_faults()?;
         self.change(now, changes);
         Ok(())
     }
@@ -212,7 +217,7 @@ impl Device {
             None => Err(io::ErrorKind::NotFound.into()),
             Some(Node::Dir) => Err(io::ErrorKind::IsADirectory.into()),
             Some(Node::File(_)) => {
-                self.check_names()?;
+                self.check_directory_faults()?;
                 self.change(now, vec![(path.to_owned(), None)]);
                 Ok(())
             }
@@ -229,7 +234,7 @@ impl Device {
 
     pub fn remove_dir(&mut self, now: u64, path: &str) -> io::Result<()> {
         let changes = self.names.remove_dir(path)?;
-        self.check_names()?;
+        self.check_directory_faults()?;
         self.change(now, changes);
         Ok(())
     }
@@ -248,10 +253,11 @@ impl Device {
             Cost::Write => write,
             Cost::Sync => sync,
         };
+
         let profile = self.profile;
         let mut time = nanos(of(profile.read, profile.write, profile.sync));
         let mut slowed_by = None;
-        for (fault, slow) in self.slowed.iter().filter(|(fault, _)| !self.troubles.spares(*fault)) {
+        for (fault, slow) in self.slowed.iter().filter(|(fault, _)| !self.active_faults.spares(*fault)) {
             let absolute = of(
                 slow.read.unwrap_or(profile.read),
                 slow.write.unwrap_or(profile.write),
@@ -266,8 +272,9 @@ impl Device {
         (time, slowed_by)
     }
 
-    /// How many times as long faults make the work of the drive, and an fsync. The drive itself is slower only by a
-    /// factor that several kinds of operations share; a fault that gives each a time delays them without a queue.
+    /// The factors by which faults slow down the drive as a whole, and an fsync. The drive itself is slower only by a
+    /// factor that at least two kinds of operations share. A fault that sets the time of each kind delays the
+    /// operations without making them queue.
     pub fn slower(&self) -> (f64, f64) {
         let DiskProfile { read, write, sync } = self.profile;
         let factors = [(Cost::Read, read), (Cost::Write, write), (Cost::Sync, sync)]
@@ -277,28 +284,28 @@ impl Device {
         (if is_shared { least } else { 1.0 }, factors[2])
     }
 
-    /// Replaces the drive by an empty one with the same speed and the same faults.
+    /// Replaces the disk with an empty one that has the same speed and the same faults.
     pub fn wipe(&mut self) {
         self.names = Names::default();
         self.files.clear();
-        self.handles += 1;
+        self.handle_generation += 1;
         self.abandon_operations();
         self.vanished.clear();
     }
 
-    /// Ends the operations in progress: their fsyncs have no effect, and later operations do not wait for them.
+    /// Abandons the operations in progress: their fsyncs have no effect, and later operations do not wait for them.
     pub fn abandon_operations(&mut self) {
-        self.boot += 1;
-        self.names_done = 0;
+        self.power_cycle += 1;
+        self.directory_ops_done_at = 0;
         self.slowed_until = 0;
         for file in self.files.values_mut() {
-            file.last_done = 0;
+            file.last_op_done_at = 0;
         }
     }
 
-    /// Writes a file that is durable at once.
+    /// Creates a file that is durable immediately.
     pub fn put(&mut self, now: u64, path: &str, content: Chunks) {
-        self.troubles.of_files.clear();
+        self.active_faults.of_files.clear();
         let dir = path.rsplit_once('/').map_or("", |(dir, _)| dir);
         self.create_dir(now, dir).expect("the path of a file that is somewhere");
         let id = self.open(now, path, OpenMode::CreateNew).expect("an empty disk has no such file");
@@ -306,11 +313,11 @@ impl Device {
         file.handles -= 1;
         file.write(0, content);
         file.layers.clear();
-        let old = self.names.settle();
-        self.forget(old);
+        let old = self.names.make_all_durable();
+        self.release_files(old);
     }
 
-    /// Every file, as it would be after a power loss that takes everything that is not durable.
+    /// Every file as it would be after a power loss that discards everything that is not durable.
     pub fn durable(&self) -> BTreeMap<String, Chunks> {
         let mut names = self.names.clone();
         drop(names.undo(0, false));
@@ -323,7 +330,7 @@ impl Device {
         names.files().map(|(path, id)| (path.to_owned(), read(id).unwrap_or_default())).collect()
     }
 
-    /// The bytes that faults have corrupted and that have not been written again.
+    /// The byte ranges that faults have corrupted and that have not been overwritten since.
     pub fn damage(&self) -> Vec<Damage> {
         let of = |path: &str, &DamagedRange { from, to, word }: &DamagedRange| Damage {
             path: path.to_owned(),
@@ -339,7 +346,7 @@ impl Device {
         corrupted.chain(vanished).collect()
     }
 
-    /// Marks the damage of another disk, of which this one is a copy.
+    /// Records the corruption of the disk that this one was copied from.
     pub fn copy_damage(&mut self, damage: Vec<Damage>) {
         for Damage { path, from, to, word } in damage {
             let file = self.names.files().find(|(name, _)| *name == path).map(|(_, id)| id);
@@ -355,7 +362,7 @@ impl Device {
         self.packed_contents(wanted).into_iter().map(|(path, content)| (path, Packed::in_memory(content))).collect()
     }
 
-    /// The same, where packed bytes stay so.
+    /// Like [`Self::contents`], but does not decompress packed extents.
     pub fn packed_contents(&self, wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Chunks> {
         let read = |id: u64| self.files.get(&id).map(|file| file.content.read_packed(0, file.len)).unwrap_or_default();
         let files = self.names.files().filter(|(path, _)| wanted(path));

@@ -11,8 +11,8 @@ pub(crate) struct DiskEvent {
     pub host: HostId,
     pub start: u32,
     pub device: Arc<str>,
-    pub boot: u32,
-    /// For an fsync, what it covers and whether that becomes durable.
+    pub power_cycle: u32,
+    /// For an fsync, what it covers and whether that becomes durable when it completes.
     pub syncs: Option<(Synced, SyncEffect)>,
     /// The operation's code in the trace.
     pub code: u8,
@@ -27,18 +27,18 @@ impl std::fmt::Debug for DiskEvent {
     }
 }
 
-/// An operation that has completed, of which its process is yet to hear.
+/// A completed operation whose result has not been passed to its process yet.
 pub(crate) struct ReadyCompletion {
     /// The number of the event in which it completed.
     pub cause: u64,
     pub host: HostId,
-    /// The number of the process on its host.
+    /// The start number of the process.
     pub start: u32,
     pub done: Completion,
     pub result: DiskResult,
 }
 
-/// What an fsync covers: a file or the names, each with the number of the fsync.
+/// What an fsync covers: a file, given by its id and the fsync's id, or directory changes, given by the fsync's id.
 #[derive(Clone, Copy)]
 pub(crate) enum Synced {
     File(u64, u64),

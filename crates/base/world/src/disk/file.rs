@@ -1,9 +1,15 @@
-//! One file: its content in the page cache, and the way back to its durable content.
+//! One file: its content in the page cache, and an undo log that leads back to its durable content.
 //!
-//! The content is stored once, as it is in the page cache. A [`Layer`] has what a power loss needs to undo the writes
-//! between two fsyncs: their positions, and the bytes that they replaced. An append replaces nothing, so an unsynced
-//! log needs no second copy. The pages that a failed fsync dropped ([`Lost`]) are below all layers: the page cache
-//! shows them, and no later fsync writes them.
+//! The content is stored once, as it is in the page cache. Each [`Layer`] of the undo log covers the writes between two
+//! fsyncs: it has their positions and the bytes that they overwrote. An append overwrites nothing, so an unsynced log
+//! needs no second copy. For example:
+//!
+//! 1. A process writes the bytes 0 to 99, which starts a layer.
+//! 2. It submits an fsync, which seals that layer. A further write starts a second layer.
+//! 3. The fsync completes, and the first layer is dropped. A power loss can now undo only the second.
+//!
+//! The pages that a failed fsync has dropped ([`Lost`]) lie below all layers. The page cache still shows them, but no
+//! later fsync writes them.
 
 use std::collections::VecDeque;
 
@@ -12,18 +18,18 @@ use protocol::Chunks;
 use crate::disk::content::{Extents, Ranges};
 
 /// The size of a page of the page cache in bytes.
-pub(crate) const PAGE: u64 = 4096;
+pub(crate) const PAGE_BYTES: u64 = 4096;
 
-/// The least and the most bytes that are packed together.
-const PACKED_MIN: u64 = 64 << 10;
-const PACKED_MAX: u64 = 4 << 20;
+/// The minimum and maximum number of bytes that are compressed together.
+const MIN_PACKED_BYTES: u64 = 64 << 10;
+const MAX_PACKED_BYTES: u64 = 4 << 20;
 
 /// The damaged bytes `from..to` of a file.
 #[derive(Clone, Copy)]
 pub(crate) struct DamagedRange {
     pub from: u64,
     pub to: u64,
-    /// The word of the fault that caused the damage.
+    /// The name of the fault that caused the damage.
     pub word: &'static str,
 }
 
@@ -31,62 +37,64 @@ pub(crate) struct DamagedRange {
 pub(crate) struct File {
     pub content: Extents,
     pub len: u64,
-    /// Up to here the content is packed as far as it can be.
+    /// The content below this position has been compressed as far as possible.
     pub packed: u64,
-    /// The writes that are not durable, with the oldest first. All layers but the last are sealed, since their fsync is
-    /// in progress.
+    /// The writes that are not durable, oldest first. All layers but the last are sealed, because their fsyncs are in
+    /// progress.
     pub layers: VecDeque<Layer>,
     /// The pages that a failed fsync dropped and that have not been written again.
     pub lost: Option<Lost>,
-    /// Bytes that differ from what was written and called durable.
+    /// The byte ranges that differ from what was written and reported as durable.
     pub damage: Vec<DamagedRange>,
-    /// The number of names of this file, of names that a power loss could restore, and of open handles.
+    /// The number of paths that refer to this file. The file is freed when this and the next two counts are zero.
     pub names: u32,
-    pub pending: u32,
+    /// The number of removed paths that a power loss could still restore.
+    pub restorable_names: u32,
+    /// The number of open handles.
     pub handles: u32,
-    /// When its last operation completes.
-    pub last_done: u64,
+    /// The time at which the file's last operation completes.
+    pub last_op_done_at: u64,
 }
 
 /// The writes between two fsyncs.
 #[derive(Clone)]
 pub(crate) struct Layer {
-    /// The number of the fsync that makes it durable.
-    pub ticket: Option<u64>,
-    /// Whether a lying fsync has called it durable.
-    pub claimed: bool,
+    /// The id of the fsync that makes this layer durable, once one has been submitted.
+    pub sync_id: Option<u64>,
+    /// Whether a lying fsync has reported this layer as durable.
+    pub is_reported_durable: bool,
     pub len_before: u64,
     pub dirty: Ranges,
-    /// The bytes that the writes replaced.
-    pub covered: Extents,
+    /// The bytes that the writes have overwritten.
+    pub overwritten: Extents,
 }
 
 impl Layer {
-    /// Corrects what this layer has for `from..to`: below it is `durable`.
-    fn rest_on(&mut self, from: u64, to: u64, durable: &Extents) {
-        self.covered.cut(from, to);
-        self.covered.overlay(durable.copy(from, to));
+    /// Makes `from..to` dirty in this layer, so that undoing the layer restores the bytes of `durable` there.
+    fn set_previous_content(&mut self, from: u64, to: u64, durable: &Extents) {
+        self.overwritten.cut(from, to);
+        self.overwritten.overlay(durable.copy(from, to));
         self.dirty.add(from, to, |_, _| {});
     }
 }
 
-/// Pages that the kernel takes for clean although their fsync has failed. If a page is written again, the whole page is
-/// dirty again.
+/// Pages that the kernel considers clean although their fsync has failed. Writing to such a page makes all of it dirty
+/// again.
 #[derive(Clone, Default)]
 pub(crate) struct Lost {
     pub pages: Ranges,
     /// The durable bytes of these pages.
-    pub covered: Extents,
+    pub overwritten: Extents,
     /// The durable length.
     pub len: u64,
-    /// Whether a lying fsync had called some of the pages durable.
-    pub claimed: bool,
+    /// Whether a lying fsync had reported some of the pages as durable.
+    pub is_reported_durable: bool,
 }
 
 impl Lost {
-    /// The fault that is to blame. A process can handle a failed fsync, but not a lying one.
+    /// The fault to blame for the loss. A lying fsync takes precedence, because a process can handle a failed one.
     pub const fn fault(&self) -> &'static str {
-        if self.claimed { "fsync_lie" } else { "fsync_error" }
+        if self.is_reported_durable { "fsync_lie" } else { "fsync_error" }
     }
 }
 
@@ -96,36 +104,44 @@ impl File {
         if data.is_empty() {
             return;
         }
-        self.dirty(at, end);
+
+        self.save_for_undo(at, end);
         self.packed = self.packed.min(at);
+
         // If a process writes back corrupted bytes that it has read, they remain corrupted.
-        let kept: Vec<_> =
-            self.damage.iter().filter(|range| self.repeats(at, &data, range.from, range.to)).copied().collect();
-        let mut place = at;
+        let kept: Vec<_> = self
+            .damage
+            .iter()
+            .filter(|range| self.rewrites_same_bytes(at, &data, range.from, range.to))
+            .copied()
+            .collect();
+
+        let mut position = at;
         for piece in data {
             let len = piece.len() as u64;
-            self.content.write(place, piece);
-            place += len;
+            self.content.write(position, piece);
+            position += len;
         }
         self.len = self.len.max(end);
+
         self.clear_damage(at, end);
         for DamagedRange { from, to, word } in kept {
             self.damage.push(DamagedRange { from: from.max(at), to: to.min(end), word });
         }
     }
 
-    /// Packs the content before `end`, once there is enough of it.
+    /// Compresses the content before `end`, once there is enough of it.
     pub fn pack(&mut self, end: u64) {
         let end = end.min(self.len);
-        while self.packed + PACKED_MIN <= end {
-            let to = end.min(self.packed + PACKED_MAX);
+        while self.packed + MIN_PACKED_BYTES <= end {
+            let to = end.min(self.packed + MAX_PACKED_BYTES);
             self.content.pack(self.packed, to);
             self.packed = to;
         }
     }
 
     /// Whether writing `data` at `at` leaves `from..to` unchanged where the two overlap.
-    fn repeats(&self, at: u64, data: &Chunks, from: u64, to: u64) -> bool {
+    fn rewrites_same_bytes(&self, at: u64, data: &Chunks, from: u64, to: u64) -> bool {
         let from = from.max(at);
         let to = to.min(at + data.len() as u64);
         from < to
@@ -136,7 +152,7 @@ impl File {
         if len == self.len {
             return;
         }
-        self.dirty(len.min(self.len), len.max(self.len));
+        self.save_for_undo(len.min(self.len), len.max(self.len));
         if len < self.len {
             self.content.cut(len, u64::MAX);
             self.clear_damage(len, u64::MAX);
@@ -149,52 +165,56 @@ impl File {
         if at >= end { Chunks::new() } else { self.content.read(at, end) }
     }
 
-    /// Saves what is in `from..to` before it changes.
-    fn dirty(&mut self, from: u64, to: u64) {
-        if self.layers.back().is_none_or(|layer| layer.ticket.is_some()) {
+    /// Records in the current layer what is in `from..to`, before that is overwritten.
+    fn save_for_undo(&mut self, from: u64, to: u64) {
+        if self.layers.back().is_none_or(|layer| layer.sync_id.is_some()) {
             self.layers.push_back(Layer {
-                ticket: None,
-                claimed: false,
+                sync_id: None,
+                is_reported_durable: false,
                 len_before: self.len,
                 dirty: Ranges::default(),
-                covered: Extents::default(),
+                overwritten: Extents::default(),
             });
         }
         let layer = self.layers.back_mut().expect("just made");
+
+        // Writing to a page that a failed fsync has dropped makes the whole page dirty again.
         if let Some(lost) = &mut self.lost {
-            for (from, to) in lost.pages.take(from / PAGE * PAGE, to.div_ceil(PAGE) * PAGE) {
-                layer.rest_on(from, to, &lost.covered);
+            for (from, to) in lost.pages.take(from / PAGE_BYTES * PAGE_BYTES, to.div_ceil(PAGE_BYTES) * PAGE_BYTES) {
+                layer.set_previous_content(from, to, &lost.overwritten);
             }
         }
+
         let content = &self.content;
-        let covered = &mut layer.covered;
+        let overwritten = &mut layer.overwritten;
         let len = self.len;
         layer.dirty.add(from, to, |from, to| {
             // There is nothing to save beyond the end.
             if from < len {
-                covered.overlay(content.copy(from, to));
+                overwritten.overlay(content.copy(from, to));
             }
         });
     }
 
-    /// Seals the present writes, because an fsync of them was submitted.
-    pub fn seal(&mut self, ticket: u64) {
+    /// Seals the current layer, because an fsync has been submitted for it.
+    pub fn seal(&mut self, sync_id: u64) {
         if let Some(layer) = self.layers.back_mut()
-            && layer.ticket.is_none()
+            && layer.sync_id.is_none()
         {
-            layer.ticket = Some(ticket);
+            layer.sync_id = Some(sync_id);
         }
     }
 
-    /// Makes durable what a completed fsync covers.
-    pub fn complete_sync(&mut self, ticket: u64) {
-        while self.layers.front().and_then(|layer| layer.ticket).is_some_and(|sealed| sealed <= ticket) {
+    /// Drops the layers that a completed fsync has made durable.
+    pub fn complete_sync(&mut self, sync_id: u64) {
+        while self.layers.front().and_then(|layer| layer.sync_id).is_some_and(|sealed| sealed <= sync_id) {
             self.layers.pop_front();
             let len = self.layers.front().map_or(self.len, |layer| layer.len_before);
             if let Some(lost) = &mut self.lost {
                 lost.len = len;
             }
         }
+
         if self
             .lost
             .as_ref()
@@ -204,54 +224,65 @@ impl File {
         }
     }
 
-    /// Notes that a lying fsync has called the writes durable that it covers. Returns whether there were any.
-    pub fn complete_lying_sync(&mut self, ticket: u64) -> bool {
-        let mut claimed = false;
-        for layer in self.layers.iter_mut().filter(|layer| layer.ticket.is_some_and(|sealed| sealed <= ticket)) {
-            layer.claimed = true;
-            claimed = true;
+    /// Records that a lying fsync has reported its layers as durable. Returns whether there were any.
+    pub fn complete_lying_sync(&mut self, sync_id: u64) -> bool {
+        let mut has_lied = false;
+        for layer in self.layers.iter_mut().filter(|layer| layer.sync_id.is_some_and(|sealed| sealed <= sync_id)) {
+            layer.is_reported_durable = true;
+            has_lied = true;
         }
-        claimed
+        has_lied
     }
 
-    /// Drops the dirty pages of a failed fsync; they now count as clean. If they are `evicted`, the file reads as it
-    /// did before the writes, otherwise as it was written until the page cache is lost. Linux does one or the other,
-    /// depending on the file system (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020).
-    /// Returns whether there were any.
-    pub fn fail_sync(&mut self, ticket: u64, evicted: bool) -> bool {
+    /// Drops the dirty pages of a failed fsync, so that they count as clean. Returns whether there were any.
+    ///
+    /// If the pages are `evicted`, the file reads as it did before the writes. Otherwise it reads as written until the
+    /// page cache is lost. Linux does one or the other, depending on the file system (Rebello et al., "Can Applications
+    /// Recover from fsync Failures?", ATC 2020).
+    pub fn fail_sync(&mut self, sync_id: u64, evicted: bool) -> bool {
         let durable = self.durable_len();
         let mut lost = self.lost.take().unwrap_or(Lost { len: durable, ..Lost::default() });
-        let mut any = false;
-        while self.layers.front().and_then(|layer| layer.ticket).is_some_and(|sealed| sealed <= ticket) {
+        let mut has_dropped_pages = false;
+
+        // Move the pages of the failed layers to `lost`.
+        while self.layers.front().and_then(|layer| layer.sync_id).is_some_and(|sealed| sealed <= sync_id) {
             let layer = self.layers.pop_front().expect("looked at above");
-            any = true;
-            lost.claimed |= layer.claimed;
+            has_dropped_pages = true;
+            lost.is_reported_durable |= layer.is_reported_durable;
             for (from, to) in layer.dirty.iter() {
-                let covered = &mut lost.covered;
-                lost.pages.add(from, to, |from, to| covered.overlay(layer.covered.copy(from, to)));
+                let overwritten = &mut lost.overwritten;
+                lost.pages.add(from, to, |from, to| overwritten.overlay(layer.overwritten.copy(from, to)));
             }
         }
+
+        // What was written again after the fsync was submitted is not lost.
         for layer in &mut self.layers {
             let written: Vec<_> = layer.dirty.iter().collect();
             for (from, to) in written {
-                // Pages that were written again since are dirty as a whole, unless the page itself was evicted.
-                let (from, to) = if evicted { (from, to) } else { (from / PAGE * PAGE, to.div_ceil(PAGE) * PAGE) };
+                // Such a page is dirty as a whole, unless it was evicted.
+                let (from, to) = if evicted {
+                    (from, to)
+                } else {
+                    (from / PAGE_BYTES * PAGE_BYTES, to.div_ceil(PAGE_BYTES) * PAGE_BYTES)
+                };
                 for (from, to) in lost.pages.take(from, to) {
-                    layer.rest_on(from, to, &lost.covered);
+                    layer.set_previous_content(from, to, &lost.overwritten);
                 }
             }
         }
+
         if evicted {
             for (from, to) in lost.pages.take(0, u64::MAX) {
                 self.content.cut(from, to);
-                self.content.overlay(lost.covered.copy(from, to));
-                // A later fsync that had nothing to write may have called pages of an earlier one durable.
+                self.content.overlay(lost.overwritten.copy(from, to));
+                // This is damage, because a later fsync with nothing to write may have reported the pages as durable.
                 self.mark_damaged(from, to, lost.fault());
             }
             self.content.cut(self.len, u64::MAX);
         }
+
         self.lost = Some(lost);
-        any
+        has_dropped_pages
     }
 
     /// The durable length.
@@ -264,11 +295,12 @@ impl File {
     pub fn durable(&self) -> (Extents, u64) {
         let mut content = self.content.clone();
         let len = self.durable_len();
-        let lost = self.lost.iter().map(|lost| (&lost.pages, &lost.covered));
-        for (dirty, covered) in self.layers.iter().rev().map(|layer| (&layer.dirty, &layer.covered)).chain(lost) {
+        let lost = self.lost.iter().map(|lost| (&lost.pages, &lost.overwritten));
+        for (dirty, overwritten) in self.layers.iter().rev().map(|layer| (&layer.dirty, &layer.overwritten)).chain(lost)
+        {
             for (from, to) in dirty.iter() {
                 content.cut(from, to);
-                content.overlay(covered.copy(from, to));
+                content.overlay(overwritten.copy(from, to));
             }
         }
         content.cut(len, u64::MAX);
@@ -287,7 +319,7 @@ impl File {
         self.damage.push(DamagedRange { from, to, word });
     }
 
-    /// Marks `from..to` as undamaged.
+    /// Marks `from..to` as intact.
     fn clear_damage(&mut self, from: u64, to: u64) {
         if self.damage.is_empty() {
             return;

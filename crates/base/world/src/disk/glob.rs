@@ -1,7 +1,7 @@
 //! Patterns of file names.
 
-/// A pattern of file names. `*` stands for any number of characters except `/`, and `?` for one character. A pattern
-/// is compared with as many of the last parts of a path as it has.
+/// A pattern of file names. `*` matches any number of characters except `/`, and `?` matches one. A pattern with n
+/// components is matched against the last n components of a path.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Glob(String);
 
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_glob_without_directories_matches_names() {
+    fn glob_is_matched_against_the_last_components_of_a_path() {
         let all =
             ["orders-0/00000000000000000000.log", "__cluster_metadata-0/00000000000000000000.log", "meta.properties"];
         let which = |pattern: &str| all.map(|path| Glob::new(pattern).matches(path));

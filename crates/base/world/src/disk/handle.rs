@@ -13,11 +13,11 @@ pub(super) struct SimFile {
     pub world: World,
     pub host: HostId,
     pub device: Arc<str>,
-    pub handles: u32,
+    pub generation: u32,
     pub file: u64,
     pub writable: bool,
-    /// How often the file was cut through this handle.
-    pub cuts: AtomicU64,
+    /// How often the file's length was set through this handle. A change invalidates pending sendfile parts.
+    pub truncations: AtomicU64,
 }
 
 impl SimFile {
@@ -30,7 +30,7 @@ impl Drop for SimFile {
     fn drop(&mut self) {
         self.world.with(|inner| {
             if let Some(device) = inner.host_mut(self.host).devices.get_mut(&self.device)
-                && device.handles == self.handles
+                && device.handle_generation == self.generation
                 && let Some(file) = device.files.get_mut(&self.file)
             {
                 file.handles -= 1;

@@ -1,4 +1,4 @@
-//! Copies of whole disks, for operators who restore a backup or exchange a drive.
+//! Copies of whole disks, to simulate an operator who restores a backup or replaces a drive.
 
 use std::collections::BTreeMap;
 
@@ -11,19 +11,19 @@ use crate::world::World;
 /// The content of a disk. The default is an empty one.
 #[derive(Clone, Default, Debug)]
 pub struct DiskImage {
-    /// By path.
+    /// The content of each file, by path.
     pub files: BTreeMap<String, Chunks>,
     damage: Vec<Damage>,
 }
 
 impl DiskImage {
-    /// Keeps only the files with these paths, and what is known of their corruption.
+    /// Keeps only the files whose paths `keeps` accepts, along with the record of their corruption.
     pub fn retain(&mut self, keeps: &dyn Fn(&str) -> bool) {
         self.files.retain(|path, _| keeps(path));
         self.damage.retain(|damage| keeps(&damage.path));
     }
 
-    /// Adds the files of another image, which has none of the same paths.
+    /// Adds the files of another image. The two images must have no path in common.
     pub fn merge(&mut self, other: Self) {
         self.files.extend(other.files);
         self.damage.extend(other.damage);
@@ -37,14 +37,14 @@ impl Device {
 
     /// Replaces the content, durably and regardless of the disk's faults.
     pub fn restore(&mut self, now: u64, image: DiskImage) {
-        let troubles = std::mem::take(&mut self.troubles);
+        let active_faults = std::mem::take(&mut self.active_faults);
         let capacity = self.capacity.take();
         self.wipe();
         for (path, content) in image.files {
             self.put(now, &path, content);
         }
         self.copy_damage(image.damage);
-        self.troubles = troubles;
+        self.active_faults = active_faults;
         self.capacity = capacity;
     }
 }

@@ -1,4 +1,4 @@
-//! What a power loss is to take from a disk, and what it took.
+//! The settings of a power loss, and the report of what it has destroyed.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use std::sync::Arc;
 pub enum Lose {
     /// Nothing is lost: the caches reached the medium in time.
     Nothing,
-    /// All unsynced data are lost. With `torn_write`, each file keeps a beginning of them, in units of that size.
+    /// All unsynced data is lost. With `torn_write`, each file keeps a prefix of it, in units of that size.
     #[default]
     Unsynced,
     /// Each page is old, new or torn at random.
@@ -20,23 +20,23 @@ pub struct FileLoss {
     pub device: Arc<str>,
     /// The path of the file; empty if it had no name any more.
     pub path: String,
-    /// Its durable length before.
+    /// The durable length before the power loss.
     pub durable_len: u64,
-    /// Its length in the page cache before.
+    /// The length in the page cache before the power loss.
     pub written_len: u64,
-    /// Its length now; `None` if the file is gone because its name had never been fsynced.
+    /// The length after the power loss, or `None` if the file is gone because its directory entry was never fsynced.
     pub kept_len: Option<u64>,
     /// The lowest position whose last write was lost; `None` if nothing was lost.
     pub first_lost: Option<u64>,
     /// The number of unsynced pages.
     pub pages: u64,
-    /// The number of pages that are old now.
+    /// The number of pages that have reverted to their old content.
     pub pages_old: u64,
-    /// The number of pages that are torn now.
+    /// The number of pages that are now partly old and partly new.
     pub pages_torn: u64,
-    /// The lowest lost position that a lying fsync had called durable (`fsync_lie`).
+    /// The lowest lost position that a lying fsync had reported as durable (`fsync_lie`).
     pub first_claimed: Option<u64>,
-    /// The number of zeros at its end (`zero_tail`).
+    /// The number of zero bytes at the end of the file (`zero_tail`).
     pub zeros: u64,
 }
 
@@ -45,7 +45,7 @@ pub struct FileLoss {
 pub struct PowerLoss {
     /// The files that had unsynced data.
     pub files: Vec<FileLoss>,
-    /// The paths that have their earlier meaning again.
+    /// The paths whose last change was undone.
     pub names: Vec<String>,
 }
 

@@ -19,18 +19,18 @@ pub(super) struct HeldFile {
     pub sim: Arc<SimFile>,
 }
 
-/// What an operation has touched.
+/// The file and the bytes that an operation has accessed.
 #[derive(Default)]
 pub(super) struct Touched {
     pub file: Option<HeldFile>,
     /// For an fsync, what it covers and whether that becomes durable.
     pub syncs: Option<(Synced, SyncEffect)>,
-    /// Where the bytes that were read or written begin, and their number.
+    /// The position of the first byte that was read or written.
     pub position: u64,
     pub bytes: u64,
 }
 
-/// An operation that has changed the page cache and is yet to complete.
+/// An operation that has been applied to the page cache and has not completed yet.
 pub(super) struct Performed {
     /// The operation's code in the trace.
     pub code: u8,
@@ -46,13 +46,13 @@ pub(super) struct Operation<'a> {
     pub device_name: &'a Arc<str>,
     pub device: &'a mut Device,
     pub now: u64,
-    /// Whether files are packed after a write.
-    pub packs: bool,
+    /// Whether to compress the file's content after a write.
+    pub should_pack: bool,
     pub touched: Touched,
 }
 
 impl Operation<'_> {
-    /// Performs `op`. `descriptor` tells whether the process may open one more file.
+    /// Performs `op`. `descriptor` is an error if the process cannot open another file.
     pub fn perform(mut self, op: DiskOp, descriptor: io::Result<()>) -> Performed {
         let now = self.now;
         let done = |()| DiskOutput::Done;
@@ -75,7 +75,7 @@ impl Operation<'_> {
         Performed { code, cost, result, touched: self.touched }
     }
 
-    /// Keeps the handle of the operation's file.
+    /// Keeps the handle of the operation's file alive until the world's lock is released.
     fn hold(&mut self, open: OpenFile) -> Arc<SimFile> {
         let sim = SimFile::of(&open);
         self.touched.file = Some(HeldFile { open, sim: Arc::clone(&sim) });
@@ -88,10 +88,10 @@ impl Operation<'_> {
             world: self.world.clone(),
             host: self.host,
             device: Arc::clone(self.device_name),
-            handles: self.device.handles,
+            generation: self.device.handle_generation,
             file: id,
             writable: mode.is_writable(),
-            cuts: AtomicU64::new(0),
+            truncations: AtomicU64::new(0),
         };
         Ok(DiskOutput::Opened(OpenFile { path: path.into(), raw: Arc::new(raw) }))
     }
@@ -113,7 +113,7 @@ impl Operation<'_> {
         self.touched.bytes = bytes;
         check_writable(sim)?;
         let result = self.device.write(sim.file, at, data);
-        if self.packs {
+        if self.should_pack {
             self.device.file(sim.file).pack(at + bytes);
         }
         result
@@ -134,7 +134,7 @@ impl Operation<'_> {
         check_writable(&sim)?;
         self.device.check_faults(Cost::Write)?;
         self.device.check_room(growth)?;
-        sim.cuts.fetch_add(1, Relaxed);
+        sim.truncations.fetch_add(1, Relaxed);
         self.device.file(sim.file).set_len(len);
         Ok(DiskOutput::Done)
     }
@@ -146,26 +146,26 @@ impl Operation<'_> {
 
     fn sync(&mut self, open: OpenFile) -> DiskResult {
         let id = self.hold(open).file;
-        let ticket = self.take_ticket();
-        self.device.file(id).seal(ticket);
+        let sync_id = self.allocate_sync_id();
+        self.device.file(id).seal(sync_id);
         let (effect, result) = self.device.sync();
-        self.touched.syncs = Some((Synced::File(id, ticket), effect));
+        self.touched.syncs = Some((Synced::File(id, sync_id), effect));
         result
     }
 
     fn sync_dir(&mut self, path: &str) -> DiskResult {
-        let ticket = self.take_ticket();
-        self.device.names.seal(path, ticket)?;
+        let sync_id = self.allocate_sync_id();
+        self.device.names.seal(path, sync_id)?;
         let (effect, result) = self.device.sync();
-        self.touched.syncs = Some((Synced::Names(ticket), effect));
+        self.touched.syncs = Some((Synced::Names(sync_id), effect));
         result
     }
 
-    /// The number of a new fsync.
-    fn take_ticket(&mut self) -> u64 {
-        let ticket = self.device.next_ticket;
-        self.device.next_ticket += 1;
-        ticket
+    /// Returns the id for a new fsync.
+    fn allocate_sync_id(&mut self) -> u64 {
+        let sync_id = self.device.next_sync_id;
+        self.device.next_sync_id += 1;
+        sync_id
     }
 }
 

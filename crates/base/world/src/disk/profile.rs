@@ -15,7 +15,7 @@ pub(crate) enum Cost {
 pub struct DiskProfile {
     /// The time of a read.
     pub read: Duration,
-    /// The time of a write to the page cache, or of a change of names.
+    /// The time of a write to the page cache, or of a directory operation.
     pub write: Duration,
     /// The time of an fsync of a file or directory.
     pub sync: Duration,

@@ -1,4 +1,4 @@
-//! Bit rot: bits that change in files at rest, either anywhere or in places that the caller has located.
+//! Bit rot: bits that flip in files at rest, either anywhere or in byte ranges that the caller chooses.
 
 use std::ops::Range;
 
@@ -7,10 +7,10 @@ use rand_chacha::ChaCha8Rng;
 use crate::disk::device::Device;
 use crate::disk::file::File;
 use crate::disk::glob::Glob;
-use crate::disk::write::SECTOR;
-use crate::streams::{below, strikes};
+use crate::disk::write::SECTOR_BYTES;
+use crate::streams::{below, draw_probability};
 
-/// Returns the places of a file in which a bit may flip. It must not call the world.
+/// Returns the byte ranges of a file in which a bit may flip. It must not call the world.
 pub type Locator = Box<dyn Fn(&StoredFile<'_>) -> Vec<Range<u64>> + Send>;
 
 /// A file as a [`Locator`] sees it.
@@ -28,23 +28,23 @@ impl StoredFile<'_> {
         self.file.len
     }
 
-    /// These bytes, as far as the file has them.
+    /// Reads a byte range, up to the end of the file.
     pub fn read(&self, bytes: Range<u64>) -> Vec<u8> {
         self.file.read(bytes.start, bytes.end - bytes.start).to_vec()
     }
 }
 
 impl Device {
-    /// Changes one bit in sectors of the files that match. Each sector is hit with a chance of `share` parts per
-    /// million, unless it is not durable. Returns the path of the file for each sector.
+    /// Flips one bit in random durable sectors of the matching files. Each sector is hit with a probability of `share`
+    /// parts per million. Returns the file's path once for each sector that was hit.
     pub fn rot(&mut self, files: &Glob, share: u32, rng: &mut ChaCha8Rng) -> Vec<String> {
         let mut hit = Vec::new();
         for (path, id) in self.matching_files(files) {
             let file = self.file(id);
-            for sector in 0..file.len.div_ceil(SECTOR) {
-                let from = sector * SECTOR;
-                let to = ((sector + 1) * SECTOR).min(file.len);
-                if !strikes(rng, share) || file.is_dirty(from, to) {
+            for sector in 0..file.len.div_ceil(SECTOR_BYTES) {
+                let from = sector * SECTOR_BYTES;
+                let to = ((sector + 1) * SECTOR_BYTES).min(file.len);
+                if !draw_probability(rng, share) || file.is_dirty(from, to) {
                     continue;
                 }
                 flip_bit(file, from..to, rng);
@@ -54,8 +54,8 @@ impl Device {
         hit
     }
 
-    /// Changes one bit in `share` parts per million of the durable places that `locate` finds in the files that match.
-    /// That number is rounded up. Returns the path of the file for each place.
+    /// Flips one bit in `share` parts per million of the durable ranges that `locate` finds in the matching files,
+    /// rounded up. Returns the file's path once for each range that was hit.
     pub fn rot_places(&mut self, files: &Glob, locate: &Locator, share: u32, rng: &mut ChaCha8Rng) -> Vec<String> {
         let matching = self.matching_files(files);
         let mut places = Vec::new();
@@ -68,6 +68,7 @@ impl Device {
             }
         }
 
+        // Choose exactly `wanted` ranges in one pass (selection sampling).
         let mut unseen = places.len() as u64;
         let mut wanted = (unseen * u64::from(share)).div_ceil(1_000_000);
         let mut hit = Vec::new();

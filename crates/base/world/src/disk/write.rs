@@ -1,19 +1,19 @@
-//! Writes and fsyncs of a device with the effects of faults.
+//! The writes and fsyncs of a device, including the effects of faults on them.
 
 use std::io;
 
 use protocol::Chunks;
 use runtime::{DiskOutput, DiskResult};
 
+use crate::disk::active_fault::Misdirection;
 use crate::disk::device::Device;
 use crate::disk::event::{SyncEffect, Synced};
 use crate::disk::profile::Cost;
-use crate::disk::trouble::Misdirection;
 use crate::ids::FaultId;
 use crate::streams::below;
 
-/// The unit that a drive writes as a whole and that faults hit, in bytes.
-pub(super) const SECTOR: u64 = 512;
+/// The unit that a drive writes atomically, and that faults corrupt.
+pub(super) const SECTOR_BYTES: u64 = 512;
 
 impl Device {
     /// Writes as much of `data` as faults allow.
@@ -22,28 +22,40 @@ impl Device {
         let len = data.len() as u64;
         let growth = (at + len).saturating_sub(self.file(id).len);
         self.check_room(growth)?;
-        let rest = self.troubles.shortens(len).map(|(fault, kept)| {
+
+        let rest = self.active_faults.shortens(len).map(|(fault, kept)| {
             self.hits.push(fault);
             let written = data.split_to(kept as usize);
             std::mem::replace(&mut data, written)
         });
+
         let end = at + data.len() as u64;
-        let sectors = if end > at { end.div_ceil(SECTOR) - at / SECTOR } else { 0 };
-        match self.troubles.misdirects(sectors) {
+        let sectors = if end > at { end.div_ceil(SECTOR_BYTES) - at / SECTOR_BYTES } else { 0 };
+        match self.active_faults.misdirects(sectors) {
             None => self.file(id).write(at, data),
             Some(Misdirection { fault, sector, place }) => {
-                let first = (at / SECTOR + sector) * SECTOR;
-                self.astray(fault, id, at, data, (first.max(at), (first + SECTOR).min(end)), place);
+                let first = (at / SECTOR_BYTES + sector) * SECTOR_BYTES;
+                self.write_misdirected(fault, id, at, data, (first.max(at), (first + SECTOR_BYTES).min(end)), place);
             }
         }
+
         Ok(match rest {
             None => DiskOutput::Written { at, len },
             Some(rest) => DiskOutput::Short { at, len: end - at, rest },
         })
     }
 
-    /// Writes `data` except for the bytes `from..to`, which go to another sector of some file.
-    fn astray(&mut self, fault: FaultId, id: u64, at: u64, data: Chunks, (from, to): (u64, u64), place: u64) {
+    /// Writes `data` except for the bytes `from..to`, which overwrite another sector of a random file instead.
+    fn write_misdirected(
+        &mut self,
+        fault: FaultId,
+        id: u64,
+        at: u64,
+        data: Chunks,
+        (from, to): (u64, u64),
+        place: u64,
+    ) {
+        // The sector's own place keeps its old bytes.
         let sector = data.slice((from - at) as usize, (to - at) as usize);
         let file = self.file(id);
         let before = file.content.copy(from, to);
@@ -51,18 +63,20 @@ impl Device {
         file.content.cut(from, to);
         file.content.overlay(before);
         file.mark_damaged(from, to, "misdirected_write");
+
         // The files are ordered by name, so that the choice is the same in every run of a seed.
         let places: Vec<(u64, u64)> = self
             .names
             .files()
-            .map(|(_, id)| (id, self.files.get(&id).map_or(0, |file| file.len.div_ceil(SECTOR))))
+            .map(|(_, id)| (id, self.files.get(&id).map_or(0, |file| file.len.div_ceil(SECTOR_BYTES))))
             .collect();
         let sectors: u64 = places.iter().map(|(_, sectors)| *sectors).sum();
         let mut nth = if sectors > 0 { place % sectors } else { 0 };
+
         for (id, sectors) in places {
             if nth < sectors {
                 let victim = self.file(id);
-                let start = nth * SECTOR + from % SECTOR;
+                let start = nth * SECTOR_BYTES + from % SECTOR_BYTES;
                 let mut put = start;
                 for mut piece in sector {
                     piece.truncate(victim.len.saturating_sub(put) as usize);
@@ -72,12 +86,13 @@ impl Device {
                 }
                 if put > start {
                     victim.mark_damaged(start, put, "misdirected_write");
-                    self.struck.push(id);
+                    self.misdirected_into.push(id);
                 }
                 break;
             }
             nth -= sectors;
         }
+
         self.hits.push(fault);
     }
 
@@ -87,29 +102,29 @@ impl Device {
             let evicted = below(&mut self.rng, 2) == 0;
             return (SyncEffect::Failed { evicted }, Err(error));
         }
-        let effect = self.troubles.lies().map_or(SyncEffect::Durable, SyncEffect::Lied);
+        let effect = self.active_faults.lies().map_or(SyncEffect::Durable, SyncEffect::Lied);
         (effect, Ok(DiskOutput::Done))
     }
 
     /// Applies the effect of a completed fsync.
     pub fn complete_sync(&mut self, what: Synced, effect: SyncEffect) {
         match (what, effect) {
-            (Synced::File(id, ticket), effect) => {
+            (Synced::File(id, sync_id), effect) => {
                 let Some(file) = self.files.get_mut(&id) else { return };
                 match effect {
-                    SyncEffect::Durable => file.complete_sync(ticket),
-                    SyncEffect::Lied(fault) => self.hits.extend(file.complete_lying_sync(ticket).then_some(fault)),
-                    SyncEffect::Failed { evicted } => drop(file.fail_sync(ticket, evicted)),
+                    SyncEffect::Durable => file.complete_sync(sync_id),
+                    SyncEffect::Lied(fault) => self.hits.extend(file.complete_lying_sync(sync_id).then_some(fault)),
+                    SyncEffect::Failed { evicted } => drop(file.fail_sync(sync_id, evicted)),
                 }
             }
-            (Synced::Names(ticket), SyncEffect::Durable) => {
-                let old = self.names.complete_sync(ticket);
-                self.forget(old);
+            (Synced::Names(sync_id), SyncEffect::Durable) => {
+                let old = self.names.complete_sync(sync_id);
+                self.release_files(old);
             }
-            (Synced::Names(ticket), SyncEffect::Lied(fault)) => {
-                self.hits.extend(self.names.complete_lying_sync(ticket).then_some(fault))
+            (Synced::Names(sync_id), SyncEffect::Lied(fault)) => {
+                self.hits.extend(self.names.complete_lying_sync(sync_id).then_some(fault))
             }
-            // The next fsync writes the journal.
+            // The changes stay pending, and the next fsync writes the journal.
             (Synced::Names(_), SyncEffect::Failed { .. }) => {}
         }
     }

@@ -1,7 +1,7 @@
 //! Faults of clocks.
 //!
-//! The effects of all faults add to the setting of [`World::set_clock`](crate::World::set_clock). Offsets and drifts
-//! are summed up, and one freeze suffices to stop a clock.
+//! All faults apply on top of the setting of [`World::set_clock`](crate::World::set_clock). Offsets and drifts add up,
+//! and a single freeze is enough to stop a clock.
 
 use crate::ids::{FaultId, HostId};
 
@@ -52,8 +52,8 @@ impl ClockFault {
     }
 }
 
-/// A clock that a fault affects. Each reading of the wall clock counts as an effect. Readings of the monotonic clock
-/// count only for a drift.
+/// A clock that a fault affects. Each reading of the wall clock counts as a hit. Readings of the monotonic clock count
+/// only for a drift.
 pub(crate) struct WrongClock {
     pub id: FaultId,
     pub host: HostId,

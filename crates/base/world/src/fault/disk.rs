@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use crate::disk::active_fault::{DiskEffect, Which};
 use crate::disk::glob::Glob;
-use crate::disk::trouble::{Harm, Which};
 use crate::ids::HostId;
 
 /// A fault of a host's disks.
@@ -25,11 +25,11 @@ pub enum DiskFault {
     Stall { disk: Drive },
     /// `read_error`: reads of files fail with EIO.
     ReadError { disk: Drive, which: Which },
-    /// `write_error`: writes and cuts of files fail with EIO and change nothing.
+    /// `write_error`: writes and truncations fail with EIO and change nothing.
     WriteError { disk: Drive, which: Which },
-    /// `fsync_error`: fsyncs fail with EIO. The data that they cover are not on the medium, but their pages count as
-    /// clean, so the next fsync succeeds without writing them. At random, the file reads as it was written until the
-    /// page cache is lost, or as it was before.
+    /// `fsync_error`: fsyncs fail with EIO. Their data is not on the medium, but its pages count as clean, so the next
+    /// fsync succeeds without writing them. A random draw decides whether the file then reads as it did before the
+    /// writes, or as written until the page cache is lost.
     SyncError {
         disk: Drive,
         /// Which fsyncs of files and directories fail.
@@ -45,15 +45,15 @@ pub enum DiskFault {
     },
     /// `short_write`: a write writes only a part of its bytes.
     ShortWrite { disk: Drive, which: Which },
-    /// `lost_rename`: a power loss removes every name that is not fsynced, whatever else it keeps. The earlier name of
-    /// a renamed file does not return. If a rename replaced a file, the name means the old file again.
+    /// `lost_rename`: a power loss removes every directory entry that is not fsynced, whatever else it keeps. A renamed
+    /// file does not get its old name back. If the rename replaced a file, the name refers to that file again.
     LostRename { disk: Drive },
-    /// `bit_rot`: one bit changes in sectors at rest. This happens at once, and there is nothing to heal.
+    /// `bit_rot`: one bit flips in random sectors of durable data. This happens at once, and there is nothing to heal.
     BitRot {
         disk: Drive,
         /// The files that it may hit.
         files: Glob,
-        /// The chance of each sector, in parts per million.
+        /// The probability for each sector, in parts per million.
         share: u32,
     },
     /// `misdirected_write`: a sector of a write goes to another place in some file, and its own place keeps the old
@@ -77,7 +77,7 @@ impl Drive {
         Self { host, device: None }
     }
 
-    /// Whether this disk of this host is meant.
+    /// Whether this includes the disk `name` of `host`.
     pub fn is(&self, host: HostId, name: &str) -> bool {
         self.host == host && self.device.as_deref().is_none_or(|device| device == name)
     }
@@ -121,19 +121,19 @@ impl DiskFault {
 
     /// The lasting effect on a disk that holds `used` bytes; `None` for faults that only slow the disk or happen at
     /// once.
-    pub(crate) const fn harm(&self, used: u64) -> Option<Harm> {
+    pub(crate) const fn harm(&self, used: u64) -> Option<DiskEffect> {
         Some(match self {
             Self::Slow { .. } | Self::BitRot { .. } => return None,
-            Self::Stall { .. } => Harm::Stall,
-            Self::ReadError { which, .. } => Harm::ReadError(*which),
-            Self::WriteError { which, .. } => Harm::WriteError(*which),
-            Self::SyncError { which, .. } => Harm::SyncError(*which),
-            Self::SyncLie { .. } => Harm::SyncLie,
-            Self::Full { after, .. } => Harm::Full(used.saturating_add(*after)),
-            Self::ShortWrite { which, .. } => Harm::ShortWrite(*which),
-            Self::LostRename { .. } => Harm::LostNames,
-            Self::MisdirectedWrite { which, .. } => Harm::Misdirect(*which),
-            Self::ZeroTail { .. } => Harm::ZeroTail,
+            Self::Stall { .. } => DiskEffect::Stall,
+            Self::ReadError { which, .. } => DiskEffect::ReadError(*which),
+            Self::WriteError { which, .. } => DiskEffect::WriteError(*which),
+            Self::SyncError { which, .. } => DiskEffect::SyncError(*which),
+            Self::SyncLie { .. } => DiskEffect::SyncLie,
+            Self::Full { after, .. } => DiskEffect::Full(used.saturating_add(*after)),
+            Self::ShortWrite { which, .. } => DiskEffect::ShortWrite(*which),
+            Self::LostRename { .. } => DiskEffect::LostNames,
+            Self::MisdirectedWrite { which, .. } => DiskEffect::Misdirect(*which),
+            Self::ZeroTail { .. } => DiskEffect::ZeroTail,
         })
     }
 }

@@ -1,4 +1,4 @@
-//! The fault `force_error`, which responds to requests in the place of a server.
+//! The fault `force_error`, which answers requests with an error on behalf of a server.
 
 use protocol::{ApiKey, Chunks, ErrorCode};
 use runtime::WireMessage;
@@ -29,10 +29,11 @@ impl ForceError {
     }
 }
 
-/// Gives the stand-in of a request; `None` if the response to it cannot have the error. It must not call the world.
+/// Builds the stand-in for a request, or returns `None` if its response cannot carry the error. It must not call the
+/// world.
 pub type StandInFor = fn(&WireMessage, ErrorCode) -> Option<StandIn>;
 
-/// A request without an effect, which the server reads instead of one that gets an error.
+/// A harmless request that the server reads instead of the one that gets the error.
 pub struct StandIn {
     pub api: ApiKey,
     pub version: i16,
@@ -40,5 +41,5 @@ pub struct StandIn {
     pub respond: Respond,
 }
 
-/// Makes the body of the forced response. It gets that of the server's response to the stand-in.
+/// Builds the body of the forced response from the body of the server's response to the stand-in.
 pub type Respond = Box<dyn FnOnce(&Chunks) -> Chunks + Send>;

@@ -1,4 +1,4 @@
-//! Faults, with the words of the table in `docs/internals/simulator.md`.
+//! Faults, named as in the table in `docs/internals/simulator.md`.
 //!
 //! [`registry::AnyFault`] has a variant and a file for each family of faults. `apply` begins and ends them. The effect
 //! of a fault on an operation is in the code of that operation: `net`, `disk`, `clock`, `process`.

@@ -46,20 +46,20 @@ impl Link {
     }
 }
 
-/// Messages of Kafka's protocol.
+/// Selects messages of the Kafka protocol.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Messages {
-    /// From where to where they go.
+    /// The senders and receivers.
     pub link: Link,
-    /// Requests, or the responses to them.
+    /// True to select responses, and false to select requests.
     pub answers: bool,
     /// Messages of these kinds; empty for all.
     pub kinds: Vec<MessageKind>,
-    /// Only one of them, counted from 1 and from the fault's beginning.
+    /// Selects only the nth matching message since the fault began, counted from 1.
     pub nth: Option<u64>,
 }
 
-/// Which requests, or responses to which requests.
+/// Selects requests, or their responses, by API and listener.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MessageKind {
     /// Their API; `None` for all.
@@ -69,8 +69,8 @@ pub struct MessageKind {
 }
 
 impl Messages {
-    /// Whether a frame on a connection to this port is one of them. Its way is examined elsewhere.
-    pub(crate) fn has(&self, frame: Frame, port: u16) -> bool {
+    /// Whether a frame on a connection to `port` matches. The caller checks its sender and receiver.
+    pub(crate) fn matches(&self, frame: Frame, port: u16) -> bool {
         let is_of = |kind: &MessageKind| {
             kind.api.is_none_or(|api| api == frame.api) && kind.port.is_none_or(|known| known == port)
         };
@@ -81,8 +81,8 @@ impl Messages {
 /// A fault of links or connections.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NetworkFault {
-    /// `cut`: nothing passes the links. Data are sent again with back-off, until they arrive or the connection is given
-    /// up.
+    /// `cut`: nothing passes the links. TCP retransmits with backoff until the data arrives or the connection times
+    /// out.
     Cut(Link),
     /// `isolate`: the host is cut off from all others.
     Isolate(HostId),
@@ -94,10 +94,10 @@ pub enum NetworkFault {
         /// The bandwidth in Mbit/s.
         mbit_s: Option<u64>,
     },
-    /// `loss`: some flights are lost and sent again, be they data, acknowledgements or parts of a handshake.
+    /// `loss`: a share of the data, acknowledgements and handshake segments is lost and retransmitted.
     Loss {
         link: Link,
-        /// The chance of each flight, in parts per million.
+        /// The probability for each flight, in parts per million.
         share: u32,
     },
     /// `flap`: the link is cut and restored again and again.
@@ -109,7 +109,7 @@ pub enum NetworkFault {
     /// `delay_messages`: some flights arrive late, and so does what follows them in their stream.
     DelayMessages {
         link: Link,
-        /// The chance of each flight, in parts per million.
+        /// The probability for each flight, in parts per million.
         share: u32,
         /// The delay.
         by: Duration,
@@ -125,9 +125,9 @@ pub enum NetworkFault {
         /// How long the whole fault lasts.
         lasts: Duration,
     },
-    /// `hang`: the process accepts connections and never responds. Data that arrive on accepted connections stay in the
-    /// kernel's buffers, which acknowledge them as long as there is room. The process may still respond to what it read
-    /// before. Its own connections to others and its timers continue, so that the others take it for healthy.
+    /// `hang`: the process accepts connections and never responds. Data that arrives on accepted connections stays in
+    /// the kernel's buffers, and is acknowledged as long as there is room. The process may still respond to what it has
+    /// read before. Its outgoing connections and its timers keep working, so other nodes consider it healthy.
     Hang(HostId),
     /// `late_message`: these messages arrive late, and so does what follows them in their stream.
     LateMessage { of: Messages, by: Duration },
@@ -144,11 +144,11 @@ pub enum ResetOf {
     Host(HostId),
 }
 
-/// A fault that changes by itself while it lasts.
-pub(crate) struct Steps {
+/// The schedule of a fault that changes over time.
+pub(crate) struct FaultSchedule {
     pub id: FaultId,
     pub what: Plan,
-    /// The future events.
+    /// The keys of its future events.
     pub keys: Vec<Key>,
 }
 

@@ -11,12 +11,12 @@ pub enum ProcessFault {
     /// `kill`: the process ends at once. Its sockets close, and the page cache stays. There is nothing to heal; the
     /// process can be started again.
     Kill(HostId),
-    /// `stop`: a process that was asked to stop has done so, and its remains are removed. There is nothing to heal; the
+    /// `stop`: a process that was asked to shut down has finished, and is cleaned up. There is nothing to heal; the
     /// process can be started again.
     Stop(HostId),
-    /// `pause`: the process stands still while its machine goes on. Timers that end meanwhile ring afterwards.
+    /// `pause`: the process is suspended while its machine keeps running. Timers that expire meanwhile fire afterwards.
     Pause(HostId),
-    /// `power_off`: the hosts fall silent, and unsynced data are lost. There is nothing to heal; processes can be
+    /// `power_off`: the hosts stop responding, and unsynced data is lost. There is nothing to heal; processes can be
     /// started again.
     PowerOff {
         hosts: Vec<HostId>,
@@ -27,8 +27,8 @@ pub enum ProcessFault {
     /// `roll`: the processes are asked to stop one after the other, and each is started again before the next one
     /// stops. The code that does this counts them by [`World::count_hits`](crate::World::count_hits).
     Roll(Vec<HostId>),
-    /// `crash_at`: the process on the host ends between two effects of a machine, as if it was killed. If none is
-    /// running, the next one does. Healing cancels a crash that has not happened.
+    /// `crash_at`: the process is killed right before or after its driver executes an effect of a state machine. If no
+    /// process is running, this applies to the next one. Healing cancels a crash that has not happened yet.
     CrashAt {
         host: HostId,
         effect: EffectPoint,
@@ -49,7 +49,7 @@ pub enum ProcessFault {
     },
 }
 
-/// A `crash_at` that has not happened.
+/// A `crash_at` fault that has not triggered yet.
 pub(crate) struct CrashPoint {
     pub fault: FaultId,
     pub effect: EffectPoint,

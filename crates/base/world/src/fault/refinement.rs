@@ -1,23 +1,24 @@
-//! What narrows a fault to some messages or files, or lets it hold messages.
+//! Options that limit a fault to some messages or files, or let it hold messages back.
 
 use runtime::WireMessage;
 
 use crate::disk::glob::Glob;
 use crate::disk::rot::Locator;
 
-/// Says by its content whether a message is meant. It must not call the world.
+/// Decides from its content whether a fault applies to a message. It must not call the world.
 pub type Chooser = Box<dyn Fn(&WireMessage) -> bool + Send>;
 
 /// Further arguments of a fault. The default changes nothing.
 #[derive(Default)]
 #[non_exhaustive]
 pub struct Refinement {
-    /// Of faults of messages: only these messages are struck and counted.
+    /// For message faults: only these messages are affected and counted.
     pub chooses: Option<Chooser>,
-    /// Of `late_message`: a message can be [released](crate::World::release_message) before its time is up.
+    /// For `late_message`: whether a message can be [released](crate::World::release_message) before its delay is over.
     pub holds: bool,
-    /// Of faults that slow operations of a disk or make them fail: only those on these files.
+    /// For faults that slow down or fail disk operations: only operations on these files are affected.
     pub files: Option<Glob>,
-    /// Of `bit_rot`: bits flip only in these places. The share counts them instead of sectors, and is rounded up.
+    /// For `bit_rot`: bits flip only in these ranges. The share then counts ranges instead of sectors, and is rounded
+    /// up.
     pub places: Option<Locator>,
 }

@@ -1,4 +1,4 @@
-//! The faults of a world, and what became of each.
+//! The faults of a world, and the state of each.
 
 use protocol::run_time::Time;
 
@@ -7,7 +7,7 @@ use crate::disk::loss::PowerLoss;
 use crate::fault::clock::{ClockFault, WrongClock};
 use crate::fault::disk::DiskFault;
 use crate::fault::forced::ForceError;
-use crate::fault::network::{NetworkFault, Steps};
+use crate::fault::network::{FaultSchedule, NetworkFault};
 use crate::fault::process::ProcessFault;
 use crate::ids::{FaultId, HostId};
 
@@ -64,7 +64,7 @@ impl From<ClockFault> for AnyFault {
     }
 }
 
-/// What became of a fault.
+/// A fault that has been applied, with its period and its effects.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct FaultState {
@@ -76,10 +76,14 @@ pub struct FaultState {
     pub began: Time,
     /// When it was healed; `None` while it lasts.
     pub ended: Option<Time>,
-    /// How often it had an effect. An effect is a flight, an acknowledgement or a part of a handshake that it lost,
-    /// slowed or kept from a process; a connection that it reset or refused; an operation that it slowed; a process
-    /// that it ended or paused; a file that lost data; a reading of a wrong clock. A fault with 0 hits made no
-    /// difference.
+    /// How often the fault had an effect. A fault with 0 hits made no difference. Each of these is one hit:
+    ///
+    /// - a flight, acknowledgement or handshake segment that it lost, delayed or withheld from a process;
+    /// - a connection that it reset or refused;
+    /// - an operation that it slowed down;
+    /// - a process that it ended or paused;
+    /// - a file that lost data;
+    /// - a reading of a wrong clock.
     pub hits: u64,
     /// What the hosts lost in a power loss.
     pub losses: Vec<(HostId, PowerLoss)>,
@@ -88,29 +92,29 @@ pub struct FaultState {
 #[derive(Default)]
 pub(crate) struct Faults {
     pub all: Vec<FaultState>,
-    /// For each pause the number of the process start that it affects.
+    /// Each `pause` fault, with the start number of the process that it affects.
     pub paused: Vec<(FaultId, u32)>,
-    /// Faults that change by themselves.
-    pub steps: Vec<Steps>,
+    /// The faults that change over time.
+    pub steps: Vec<FaultSchedule>,
     /// Clocks that are wrong now.
     pub wrong_clocks: Vec<WrongClock>,
-    /// Lasting faults of disks that concern only some files.
+    /// The active disk faults that are limited to some files.
     pub of_files: Vec<(FaultId, Glob)>,
 }
 
 impl Faults {
     pub fn hit(&mut self, id: FaultId) {
-        if let Some(report) = self.all.get_mut(id.0 as usize) {
-            report.hits += 1;
+        if let Some(state) = self.all.get_mut(id.0 as usize) {
+            state.hits += 1;
         }
     }
 
     pub fn label(&self, id: FaultId) -> &str {
-        self.all.get(id.0 as usize).map_or("", |report| &report.label)
+        self.all.get(id.0 as usize).map_or("", |state| &state.label)
     }
 
     /// The word of a fault.
     pub fn word(&self, id: FaultId) -> &'static str {
-        self.all.get(id.0 as usize).map_or("", |report| report.fault.word())
+        self.all.get(id.0 as usize).map_or("", |state| state.fault.word())
     }
 }

@@ -1,6 +1,7 @@
-//! Every fault word of a scenario. A test compares them with the table of faults in `docs/internals/simulator.md`.
+//! The names of all faults in scenarios. A test compares them with the table of faults in
+//! `docs/internals/simulator.md`.
 
-/// A fault word.
+/// The name of a fault, and what carries the fault out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Word {
     /// The word in a scenario.
@@ -12,7 +13,7 @@ pub struct Word {
 /// What carries a fault out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum By {
-    /// The world: a variant of [`Fault`](super::registry::Fault).
+    /// The world, as a variant of [`AnyFault`](super::registry::AnyFault).
     World,
     /// An administrator's client: a request to the cluster.
     Administrator,
@@ -24,7 +25,7 @@ const fn word(word: &'static str, by: By) -> Word {
     Word { word, by }
 }
 
-/// All fault words. A word's position is in the trace hash, so new words go to the end.
+/// All fault names. A name's position is part of the trace hash, so new names go at the end.
 pub const VOCABULARY: &[Word] = &[
     word("cut", By::World),
     word("isolate", By::World),

@@ -1,4 +1,4 @@
-//! The state of a machine's cores, and of the tasks that want them. `schedule` has the rules.
+//! The state of a machine's cores, and of the threads and tasks that compete for them. `schedule` has the rules.
 
 use std::collections::VecDeque;
 use std::task::Waker;
@@ -26,11 +26,11 @@ pub struct WorkDone {
 
 pub(crate) struct Cores {
     pub profile: CpuProfile,
-    /// Invariant: between two events it is 0 unless `waiting` is empty.
+    /// The number of idle cores. Invariant: between events it is 0 unless `waiting` is empty.
     pub idle: u32,
     /// Hosts with a thread that waits for a core, in order.
     pub waiting: VecDeque<HostId>,
-    /// Its jobs are the polls of tasks.
+    /// The usage of the cores. Each poll of a task counts as a job.
     pub account: Account,
     pub rng: ChaCha8Rng,
     pub bookings: CoreBookings,
@@ -39,21 +39,21 @@ pub(crate) struct Cores {
 /// The threads of a host's process. They share a queue of tasks, like those of tokio.
 #[derive(Default)]
 pub(crate) struct Threads {
-    /// The lanes that are [`LaneState::Ready`], each with the time since when. Some may have ended.
+    /// The lanes that are [`LaneState::Ready`], each with the time at which it became ready. Some may have ended since.
     pub ready: VecDeque<(u64, u64)>,
     /// How many threads have a core.
     pub running: u32,
-    /// How many threads there are, unless there is one for each core.
+    /// The number of threads, or `None` for one per core.
     pub most: Option<u32>,
-    /// Whether a thread waits for a core or is being woken. Then no further one is woken.
+    /// Whether a thread is waiting for a core or is being woken. Only one thread is woken at a time.
     pub is_waking: bool,
     /// When the last thread went to sleep.
     pub asleep_since: u64,
-    /// The pauses of the process, which come with the CPU time of its polls.
+    /// The pauses of the process, such as garbage collections. They occur in proportion to its CPU time.
     pub pauses: Option<Hiccups>,
-    /// No task of it is polled before this time.
+    /// No task of the process is polled before this time.
     pub paused_until: u64,
-    /// Timers that have ended while all threads slept, each with its event.
+    /// The timers that expired while all threads were asleep, each with the number of its event.
     pub unnoticed: Vec<(u64, Waker)>,
     /// In the order of [`Work::WORDS`].
     pub done: [WorkDone; Work::WORDS.len()],
@@ -62,54 +62,54 @@ pub(crate) struct Threads {
     pub codec_prices: SortedMap<(Work, Codec), Price>,
 }
 
-/// A task that runs on cores, on one at a time.
+/// A task that needs a core in order to run. It uses one core at a time.
 pub(crate) struct Lane {
     pub host: HostId,
     pub name: &'static str,
-    /// Its jobs are its polls.
+    /// The task's usage of the cores. Each poll counts as a job.
     pub account: Account,
     /// Makes the executor poll the task.
     pub waker: Waker,
     pub state: LaneState,
-    /// The event that woke it first since its last poll began.
+    /// The first event that has woken the task since its last poll began.
     pub woken_by: Option<u64>,
-    /// The lanes that its present poll has woken. They are ready when the time of the poll is over.
+    /// The lanes that the current poll has woken. They become ready when the poll's CPU time has passed.
     pub wakes: Vec<u64>,
     /// Whether the task has ended while it had a core.
     pub has_ended: bool,
     pub role: LaneRole,
-    /// When the work that has woken it ends, on a host with pools.
+    /// On a host with thread pools, the time at which the work that woke this task ends.
     pub not_before: u64,
 }
 
-/// What a task is to the thread pools of its host.
+/// How a task relates to the thread pools of its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LaneRole {
     Independent,
-    /// It needs the network thread with this index.
+    /// The task serves a connection, and needs the network thread with this index.
     Connection(usize),
-    /// It hands its work to the pools. It is woken without delay, and its jobs wait instead.
+    /// The task hands its work to the pools. It is woken without delay, and its jobs wait instead.
     Dispatcher,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LaneState {
     Asleep,
-    /// It was woken, and waits for the end of a job or for its network thread.
+    /// The task was woken, but is waiting for the end of a job or for its network thread.
     Held,
     Ready,
-    /// It has a thread, which got its core at this time, and is polled within this instant.
+    /// The task has a thread and will be polled within this instant. The value is when that thread got its core.
     Chosen(u64),
-    /// It has been polled, and the time of the poll passes.
+    /// The task has been polled, and the poll's CPU time is passing.
     Working,
 }
 
-/// A thread has ended a piece of work.
+/// The event in which a thread finishes a poll or finishes waking up.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub host: HostId,
     /// When the thread got its core.
     pub since: u64,
-    /// The lane that it has polled; `None` if it has woken up.
+    /// The lane that the thread has polled, or `None` if it has just woken up.
     pub lane: Option<u64>,
 }

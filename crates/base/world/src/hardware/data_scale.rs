@@ -1,14 +1,14 @@
-//! What a byte of record data costs in a scaled run.
+//! The cost of a byte of record data in a scaled run, which simulates a large load with proportionally less data.
 //!
-//! Such a run has fewer record bytes, but all of its heartbeats and empty fetches. Narrower links would be filled by
-//! these alone. So the network keeps its real bandwidth, and only record data is multiplied. Drives are narrowed
-//! instead, so the bytes of all other files are divided.
+//! Such a run has fewer record bytes, but just as many heartbeats and empty fetches. These alone would saturate a link
+//! with proportionally less bandwidth. So the network keeps its real bandwidth, and the size of record data is
+//! multiplied. Drives do get less bandwidth, so there the size of all other files is divided.
 
 use protocol::ApiKey;
 
-/// The typical bytes of a message before its first record.
-const PRODUCE_HEADERS: usize = 120;
-const FETCH_HEADERS: usize = 140;
+/// The typical size of a message before its first record.
+const PRODUCE_HEADER_BYTES: usize = 120;
+const FETCH_HEADER_BYTES: usize = 140;
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct DataScale {
@@ -21,7 +21,7 @@ pub(crate) struct DataScale {
 }
 
 impl DataScale {
-    /// What an amount of bytes in a file counts on a narrowed drive. Only the segments of users' topics are scaled.
+    /// The size that `bytes` of a file count as on a scaled drive. Only the log segments of user topics count in full.
     pub fn drive_bytes(self, path: &str, bytes: u64) -> u64 {
         if self.factor <= 1 || path.contains(".log") && !path.starts_with("__") {
             return bytes;
@@ -35,8 +35,8 @@ impl DataScale {
             return bytes;
         }
         let headers = match api {
-            Some(ApiKey::Produce) if is_request => PRODUCE_HEADERS,
-            Some(ApiKey::Fetch | ApiKey::ShareFetch) if !is_request => FETCH_HEADERS,
+            Some(ApiKey::Produce) if is_request => PRODUCE_HEADER_BYTES,
+            Some(ApiKey::Fetch | ApiKey::ShareFetch) if !is_request => FETCH_HEADER_BYTES,
             _ => return bytes,
         };
         bytes.saturating_sub(headers).saturating_mul(self.factor - 1).saturating_add(bytes)
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_segments_of_users_topics_count_in_full_on_a_drive() {
+    fn only_log_segments_of_user_topics_count_in_full_on_a_scaled_drive() {
         let scale = DataScale { factor: 100, ..DataScale::default() };
         assert_eq!(scale.drive_bytes("orders-0/00000000000000000000.log", 5_000), 5_000);
         assert_eq!(scale.drive_bytes("orders-0/00000000000000000000.index", 5_000), 50);
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn only_record_data_is_multiplied() {
+    fn only_the_record_data_of_produce_and_fetch_is_multiplied_on_the_network() {
         let scale = DataScale { factor: 100, port: 9092, is_suspended: false };
         assert_eq!(scale.real_bytes(9092, Some(ApiKey::Produce), true, 1_120), 100_120);
         assert_eq!(scale.real_bytes(9092, Some(ApiKey::Fetch), false, 60), 60);

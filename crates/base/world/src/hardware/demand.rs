@@ -1,4 +1,4 @@
-//! The use of everything that can limit throughput and that [`World::accounts`] does not show.
+//! The utilization of the resources that can limit throughput and that [`World::accounts`] does not show.
 
 use protocol::{NodeId, TopicIdPartition};
 
@@ -6,26 +6,26 @@ use crate::ids::HostId;
 use crate::inner::Inner;
 use crate::world::World;
 
-/// Something that a host has, and that can be busy.
+/// A resource of a host that can be busy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Facility {
     /// The drive of its machine, including the write-back that dirty pages still need.
     Drive,
-    /// The mean of the threads that [`World::set_threads`] allows.
+    /// The average of the threads that [`World::set_threads`] allows.
     Threads,
-    /// The mean of its I/O threads.
+    /// The average of the host's I/O threads.
     IoThreads,
     NetworkThread(usize),
-    /// The appends of one of its fetchers for a source broker.
+    /// The replica fetcher thread with this source broker and index, while it appends.
     Fetcher(NodeId, usize),
     /// The lock of a partition's log.
     Log(TopicIdPartition),
     /// The link to another host.
     Link(HostId),
-    /// A connection that it has opened to a host, with the connection's number: the time with requests in flight.
+    /// The time for which an outgoing connection has requests in flight. The fields are its server and its number.
     Requests(HostId, u64),
-    /// The round trips that the requests of such a connection need to pass its socket buffers.
+    /// The round trips that the requests of such a connection need in order to get through its socket buffers.
     SendWindow(HostId, u64),
     /// The time for which the responses of such a connection wait for its socket buffers.
     ReceiveWindow(HostId, u64),
@@ -94,7 +94,8 @@ impl Inner {
             add(client, Facility::Requests(server, id.number()), conn.in_flight.total(self.now));
             add(client, Facility::ReceiveWindow(server, id.number()), conn.blocked_responses.total(self.now));
 
-            // Requests also fill the buffers while a broker does not read them, so their waits say nothing.
+            // Requests also fill the buffers while the broker is not reading, so their waiting time would be
+            // misleading. Estimate one round trip per window instead.
             let latency = self.net.links.get(self.streams, &self.hosts, client, server).profile.latency;
             let busy_ns = u128::from(requests.read) * 2 * latency.as_nanos() / requests.window.max(1) as u128;
             add(client, Facility::SendWindow(server, id.number()), busy_ns as u64);

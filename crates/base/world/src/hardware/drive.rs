@@ -1,7 +1,7 @@
-//! When the operations of a drive with a page cache end. All files of a machine share it.
+//! The timing model of a drive with a page cache. All files of a machine share the drive.
 //!
-//! This decides times only. Pages that were written back are not durable before an fsync: a drive may still have them
-//! in its own cache.
+//! This module decides only when operations end. A page that was written back is still not durable before an fsync,
+//! because the drive may hold it in its own cache.
 //!
 //! An empty page cache absorbs seconds of overload, so a short run would overrate the drive. A cache can therefore be
 //! declared full. Writers then proceed at the drive's bandwidth, with a small allowance for bursts.
@@ -16,16 +16,16 @@ use crate::hardware::hiccups::Hiccups;
 use crate::hardware::profile::DriveProfile;
 use crate::hardware::station::{Station, time_for};
 
-/// The most bytes of one write in the background, and the precision with which the age of cached bytes is known.
-const CHUNK: u64 = 1 << 20;
-const MIN_CHUNK: u64 = 1 << 10;
+/// The maximum size of one background write, which is also the granularity at which the age of cached bytes is known.
+const CHUNK_BYTES: u64 = 1 << 20;
+const MIN_CHUNK_BYTES: u64 = 1 << 10;
 
-/// The room in a cache that has just been declared full, in ns of the drive's work.
-const INITIAL_ROOM: u64 = 10_000_000;
-/// The most room that such a cache regains while the drive has time to spare.
-const MAX_ROOM: u64 = 100_000_000;
+/// The allowance for bursts in a cache that has just been declared full, as an amount of the drive's working time.
+const INITIAL_ROOM_NS: u64 = 10_000_000;
+/// The largest allowance that a full cache regains while the drive is idle.
+const MAX_ROOM_NS: u64 = 100_000_000;
 
-/// A file of the machine: the numbers of its host and of the file.
+/// Identifies a file on a machine by its host and its file id.
 pub(crate) type FileKey = (u32, u64);
 
 #[derive(Default)]
@@ -33,7 +33,8 @@ struct Pages {
     dirty: u64,
     /// Whether the file is in [`Drive::aging`].
     is_aging: bool,
-    /// Positions in the file, each with [`Drive::taken`] when it was written. Invariant: both rise.
+    /// Positions in the file, each with the value of [`Drive::accepted_bytes`] when it was written. Invariant: both
+    /// increase.
     marks: Vec<(u64, u64)>,
     /// The start and the end of what each reader has recently loaded from the drive. Only in a scaled run.
     loaded: VecDeque<(u64, u64)>,
@@ -47,7 +48,7 @@ impl Pages {
         let reader = self.loaded.iter().position(|(start, end)| (*start..=*end).contains(&at));
         let (start, end) = reader.and_then(|index| self.loaded.remove(index)).unwrap_or((at, at));
         self.loaded.truncate(MAX_READERS - 1);
-        self.loaded.push_front((start.max(at.saturating_sub(CHUNK / 4)), end.max(at + bytes)));
+        self.loaded.push_front((start.max(at.saturating_sub(CHUNK_BYTES / 4)), end.max(at + bytes)));
         (at + bytes).saturating_sub(end)
     }
 }
@@ -57,24 +58,24 @@ pub(crate) struct Drive {
     pub transfers: Station,
     pub syncs: Station,
     files: SortedMap<FileKey, Pages>,
-    /// Files with the time at which they became dirty, the oldest first. Invariant: has every dirty file.
+    /// The files with the time at which they became dirty, oldest first. Invariant: includes every dirty file.
     aging: VecDeque<(u64, FileKey)>,
-    /// The bytes that processes have written. Invariant: `taken == written + dirty`.
-    taken: u64,
+    /// The total that processes have written. Invariant: `accepted_bytes == written + dirty`.
+    accepted_bytes: u64,
     written: u64,
     dirty: u64,
-    /// The time up to which the write-back is done.
+    /// The time up to which the background write-back has been simulated.
     now: u64,
-    /// How many times as long a fault makes transfers and fsyncs.
+    /// The factor by which a fault slows down transfers and fsyncs.
     slower: f64,
-    /// [`CHUNK`], or less in a scaled run.
+    /// [`CHUNK_BYTES`], or less in a scaled run.
     chunk: u64,
     /// Whether data is read and written in no time.
     is_suspended: bool,
     rng: ChaCha8Rng,
-    /// They come with the time of its fsyncs.
+    /// The stalls of the drive. They occur in proportion to the time spent on fsyncs.
     pub stalls: Option<Hiccups>,
-    /// If the cache is declared full: from when on it has room for a write.
+    /// If the cache is declared full, the time from which it has room for the next write.
     room_at: Option<u64>,
 }
 
@@ -90,12 +91,12 @@ impl Drive {
             syncs,
             files,
             aging,
-            taken: 0,
+            accepted_bytes: 0,
             written: 0,
             dirty: 0,
             now: 0,
             slower: 1.0,
-            chunk: CHUNK,
+            chunk: CHUNK_BYTES,
             is_suspended: false,
             rng,
             stalls: None,
@@ -103,7 +104,7 @@ impl Drive {
         }
     }
 
-    /// Does the write-back that would have begun before `now`.
+    /// Simulates the background write-back that would have started before `now`.
     pub fn catch_up(&mut self, now: u64) {
         while let Some(&(since, file)) = self.aging.front() {
             let due =
@@ -120,7 +121,7 @@ impl Drive {
             }
         }
         self.now = self.now.max(now);
-        assert_eq!(self.taken, self.written + self.dirty, "bytes are written or dirty");
+        assert_eq!(self.accepted_bytes, self.written + self.dirty, "bytes are written or dirty");
     }
 
     /// From now on reads take almost no time.
@@ -130,23 +131,23 @@ impl Drive {
     }
 
     pub fn set_data_scale(&mut self, scale: DataScale) {
-        self.chunk = (CHUNK / scale.factor.max(1) as u64).max(MIN_CHUNK);
+        self.chunk = (CHUNK_BYTES / scale.factor.max(1) as u64).max(MIN_CHUNK_BYTES);
         self.is_suspended = scale.is_suspended;
     }
 
-    /// From now on its work takes so many times as long as the profile says.
+    /// Makes all further work take `slower` times as long as the profile says.
     pub const fn slow(&mut self, slower: f64) {
         self.slower = slower;
     }
 
     pub fn set_cache_full(&mut self, now: u64, is_full: bool) {
-        self.room_at = is_full.then(|| self.room_at.unwrap_or(0).max(now.saturating_sub(INITIAL_ROOM)));
+        self.room_at = is_full.then(|| self.room_at.unwrap_or(0).max(now.saturating_sub(INITIAL_ROOM_NS)));
     }
 
     /// Counts a transfer against the room of a full cache. Returns when there was room for it.
     fn take_room(&mut self, bytes: u64, per_second: u64) -> u64 {
         let Some(room_at) = &mut self.room_at else { return self.now };
-        let begins = self.now.saturating_sub(MAX_ROOM).max(*room_at);
+        let begins = self.now.saturating_sub(MAX_ROOM_NS).max(*room_at);
         *room_at = begins.saturating_add((time_for(bytes, per_second) as f64 * self.slower) as u64);
         begins.max(self.now)
     }
@@ -161,24 +162,26 @@ impl Drive {
         self.transfers.booked_ns().saturating_add(self.syncs.booked_ns())
     }
 
-    /// Writes into the page cache at the position `at`. Returns when the writer may go on.
+    /// Writes to the page cache at position `at`. Returns the time at which the writer can continue.
     pub fn write(&mut self, file: FileKey, at: u64, bytes: u64) -> u64 {
         let pages = self.files.entry(file).or_default();
         pages.marks.truncate(pages.marks.partition_point(|(known, _)| *known < at));
-        if pages.marks.last().is_none_or(|(_, taken)| self.taken - taken >= self.chunk) {
-            pages.marks.push((at, self.taken));
+        if pages.marks.last().is_none_or(|(_, accepted_bytes)| self.accepted_bytes - accepted_bytes >= self.chunk) {
+            pages.marks.push((at, self.accepted_bytes));
         }
+
         if self.is_suspended {
-            self.taken += bytes;
+            self.accepted_bytes += bytes;
             self.written += bytes;
             return self.now;
         }
+
         if !std::mem::replace(&mut pages.is_aging, true) {
             self.aging.push_back((self.now, file));
         }
         pages.dirty += bytes;
         self.dirty += bytes;
-        self.taken += bytes;
+        self.accepted_bytes += bytes;
 
         let admitted = self.take_room(bytes, self.profile.write_bytes_per_second);
         if self.dirty > self.profile.dirty {
@@ -188,19 +191,20 @@ impl Drive {
         }
     }
 
-    /// Returns when the bytes at the position `at` are in the page cache.
+    /// Returns the time at which the bytes at position `at` are in the page cache.
     pub fn read(&mut self, file: FileKey, at: u64, bytes: u64) -> u64 {
         let marks = self.files.get(&file).map_or(&[][..], |pages| &pages.marks);
         let mark = marks[..marks.partition_point(|(known, _)| *known <= at)].last();
-        let is_evicted =
-            mark.is_some_and(|(_, taken)| self.taken - taken > self.profile.cache.saturating_add(self.chunk));
+        let is_evicted = mark.is_some_and(|(_, accepted_bytes)| {
+            self.accepted_bytes - accepted_bytes > self.profile.cache.saturating_add(self.chunk)
+        });
         if !is_evicted || self.is_suspended {
             return self.now;
         }
 
         // The fetches of a scaled run are smaller than a broker's reads, so it reads the same bytes many times.
         let bytes = match self.files.get_mut(&file) {
-            Some(pages) if self.chunk < CHUNK => pages.load(at, bytes),
+            Some(pages) if self.chunk < CHUNK_BYTES => pages.load(at, bytes),
             _ => bytes,
         };
         self.take_room(bytes, self.profile.read_bytes_per_second);
@@ -212,7 +216,7 @@ impl Drive {
         self.files.get(&file).map_or(0, |pages| pages.dirty)
     }
 
-    /// Returns when the fsync of a file or of a directory ends. A fault makes it `slower` times as long.
+    /// Returns the time at which the fsync of a file or a directory ends. A fault makes it take `slower` times as long.
     pub fn sync(&mut self, file: Option<FileKey>, slower: f64) -> u64 {
         let written = file.map_or(self.now, |file| self.write_back(self.now, file, u64::MAX));
         let time = self.profile.sync.draw(&mut self.rng);
@@ -224,7 +228,8 @@ impl Drive {
         self.syncs.serve(written, (time * self.slower) as u64, 0) + (time * (slower - self.slower)) as u64
     }
 
-    /// Writes at most `most` dirty bytes of a file from `at` on. Returns when that ends.
+    /// Writes back at most `most` dirty bytes of a file, starting at the time `at`. Returns the time at which that
+    /// ends.
     fn write_back(&mut self, at: u64, file: FileKey, most: u64) -> u64 {
         let Some(pages) = self.files.get_mut(&file) else { return at };
         let bytes = pages.dirty.min(most);
@@ -248,7 +253,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overlapping_reads_load_each_byte_once() {
+    fn overlapping_reads_load_each_byte_from_the_drive_only_once() {
         let mut pages = Pages::default();
         assert_eq!([0, 0, 900_000, 40, 900_100].map(|at| pages.load(at, 100)), [100, 0, 100, 40, 100]);
     }

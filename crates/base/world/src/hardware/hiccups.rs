@@ -1,4 +1,4 @@
-//! Times in which a process or a drive stands still. They come with its work, so an idle one has none.
+//! Random pauses of a process or a drive. They occur in proportion to its work, so an idle one has none.
 
 use rand_chacha::ChaCha8Rng;
 
@@ -7,11 +7,11 @@ use crate::streams::below;
 
 pub(crate) struct Hiccups {
     length: Quantiles,
-    /// The mean work between two of them, in ns.
+    /// The mean amount of work between two pauses, in ns.
     every: u64,
-    /// The work until the next one.
+    /// The work that remains until the next pause, in ns.
     left: u64,
-    /// Its own stream, so that no other draw changes.
+    /// A random stream of its own, so that pauses do not change any other draw.
     rng: ChaCha8Rng,
 }
 
@@ -21,7 +21,7 @@ impl Hiccups {
         Self { length, every, left: 1 + below(&mut rng, every), rng }
     }
 
-    /// Counts so many ns of work. Returns how long it stands still for them, mostly 0.
+    /// Accounts for `work` ns of work. Returns the length of the pauses that fall into it, which is usually 0.
     pub fn after(&mut self, mut work: u64) -> u64 {
         let mut time = 0_u64;
         while work >= self.left {

@@ -1,4 +1,4 @@
-//! A task that is polled only when it has a core. The executor knows nothing of cores.
+//! Wraps a task in a *lane*, so that it is polled only while it has a core. The executor knows nothing about cores.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -22,10 +22,10 @@ impl Wake for LaneWaker {
     }
 }
 
-/// Ends a lane when its task ends in any way.
-struct Ending(Arc<LaneWaker>);
+/// Removes a lane when its task ends, whether it returns, panics or is dropped.
+struct LaneGuard(Arc<LaneWaker>);
 
-impl Drop for Ending {
+impl Drop for LaneGuard {
     fn drop(&mut self) {
         self.0.world.with(|inner| inner.end_lane(self.0.lane));
     }
@@ -34,8 +34,8 @@ impl Drop for Ending {
 /// Runs a task on the cores of its host.
 pub(crate) async fn on_cores(world: World, host: HostId, name: &'static str, mut task: BoxFuture<()>) {
     let lane = poll_fn(|cx| Poll::Ready(world.with(|inner| inner.add_lane(host, name, cx.waker().clone())))).await;
-    let ending = Ending(Arc::new(LaneWaker { world: world.clone(), lane }));
-    let waker = Waker::from(Arc::clone(&ending.0));
+    let guard = LaneGuard(Arc::new(LaneWaker { world: world.clone(), lane }));
+    let waker = Waker::from(Arc::clone(&guard.0));
     waker.wake_by_ref();
     poll_fn(|_| {
         if !world.with(|inner| inner.begin_poll(lane)) {

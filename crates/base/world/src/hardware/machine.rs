@@ -14,7 +14,7 @@ use crate::hardware::station::{Account, Station, time_for};
 use crate::ids::HostId;
 use crate::streams::Streams;
 
-/// Figures of all hosts so far, with or without machines.
+/// Totals over all hosts, whether or not they are placed on a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Totals {
@@ -24,7 +24,7 @@ pub struct Totals {
     pub sync_ns: u64,
 }
 
-struct Card {
+struct NetworkCard {
     bytes_per_second: u64,
     out: Station,
     into: Station,
@@ -34,7 +34,7 @@ pub(crate) struct Machine {
     pub name: String,
     cores: Option<Cores>,
     pub drive: Option<Drive>,
-    card: Option<Card>,
+    card: Option<NetworkCard>,
 }
 
 impl Machine {
@@ -49,12 +49,15 @@ impl Machine {
         });
         assert!(cores.as_ref().is_none_or(|cores| cores.idle > 0), "{name} has a CPU without cores");
         let drive = profile.drive.map(|profile| Drive::new(profile, streams.get(&format!("drive/{name}"))));
-        let card =
-            profile.card.map(|bytes_per_second| Card { bytes_per_second, out: Station::new(1), into: Station::new(1) });
+        let card = profile.card.map(|bytes_per_second| NetworkCard {
+            bytes_per_second,
+            out: Station::new(1),
+            into: Station::new(1),
+        });
         Self { name: name.to_owned(), cores, drive, card }
     }
 
-    /// From now on a large fetch takes no longer than a small one.
+    /// Makes large fetches as fast as small ones from now on.
     pub fn lift_read_limits(&mut self) {
         if let Some(card) = &mut self.card {
             card.bytes_per_second = u64::MAX;
@@ -82,17 +85,17 @@ impl Machine {
     }
 }
 
-/// The poll that is going on.
+/// The poll that is in progress.
 pub(crate) struct Polling {
     pub lane: u64,
     pub host: HostId,
     began: u64,
-    /// Its CPU time so far, without that of its jobs.
+    /// The poll's CPU time so far, excluding that of its jobs.
     pub cpu_ns: u64,
-    /// That time and its waits for cores on which jobs are booked.
+    /// The time that the poll has taken so far: `cpu_ns` plus its waits for cores on which jobs are booked.
     pub spent: u64,
     booking: Booking,
-    /// The job to which its work goes now.
+    /// The job that the poll's work is currently charged to.
     pub job: Option<Job>,
     /// The earliest start of its jobs.
     jobs_start: u64,
@@ -111,14 +114,14 @@ impl Polling {
 #[derive(Default)]
 pub(crate) struct Hardware {
     pub machines: Vec<Machine>,
-    /// By host: the index of its machine, and its threads.
+    /// The index of each host's machine and the host's threads, indexed by host.
     pub places: Vec<Option<(usize, Threads)>>,
     pub lanes: SortedMap<u64, Lane>,
     pub next_lane: u64,
     pub polling: Option<Polling>,
     pub totals: Totals,
     pub data_scale: DataScale,
-    /// Also of hosts without cores, on which only the number of fetchers matters.
+    /// This includes hosts without cores, for which only the number of fetchers matters.
     pub pool_sizes: SortedMap<HostId, ThreadPools>,
 }
 
@@ -141,7 +144,7 @@ impl Hardware {
         self.machines[machine].drive.as_mut()
     }
 
-    /// Counts work of a host, and returns its CPU time.
+    /// Adds work to a host's statistics, and returns its CPU time.
     pub fn count(&mut self, host: HostId, work: Work, records: u64, bytes: u64) -> u64 {
         let (records, bytes) = if self.data_scale.is_suspended { (0, 0) } else { (records, bytes) };
         let Some((cores, threads)) = self.cpu(host) else { return 0 };
@@ -154,7 +157,7 @@ impl Hardware {
         time
     }
 
-    /// Adds work to the poll that is going on, if it is on a core.
+    /// Charges work to the current poll, if that runs on a core.
     #[inline]
     pub fn charge(&mut self, work: Work, records: u64, bytes: u64) {
         if let Some(polling) = &self.polling {
@@ -163,6 +166,7 @@ impl Hardware {
         }
     }
 
+    /// Charges CPU time to the current job if there is one, and otherwise to the current poll.
     pub fn spend(&mut self, nanos: u64) {
         let Some(polling) = &mut self.polling else { return };
         let Some((machine, threads)) = &mut self.places[polling.host.index()] else { return };
@@ -182,7 +186,7 @@ impl Hardware {
         }
     }
 
-    /// Sends the further work of the present poll to a place in the pools of its host.
+    /// Directs the rest of the current poll's work to a thread or a lock in its host's pools.
     pub fn work_at(&mut self, place: WorkPlace) {
         let Some(polling) = &mut self.polling else { return };
         let Some((_, Threads { pools: Some(pools), .. })) = &mut self.places[polling.host.index()] else { return };
@@ -198,8 +202,8 @@ impl Hardware {
         }
     }
 
-    /// When a disk operation of the present job ends, if there is a job. The operation takes `time` without waits, and
-    /// the drive could have ended it at `earliest_end`.
+    /// The time at which a disk operation of the current job ends, or `None` if there is no job. The operation takes
+    /// `time` if it does not wait, and the drive could finish it at `earliest_end`.
     pub fn end_in_job(&mut self, time: u64, earliest_end: u64, is_fsync: bool) -> Option<u64> {
         let polling = self.polling.as_mut()?;
         let job = polling.job.as_mut()?;
@@ -213,7 +217,7 @@ impl Hardware {
         Some(end)
     }
 
-    /// The time that the present poll or its job has taken so far. What the task does now takes effect that much later.
+    /// The time that the current poll or its job has taken so far. The task's next action takes effect that much later.
     pub fn spent(&self) -> u64 {
         match &self.polling {
             None => 0,
@@ -222,19 +226,19 @@ impl Hardware {
         }
     }
 
-    /// Whether a network card limits what goes from one host to the other.
+    /// Whether a network card limits the traffic from one host to the other.
     pub fn has_card(&self, from: HostId, to: HostId) -> bool {
         let ends = [from, to].map(|host| self.machine_of(host));
         ends[0] != ends[1] && ends.into_iter().flatten().any(|machine| self.machines[machine].card.is_some())
     }
 
-    /// Whether the card of a host has bytes that will not have passed by this time.
+    /// Whether a host's network card will still be busy at this time.
     pub fn is_card_busy_at(&self, host: HostId, at: u64) -> bool {
         let card = self.machine_of(host).and_then(|machine| self.machines[machine].card.as_ref());
         card.is_some_and(|card| card.out.is_busy_at(at) || card.into.is_busy_at(at))
     }
 
-    /// Sends bytes through the cards of both hosts, and returns when they have passed.
+    /// Sends bytes through the network cards of both hosts. Returns the time at which they have passed both.
     pub fn pass(&mut self, now: u64, from: HostId, to: HostId, bytes: u64) -> u64 {
         if !self.has_card(from, to) {
             return now;

@@ -1,11 +1,11 @@
 //! Hardware that takes time: the cores, the drive and the network card of a machine.
 //!
-//! A host has such costs once it is placed on a machine, which it may share with other hosts. Without a machine its CPU
-//! takes no time and its disks have no bandwidth. Every resource is a queue in front of servers ([`station`]), and
-//! keeps an account of its use.
+//! A host has these costs once it is placed on a machine, which it may share with other hosts. Without a machine, its
+//! CPU work takes no time and its disks have no bandwidth limit. Every resource is modelled as a queue in front of
+//! servers ([`station`]), and records its usage in an account.
 //!
-//! Threads wait for cores, and tasks wait for threads. Waking a thread costs several times as much as a poll, so a
-//! single task queue for all cores would miss that requests get cheaper under load.
+//! Threads wait for cores, and tasks wait for threads. Waking a thread costs several times as much as a poll. A single
+//! task queue for all cores would therefore miss the fact that requests get cheaper under load.
 
 mod codecs;
 pub(crate) mod cores;

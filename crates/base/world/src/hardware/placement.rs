@@ -1,4 +1,4 @@
-//! Puts hosts on machines, and reads their accounts.
+//! Places hosts on machines, configures their hardware, and reads its usage.
 
 use runtime::{ThreadPools, Work};
 
@@ -31,7 +31,7 @@ impl World {
         });
     }
 
-    /// Removes the limits that CPUs, disks and network cards put on reading. Nothing is worth measuring afterwards.
+    /// Removes the limits that CPUs, disks and network cards put on reading. Measurements are meaningless afterwards.
     #[doc(hidden)]
     pub fn lift_read_limits(&self) {
         self.suspend_data_costs(true);
@@ -64,7 +64,7 @@ impl World {
         });
     }
 
-    /// Lets the processes of a host use at most so many cores at a time. It has no effect on a host without cores.
+    /// Lets the processes of a host use at most `most` cores at a time. It has no effect on a host without cores.
     ///
     /// # Panics
     /// If `most` is 0.
@@ -101,8 +101,8 @@ impl World {
         });
     }
 
-    /// Lets the processes of a host stand still for `length` ns after about `every` ns of their tasks' CPU time, as
-    /// with a garbage collector. It has no effect on a host without cores.
+    /// Pauses the processes of a host for `length` ns after about `every` ns of CPU time, as a garbage collector would.
+    /// It has no effect on a host without cores.
     ///
     /// # Panics
     /// If `every` is 0.
@@ -115,8 +115,8 @@ impl World {
         });
     }
 
-    /// Lets the drive of a host's machine stand still for `length` ns after about `every` ns of fsyncs. The first call
-    /// for a machine counts. It has no effect on a host without a drive.
+    /// Stalls the drive of a host's machine for `length` ns after about `every` ns of fsyncs. Only the first call for a
+    /// machine counts. It has no effect on a host without a drive.
     ///
     /// # Panics
     /// If `every` is 0.
@@ -142,8 +142,8 @@ impl World {
         })
     }
 
-    /// The tasks that run on cores, in the order of their numbers. A task uses one core at a time, so it may be what
-    /// limits a machine with idle cores.
+    /// The usage of each task that runs on cores, ordered by task number. A task uses one core at a time, so it can be
+    /// the bottleneck of a machine that has idle cores.
     pub fn task_accounts(&self) -> Vec<(u64, HostId, &'static str, Account)> {
         self.with(|inner| {
             inner.hardware.lanes.iter().map(|(id, lane)| (*id, lane.host, lane.name, lane.account)).collect()
@@ -155,7 +155,7 @@ impl World {
         self.with(|inner| inner.hardware.cpu(host).map(|(_, threads)| threads.done).unwrap_or_default())
     }
 
-    /// Figures of all hosts that [`World::counters`] does not have.
+    /// The totals over all hosts that [`World::counters`] does not have.
     pub fn totals(&self) -> Totals {
         self.with(|inner| inner.hardware.totals)
     }

@@ -1,11 +1,12 @@
-//! Kafka's thread pools, as a model of when a broker's work gets done.
+//! A model of Kafka's thread pools, which decides when a broker's work is done.
 //!
 //! Wavetank's broker has a task for each connection, and a shard that owns the partitions. On a host with pools, these
 //! tasks name the [`WorkPlace`] of their work:
 //!
-//! - A connection's task is polled only while it holds its network thread. Connections get these threads in turn.
-//! - Work for an I/O thread or a fetcher is a [`Job`]. The task goes on at once, and the job is booked behind the
-//!   earlier work of its thread, of its partition and of a core. The job's effects wait for the booked time: the
+//! - A connection's task is polled only while it holds its network thread. Connections are assigned to these threads
+//!   round-robin.
+//! - Work for an I/O thread or a fetcher is a [`Job`]. The task continues immediately, and the job is booked after the
+//!   earlier work of its thread, of its partition and of a core. The job's effects wait until the booked time: the
 //!   completion of its disk operations, the bytes that it sends, and the tasks that it wakes.
 //!
 //! A shard therefore only dispatches, and is no bottleneck itself. Booking needs no events, so a large pool costs the
@@ -18,7 +19,7 @@ use collections::SortedMap;
 use protocol::{NodeId, TopicIdPartition};
 use runtime::{ThreadPools, WorkPlace};
 
-/// When each core of a machine ends the work that is booked on it. Empty on a machine without pools.
+/// The time at which each core of a machine finishes the work booked on it. Empty on a machine without pools.
 #[derive(Default)]
 pub(crate) struct CoreBookings(pub Vec<u64>);
 
@@ -54,9 +55,9 @@ pub(crate) struct Server {
 
 #[derive(Clone, Default)]
 pub(crate) struct NetworkThread {
-    /// The lane that is ready or working. Invariant: without one, `waiting` is empty.
+    /// The lane that is using this thread. Invariant: if there is none, `waiting` is empty.
     pub holder: Option<u64>,
-    /// Lanes, each with the time since when it waits. Some may have ended.
+    /// The waiting lanes, each with the time at which it started to wait. Some may have ended since.
     pub waiting: VecDeque<(u64, u64)>,
     pub busy_ns: u64,
 }
@@ -73,12 +74,12 @@ pub(crate) struct Job {
     thread: JobThread,
     lock: Option<TopicIdPartition>,
     pub waits_for_fsync: bool,
-    /// When its work so far ends.
+    /// The time at which the job's work so far ends.
     pub end: u64,
 }
 
 impl Job {
-    /// The job that follows `current` at this place. A new job begins no earlier than `start`.
+    /// The job that continues the work of `current` at `place`. A new job starts no earlier than `start`.
     pub fn at(place: WorkPlace, current: Option<Self>, start: u64) -> Option<Self> {
         let new = |thread| Some(Self { thread, lock: None, waits_for_fsync: false, end: start });
         match place {
@@ -126,7 +127,7 @@ impl Pools {
         self.connections % self.network.len()
     }
 
-    /// Adds `time` to a job. `earliest_end` gets the last booking of the job's thread.
+    /// Adds `time` of work to a job. `earliest_end` is called with the last booking of the job's thread.
     pub fn extend(&mut self, job: &mut Job, time: u64, earliest_end: impl FnOnce(&mut Booking) -> u64) {
         let thread = match &mut job.thread {
             JobThread::Io(index) => {
@@ -146,7 +147,8 @@ impl Pools {
     }
 }
 
-/// The thread that can begin first. Of those that are free at `start`, it is the one that idles least until then.
+/// The thread that can start first. Among those that are free at `start`, this is the one that has been idle for the
+/// shortest time.
 fn first_free(threads: &[Server], start: u64) -> usize {
     let rank = |index: &usize| (threads[*index].free_at.max(start), start.saturating_sub(threads[*index].free_at));
     (0..threads.len()).min_by_key(rank).expect("a pool has a thread")
@@ -158,7 +160,7 @@ mod tests {
 
     use super::*;
 
-    /// When twelve simultaneous appends of 10 ns each have ended.
+    /// The time at which twelve simultaneous appends of 10 ns each are done.
     fn end_of_appends(threads: usize, cores: usize, partitions: i32) -> u64 {
         let mut pools = Pools::new(ThreadPools::new(1, threads, 1));
         let mut cores = CoreBookings(vec![0; cores]);
@@ -174,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn the_fewest_of_threads_cores_and_partitions_decide_the_parallelism() {
+    fn parallelism_is_limited_by_the_smallest_of_the_thread_core_and_partition_counts() {
         assert_eq!(end_of_appends(12, 12, 12), 10);
         assert_eq!(end_of_appends(3, 12, 12), 40);
         assert_eq!(end_of_appends(12, 2, 12), 60);

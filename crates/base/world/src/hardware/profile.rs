@@ -1,15 +1,15 @@
-//! The figures of a machine. Times are in ns.
+//! The performance parameters of a machine. Times are in ns.
 
 use runtime::Work;
 
 use crate::hardware::quantiles::Quantiles;
 
-/// What a machine has. A part that is missing sets no limit.
+/// The components of a machine. A missing component imposes no limit.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MachineProfile {
     pub cpu: Option<CpuProfile>,
     pub drive: Option<DriveProfile>,
-    /// The bytes a second of its network card, in each direction.
+    /// The bandwidth of the network card in bytes per second, in each direction.
     pub card: Option<u64>,
 }
 
@@ -33,10 +33,10 @@ pub struct CpuProfile {
     pub cores: u32,
     /// In the order of [`Work::WORDS`].
     pub prices: [Price; Work::WORDS.len()],
-    /// How long an idle core takes to begin its work.
+    /// How long an idle core takes to start running a thread.
     pub wake_up: Quantiles,
-    /// Timers end at multiples of this, and a process that has nothing to do sleeps for multiples of it. 0 means exact
-    /// timers.
+    /// The timer resolution. Timers expire at multiples of it, and an idle process sleeps for multiples of it. 0 means
+    /// exact timers.
     pub timer: u64,
 }
 
@@ -45,16 +45,16 @@ pub struct CpuProfile {
 pub struct DriveProfile {
     pub read_bytes_per_second: u64,
     pub write_bytes_per_second: u64,
-    /// The most reads and writes a second.
+    /// The maximum number of reads and writes per second.
     pub iops: u64,
-    /// How many fsyncs it works on at a time.
+    /// How many fsyncs the drive processes at a time.
     pub queue: u32,
-    /// The time of an fsync whose pages are written.
+    /// The duration of an fsync, once its pages have been written.
     pub sync: Quantiles,
     /// With more dirty bytes than this, writers wait for the drive. Write-back begins at half of it.
     pub dirty: u64,
     /// The age at which dirty pages are written back.
     pub write_back: u64,
-    /// Bytes leave the page cache when so many have been written after them.
+    /// The size of the page cache: a byte is evicted when this many bytes have been written after it.
     pub cache: u64,
 }

@@ -4,12 +4,13 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::streams::below;
 
-/// All values, in parts per million.
-const ALL: u32 = 1_000_000;
+/// A share of 100 %.
+const ALL_PPM: u32 = 1_000_000;
 
 /// The 99th percentile of the standard normal distribution.
 const P99: f64 = 2.326_348;
-/// The points of a log-normal table from its median to its p99, and to either end. Fewer would raise its mean.
+/// The number of points in a log-normal table from the median to the p99, and from the median to either end. Fewer
+/// points would raise the mean.
 const STEPS_TO_P99: f64 = 16.0;
 const STEPS_TO_END: i32 = 26;
 
@@ -17,20 +18,22 @@ const STEPS_TO_END: i32 = 26;
 /// lies outside the first and the last one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Quantiles(
-    /// Shares in parts per million, and their values. Invariant: not empty, shares rise and values do not fall.
+    /// Shares in parts per million, and their values. Invariant: not empty, the shares increase, and the values do not
+    /// decrease.
     Vec<(u32, u64)>,
 );
 
 impl Quantiles {
-    /// Takes shares in parts per million with their values. `None` unless shares rise and values do not fall.
+    /// Creates a distribution from shares in parts per million and their values. Returns `None` unless the shares
+    /// increase and the values do not decrease.
     pub fn new(points: Vec<(u32, u64)>) -> Option<Self> {
         let rises = points.is_sorted_by(|low, high| low.0 < high.0 && low.1 <= high.1);
-        (rises && points.last()?.0 <= ALL).then_some(Self(points))
+        (rises && points.last()?.0 <= ALL_PPM).then_some(Self(points))
     }
 
-    /// Always this value.
+    /// A distribution that always has this value.
     pub fn fixed(value: u64) -> Self {
-        Self(vec![(ALL / 2, value)])
+        Self(vec![(ALL_PPM / 2, value)])
     }
 
     /// A log-normal distribution without its outer ten-thousandths. `None` unless `0 < p50 <= p99`.
@@ -39,7 +42,7 @@ impl Quantiles {
             let part = f64::from(step) / STEPS_TO_P99;
             let share = libm::erfc(-part * P99 / std::f64::consts::SQRT_2) / 2.0;
             let value = p50 as f64 * libm::pow(p99 as f64 / p50 as f64, part);
-            (libm::round(share * f64::from(ALL)) as u32, libm::round(value) as u64)
+            (libm::round(share * f64::from(ALL_PPM)) as u32, libm::round(value) as u64)
         };
         if p50 == 0 {
             return None;
@@ -52,7 +55,7 @@ impl Quantiles {
         &self.0
     }
 
-    /// The value that so many of a million do not exceed.
+    /// The quantile at `share` parts per million.
     pub fn at(&self, share: u32) -> u64 {
         let above = self.0.partition_point(|(known, _)| *known <= share);
         let (from, low) = self.0[above.saturating_sub(1)];
@@ -66,18 +69,18 @@ impl Quantiles {
     }
 
     pub fn median(&self) -> u64 {
-        self.at(ALL / 2)
+        self.at(ALL_PPM / 2)
     }
 
-    /// Estimates the mean from the middles of so many equal slices. `slices` must divide a million.
+    /// Estimates the mean from the midpoints of `slices` equal slices. `slices` must divide a million.
     pub fn mean(&self, slices: u32) -> f64 {
-        let width = ALL / slices;
+        let width = ALL_PPM / slices;
         let sum: f64 = (0..slices).map(|slice| self.at(slice * width + width / 2) as f64).sum();
         sum / f64::from(slices)
     }
 
     pub fn draw(&self, rng: &mut ChaCha8Rng) -> u64 {
-        self.at(below(rng, ALL.into()) as u32)
+        self.at(below(rng, ALL_PPM.into()) as u32)
     }
 }
 
@@ -88,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn draws_have_the_quantiles_of_their_table() {
+    fn random_draws_and_interpolation_match_the_quantiles_of_the_table() {
         let table = Quantiles::lognormal(1_600, 9_000).unwrap();
         let mut rng = crate::streams::stream(1, "table");
         let mut drawn: Vec<u64> = (0..200_000).map(|_| table.draw(&mut rng)).collect();
@@ -96,19 +99,20 @@ mod tests {
         assert!(drawn[100_000].abs_diff(1_600) < 16 && drawn[198_000].abs_diff(9_000) < 200);
 
         let table = Quantiles::new(vec![(200_000, 10), (600_000, 1_000)]).unwrap();
-        assert_eq!([0, 200_000, 400_000, ALL].map(|share| table.at(share)), [10, 10, 100, 1_000]);
+        assert_eq!([0, 200_000, 400_000, ALL_PPM].map(|share| table.at(share)), [10, 10, 100, 1_000]);
         assert_eq!(Quantiles::lognormal(9, 3), None);
     }
 
     #[test]
-    fn a_lognormal_table_has_its_percentiles_and_the_mean_of_the_formula() {
+    fn lognormal_table_has_the_requested_percentiles_and_the_theoretical_mean() {
         let p50 = 1_000_000;
         for (times, allowed) in [(1, 0.0), (2, 0.001), (10, 0.005), (40, 0.01)] {
             let table = Quantiles::lognormal(p50, times * p50).unwrap();
             assert_eq!((table.median(), table.at(990_000)), (p50, times * p50));
             let sigma = libm::log(times as f64) / P99;
             let expected = p50 as f64 * libm::exp(sigma * sigma / 2.0);
-            let mean = (5..ALL).step_by(10).map(|share| table.at(share)).sum::<u64>() as f64 / f64::from(ALL / 10);
+            let mean =
+                (5..ALL_PPM).step_by(10).map(|share| table.at(share)).sum::<u64>() as f64 / f64::from(ALL_PPM / 10);
             assert!((mean / expected - 1.0).abs() <= allowed, "{times}: {mean} instead of {expected}");
         }
     }

@@ -1,8 +1,9 @@
-//! Gives cores to threads, and threads to tasks.
+//! The CPU scheduler: assigns cores to threads, and threads to tasks.
 //!
-//! A thread keeps its core while its process has ready tasks, or for a time slice if others wait. A task is polled at
-//! the instant at which it gets a thread; then the CPU time that it was charged passes. Waking a thread has its own
-//! price, so a busy process pays less for a request than one that sleeps between two.
+//! A thread keeps its core while its process has ready tasks, but only for one time slice if other threads are waiting.
+//! A task is polled at the instant at which it gets a thread, and then the CPU time that it was charged passes. Waking
+//! a thread has a cost of its own, so a request is cheaper for a busy process than for one that sleeps between
+//! requests.
 
 use std::task::Waker;
 
@@ -16,23 +17,23 @@ use crate::heap::Scheduled;
 use crate::ids::HostId;
 use crate::inner::{Garbage, Inner};
 
-/// How long a thread may keep a core for which another one waits, in ns. This is Linux's order of magnitude.
-const SLICE: u64 = 1_500_000;
-/// After a sleep of so many ns a process is [`Work::Cold`].
-const COOLING: u64 = 500_000;
+/// How long a thread may keep a core while another thread is waiting. Linux has the same order of magnitude.
+const TIME_SLICE_NS: u64 = 1_500_000;
+/// A process that has slept for this long pays [`Work::Cold`] when it wakes up.
+const COLD_AFTER_NS: u64 = 500_000;
 
 impl Inner {
     fn cpu(&mut self, host: HostId) -> (&mut Cores, &mut Threads) {
         self.hardware.cpu(host).expect("only hosts with cores have lanes")
     }
 
-    /// Whether a fault has stopped the process, or it makes a pause of its own.
-    fn stands_still(&mut self, host: HostId) -> bool {
+    /// Whether the process is paused, by a fault or by one of its own pauses.
+    fn is_suspended(&mut self, host: HostId) -> bool {
         let now = self.now;
         self.host(host).paused > 0 || self.hardware.cpu(host).is_some_and(|(_, threads)| now < threads.paused_until)
     }
 
-    /// Adds a lane that sleeps, and returns its number.
+    /// Adds a sleeping lane, and returns its id.
     pub fn add_lane(&mut self, host: HostId, name: &'static str, waker: Waker) -> u64 {
         self.hardware.next_lane += 1;
         let account = Account { servers: 1, ..Account::default() };
@@ -71,7 +72,7 @@ impl Inner {
         self.wake_thread(host);
     }
 
-    /// Puts a lane into the queue of its process if it was woken and sleeps, unless the pools hold it back.
+    /// Queues a lane that is asleep and has been woken, unless it must first wait for a job or for its network thread.
     fn make_ready(&mut self, id: u64) {
         let now = self.now;
         let Some(lane @ Lane { state: LaneState::Asleep, woken_by: Some(_), .. }) = self.hardware.lanes.get_mut(&id)
@@ -99,8 +100,8 @@ impl Inner {
         threads.ready.push_back((id, now));
     }
 
-    /// The job that has woken a lane ends.
-    pub fn job_ends(&mut self, id: u64) {
+    /// Continues a lane, because the job that woke it has ended.
+    pub fn on_job_end(&mut self, id: u64) {
         let Some(lane) = self.hardware.lanes.get_mut(&id) else { return };
         assert_eq!(std::mem::replace(&mut lane.state, LaneState::Asleep), LaneState::Held);
         let host = lane.host;
@@ -108,7 +109,7 @@ impl Inner {
         self.wake_thread(host);
     }
 
-    /// Passes a network thread on to the next connection, if the lane `id` holds it.
+    /// Passes a network thread on to the next waiting connection, if the lane `id` holds it.
     fn release_network_thread(&mut self, host: HostId, index: usize, id: u64) {
         let Some((_, Threads { pools: Some(pools), ready, .. })) = &mut self.hardware.places[host.index()] else {
             return;
@@ -130,12 +131,13 @@ impl Inner {
 
     /// Wakes another thread of a host if there are tasks for it.
     pub fn wake_thread(&mut self, host: HostId) {
-        let is_paused = self.stands_still(host);
+        let is_paused = self.is_suspended(host);
         let Some((cores, threads)) = self.hardware.cpu(host) else { return };
         let most = threads.most.unwrap_or(u32::MAX).min(cores.profile.cores);
         if is_paused || threads.is_waking || threads.ready.is_empty() || threads.running >= most {
             return;
         }
+
         threads.is_waking = true;
         if cores.idle == 0 {
             return cores.waiting.push_back(host);
@@ -145,14 +147,15 @@ impl Inner {
         self.give_core(host, Some(after));
     }
 
-    /// `wake_up` is the time that the core takes to begin, if it was idle.
+    /// Starts a thread of `host` on a core. `wake_up` is the time that the core needs to wake up, if it was idle.
     fn give_core(&mut self, host: HostId, wake_up: Option<u64>) {
         let since = self.now + wake_up.unwrap_or(0);
         let threads = self.cpu(host).1;
-        let is_cold = threads.running == 0 && since - threads.asleep_since >= COOLING;
+        let is_cold = threads.running == 0 && since - threads.asleep_since >= COLD_AFTER_NS;
         let work = [(Work::Switch, true), (Work::Wake, wake_up.is_some()), (Work::Cold, is_cold)];
         let time: u64 =
             work.iter().filter(|(_, is_due)| *is_due).map(|(work, _)| self.hardware.count(host, *work, 0, 0)).sum();
+
         let now = self.now;
         let (cores, threads) = self.cpu(host);
         cores.account.busy_ns += time;
@@ -162,15 +165,16 @@ impl Inner {
         self.notice_timers(host);
     }
 
-    /// A thread has ended a piece of work. It takes the next task, or gives its core away.
-    pub fn thread_goes_on(&mut self, Step { host, since, lane }: Step) {
+    /// Lets a thread that has finished a poll or has woken up take the next task, or else give up its core.
+    pub fn continue_thread(&mut self, Step { host, since, lane }: Step) {
         match lane {
-            Some(id) => self.end_work(id),
+            Some(id) => self.finish_poll_time(id),
             None => self.cpu(host).1.is_waking = false,
         }
+
         let now = self.now;
-        let is_paused = self.stands_still(host);
-        let must_yield = lane.is_some() && now - since >= SLICE && !self.cpu(host).0.waiting.is_empty();
+        let is_paused = self.is_suspended(host);
+        let must_yield = lane.is_some() && now - since >= TIME_SLICE_NS && !self.cpu(host).0.waiting.is_empty();
         if is_paused || must_yield || !self.choose_lane(host, since) {
             let (cores, threads) = self.cpu(host);
             threads.running -= 1;
@@ -180,6 +184,7 @@ impl Inner {
                 None => cores.idle += 1,
             }
         }
+
         self.wake_thread(host);
     }
 
@@ -198,7 +203,8 @@ impl Inner {
         false
     }
 
-    /// Whether the task has a thread. If so, [`Self::end_poll`] or [`Self::end_lane`] must follow.
+    /// Starts a poll if the task has a thread, and returns whether it has. If so, [`Self::end_poll`] or
+    /// [`Self::end_lane`] must follow.
     pub fn begin_poll(&mut self, id: u64) -> bool {
         let Some(lane @ Lane { state: LaneState::Chosen(_), .. }) = self.hardware.lanes.get_mut(&id) else {
             return false;
@@ -211,7 +217,8 @@ impl Inner {
         true
     }
 
-    /// Lets the time of a poll pass, if the lane has a thread.
+    /// Ends a poll, and keeps the thread busy for the CPU time that the poll was charged. Does nothing if the lane has
+    /// no thread.
     pub fn end_poll(&mut self, id: u64) {
         let Some(lane) = self.hardware.lanes.get_mut(&id) else { return };
         let (host, LaneState::Chosen(since)) = (lane.host, lane.state) else { return };
@@ -240,8 +247,8 @@ impl Inner {
         }
     }
 
-    /// The time of a poll is over.
-    fn end_work(&mut self, id: u64) {
+    /// Called when the CPU time of a poll has passed. Frees its network thread, and queues the lanes that it has woken.
+    fn finish_poll_time(&mut self, id: u64) {
         let lane = self.hardware.lanes.get_mut(&id).expect("a lane stays while it works");
         assert_eq!(std::mem::replace(&mut lane.state, LaneState::Asleep), LaneState::Working);
         let wakes = std::mem::take(&mut lane.wakes);
@@ -257,7 +264,8 @@ impl Inner {
         }
     }
 
-    /// The task has ended, perhaps within its poll.
+    /// Removes the lane of a task that has ended, possibly during its poll. A working lane stays until its CPU time has
+    /// passed.
     pub fn end_lane(&mut self, id: u64) {
         self.end_poll(id);
         match self.hardware.lanes.get_mut(&id) {
@@ -273,14 +281,15 @@ impl Inner {
         }
     }
 
-    /// When a host's timer for `mono` ends, by its clock.
-    pub fn timer_end(&mut self, host: Option<HostId>, mono: u64) -> u64 {
+    /// Rounds a deadline on a host's monotonic clock up to the host's timer resolution.
+    pub fn round_to_timer_tick(&mut self, host: Option<HostId>, mono: u64) -> u64 {
         let tick = host.and_then(|host| self.hardware.cpu(host)).map(|(cores, _)| cores.profile.timer);
         tick.and_then(|tick| mono.checked_next_multiple_of(tick)).unwrap_or(mono)
     }
 
-    /// A timer has ended. A process sleeps for whole ticks, so it notices that later, unless something else wakes it.
-    pub fn ring(&mut self, host: Option<HostId>, waker: Waker) {
+    /// Wakes the task of an expired timer. A sleeping process wakes only after a whole number of ticks, so it notices
+    /// the timer later, unless something else wakes it first.
+    pub fn fire_timer(&mut self, host: Option<HostId>, waker: Waker) {
         if let Some(host) = host
             && let Some((cores, threads @ Threads { running: 0, .. })) = self.hardware.cpu(host)
             && let Some(slept) = (self.now - threads.asleep_since).checked_next_multiple_of(cores.profile.timer)

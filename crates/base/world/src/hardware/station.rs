@@ -1,30 +1,30 @@
-//! A queue in front of equal servers, which take its jobs in their order.
+//! A first-come, first-served queue in front of identical servers.
 
-/// How a resource has been used so far.
+/// The usage of a resource so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Account {
-    /// How many jobs it can serve at a time.
+    /// How many jobs the resource can serve at a time.
     pub servers: u64,
     pub jobs: u64,
     pub bytes: u64,
-    /// The time that all its servers have worked.
+    /// The total time that its servers have been busy.
     pub busy_ns: u64,
     /// The time that all jobs have waited for a server.
     pub waited_ns: u64,
 }
 
 impl Account {
-    /// Counts a job that begins after it has waited so long.
+    /// Counts a job that starts after it has waited for `waited` ns.
     pub(crate) const fn begin(&mut self, waited: u64) {
         self.jobs += 1;
         self.waited_ns = self.waited_ns.saturating_add(waited);
     }
 }
 
-/// The end of a job follows from the jobs before it, so a station needs no events of its own.
+/// A queue with its servers. The end time of a job follows from the earlier jobs, so a station needs no events.
 pub(crate) struct Station {
-    /// When each server ends its last job. Invariant: not empty.
+    /// The time at which each server finishes its last job. Invariant: not empty.
     free_at: Vec<u64>,
     account: Account,
 }
@@ -40,7 +40,7 @@ impl Station {
         self.free_at.iter().copied().min().expect("there is a server")
     }
 
-    /// Takes a job that arrives at `at` and needs `time`. Returns when it ends.
+    /// Serves a job that arrives at `at` and takes `time`. Returns the time at which it ends.
     pub fn serve(&mut self, at: u64, time: u64, bytes: u64) -> u64 {
         let server = self.free_at.iter_mut().min().expect("there is a server");
         let begins = at.max(*server);
@@ -52,7 +52,7 @@ impl Station {
         *server
     }
 
-    /// No server begins a job for `time` after `at`, or after its present jobs.
+    /// Blocks every server for `time`, from `at` or from the end of its current jobs.
     pub fn stall(&mut self, at: u64, time: u64) {
         for server in &mut self.free_at {
             *server = at.max(*server).saturating_add(time);
@@ -60,12 +60,12 @@ impl Station {
         }
     }
 
-    /// Whether it has work that lasts beyond this time.
+    /// Whether any server is still busy after this time.
     pub fn is_busy_at(&self, at: u64) -> bool {
         self.free_at.iter().any(|free_at| *free_at > at)
     }
 
-    /// The time of all its jobs, including those that have not ended.
+    /// The total time of all jobs, including those that have not ended.
     pub const fn booked_ns(&self) -> u64 {
         self.account.busy_ns
     }
@@ -78,7 +78,7 @@ impl Station {
     }
 }
 
-/// The time in ns for `amount` at so much a second.
+/// The time in ns that `amount` takes at a rate of `per_second`.
 pub(crate) fn time_for(amount: u64, per_second: u64) -> u64 {
     u64::try_from((u128::from(amount) * 1_000_000_000).div_ceil(per_second.max(1).into())).unwrap_or(u64::MAX)
 }
@@ -89,7 +89,7 @@ mod tests {
     use crate::streams::{below, stream};
 
     #[test]
-    fn waits_are_those_of_m_m_1_and_m_d_1() {
+    fn mean_waiting_times_match_the_m_m_1_and_m_d_1_queueing_formulas() {
         const SERVICE: f64 = 100_000.0;
         const JOBS: u32 = 5_000_000;
         let mut rng = stream(1, "laws");

@@ -1,4 +1,4 @@
-//! What is known of faults that are aimed at frames of Kafka's protocol.
+//! The state of faults that target individual frames of the Kafka protocol.
 
 use std::sync::Arc;
 
@@ -10,56 +10,56 @@ use crate::fault::network::Messages;
 use crate::fault::refinement::Chooser;
 use crate::ids::{FaultId, HostId};
 
-/// A fault that waits for frames.
-pub(crate) struct Aim {
+/// An active fault that waits for matching frames.
+pub(crate) struct MessageFault {
     pub fault: FaultId,
     pub of: Messages,
     pub chooses: Option<Chooser>,
     pub pairs: Vec<(HostId, HostId)>,
     pub effect: Effect,
-    /// How many of these frames there were.
+    /// The number of matching frames so far.
     pub seen: u64,
 }
 
-impl Aim {
-    /// Whether it waits for this frame, which goes between these hosts on a connection to this port.
+impl MessageFault {
+    /// Whether the fault matches a frame that travels between these hosts, on a connection to `port`.
     pub fn is_at(&self, way: (HostId, HostId), port: u16, frame: Frame, message: Option<&WireMessage>) -> bool {
         self.pairs.contains(&way)
-            && self.of.has(frame, port)
+            && self.of.matches(frame, port)
             && self.chooses.as_ref().is_none_or(|chooses| message.is_some_and(chooses))
     }
 }
 
-/// What a fault does with the frames that it waits for.
+/// What a fault does with the frames that it matches.
 pub(crate) enum Effect {
-    Strike(Blow),
-    /// Its `times` counts down.
+    Disrupt(Disruption),
+    /// Answers with an error. The fault's `times` is decremented with each use.
     Force(ForceError),
 }
 
-/// What happens to a frame.
+/// How a frame is disrupted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Blow {
-    /// It arrives later by so many nanoseconds.
+pub(crate) enum Disruption {
+    /// The frame arrives this many nanoseconds late.
     Late(u64),
-    /// It arrives when it is released, and at the latest after so many nanoseconds.
+    /// The frame arrives when it is released, or after this many nanoseconds at the latest.
     Held(u64),
-    /// It is lost, and its connection is reset.
+    /// The frame is lost, and its connection is reset.
     Lost,
 }
 
-/// The first byte of a frame that a fault strikes.
+/// Marks the first byte of a frame that a fault will disrupt.
 pub(crate) struct Mark {
-    /// The number of bytes before it in the stream.
+    /// The frame's position in the stream.
     pub at: u64,
     pub fault: FaultId,
-    pub blow: Blow,
+    pub disruption: Disruption,
     pub frame: Frame,
-    /// Its content, if the writer has announced that.
+    /// The frame's content, if the writer has announced it.
     pub message: Option<Arc<WireMessage>>,
 }
 
-/// A request to which `force_error` responds, once the server has responded to its stand-in.
+/// A request that `force_error` will answer once the server has responded to its stand-in.
 pub(crate) struct Forced {
     pub request: Arc<WireMessage>,
     pub fault: FaultId,
@@ -67,9 +67,9 @@ pub(crate) struct Forced {
     pub respond: Respond,
 }
 
-/// Bytes that a process will write, and those that travel in their place.
-pub(crate) struct Swap {
-    /// The number of bytes that travel before them.
+/// A frame that a process is about to write, and the bytes that are sent in its place.
+pub(crate) struct Replacement {
+    /// The position in the stream that is actually sent.
     pub at: u64,
     pub len: usize,
     pub instead: Bytes,

@@ -14,10 +14,10 @@ impl SocketBuffers {
         Self { send, receive }
     }
 
-    /// How many bytes this socket may send ahead of `reader`. A sender keeps data until they are acknowledged, and a
-    /// receiver offers no more than its buffer, so the smaller one passes once in a round trip.
-    pub fn window_to(self, reader: Self, of_kernel: usize) -> usize {
-        self.send.unwrap_or(of_kernel).min(reader.receive.unwrap_or(of_kernel)).max(1)
+    /// How many bytes this socket may send ahead of `reader`. A sender keeps data until it is acknowledged, and a
+    /// receiver offers no more than its buffer, so the smaller buffer limits what passes per round trip.
+    pub fn window_to(self, reader: Self, kernel_default: usize) -> usize {
+        self.send.unwrap_or(kernel_default).min(reader.receive.unwrap_or(kernel_default)).max(1)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Counts the bytes that arrive over a link, by what they belong to.
+//! Counts the bytes that arrive over a link, by API.
 
 use protocol::ApiKey;
 
@@ -6,11 +6,11 @@ use protocol::ApiKey;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Carried {
-    /// Of Produce.
+    /// The bytes of Produce requests and responses.
     pub produce: u64,
-    /// Of Fetch.
+    /// The bytes of Fetch requests and responses.
     pub fetch: u64,
-    /// Of all other APIs.
+    /// The bytes of all other APIs.
     pub other: u64,
 }
 

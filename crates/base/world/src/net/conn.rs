@@ -26,13 +26,13 @@ pub(crate) enum SocketState {
 /// One end of a connection.
 pub(crate) struct Socket {
     pub host: HostId,
-    /// The number of the process start that holds it.
+    /// The start number of the process that holds the socket.
     pub start: u32,
     pub port: u16,
     pub state: SocketState,
     pub reader_held: bool,
     pub writer_held: bool,
-    /// The error that the process has not been told yet.
+    /// The error that the next read or write will report.
     pub error: Option<io::ErrorKind>,
 }
 
@@ -50,12 +50,13 @@ impl Socket {
         self.state == SocketState::Lost
     }
 
-    pub fn is_let_go(&self) -> bool {
+    /// Whether no process holds the socket any more.
+    pub fn is_released(&self) -> bool {
         matches!(self.state, SocketState::Closed | SocketState::Lost)
     }
 }
 
-/// Sums up the time in which a condition holds.
+/// Accumulates the time during which a condition holds.
 #[derive(Default)]
 pub(crate) struct BusyTime {
     since: Option<u64>,
@@ -79,11 +80,11 @@ pub(crate) struct Conn {
     pub pipes: [Pipe; 2],
     /// The number of the listener that accepted it.
     pub listener: u64,
-    /// The last part of the handshake, while it is on its way to the listener.
+    /// The event of the handshake's final ACK, while that is on its way to the listener.
     pub handshake: Option<Key>,
     /// Requests whose responses have not been written.
     pub unanswered: VecDeque<Arc<WireMessage>>,
-    /// Those of them to which `force_error` responds.
+    /// The unanswered requests that `force_error` will answer.
     pub forced: VecDeque<Forced>,
     /// The time in which the client waits for a response.
     pub in_flight: BusyTime,

@@ -1,7 +1,7 @@
-//! Listening and connecting, as processes do it.
+//! The listen, accept and connect operations of a process.
 //!
-//! Connecting takes the client one round trip, and the listener has the connection half a round trip later. If a SYN is
-//! lost or finds a full backlog, it is sent again with back-off.
+//! Connecting takes the client one round trip, and the listener gets the connection half a round trip later. If a SYN
+//! is lost or finds the backlog full, it is retransmitted with backoff.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -14,7 +14,7 @@ use runtime::{Address, Connection, RawListener};
 
 use crate::executor::BoxFuture;
 use crate::heap::Scheduled;
-use crate::host::dead;
+use crate::host::process_ended_error;
 use crate::ids::HostId;
 use crate::inner::Inner;
 use crate::net::ids::AttemptId;
@@ -22,18 +22,20 @@ use crate::net::ports::{Attempt, Listening, free_port};
 use crate::net::stream::connection;
 use crate::world::World;
 
-/// Listens for a process.
+/// Opens a listener for the process with this start number.
 pub(crate) fn listen(world: &World, host: HostId, start: u32, at: &Address) -> io::Result<Box<dyn RawListener>> {
     world.with(|inner| {
         if !inner.is_running(host, start) {
-            return Err(dead());
+            return Err(process_ended_error());
         }
         inner.check_descriptors(host)?;
+
         let state = inner.host_mut(host);
-        let everywhere = matches!(&*at.host, "" | "0.0.0.0" | "::" | "127.0.0.1" | "localhost");
-        if !everywhere && at.host != state.name {
+        let is_wildcard_or_loopback = matches!(&*at.host, "" | "0.0.0.0" | "::" | "127.0.0.1" | "localhost");
+        if !is_wildcard_or_loopback && at.host != state.name {
             return Err(io::Error::new(io::ErrorKind::AddrNotAvailable, format!("{} is not {}", at.host, state.name)));
         }
+
         let port = match at.port {
             0 => free_port(&mut state.net).ok_or(io::ErrorKind::AddrInUse)?,
             port => port,
@@ -41,6 +43,7 @@ pub(crate) fn listen(world: &World, host: HostId, start: u32, at: &Address) -> i
         if state.net.listeners.contains_key(&port) {
             return Err(io::ErrorKind::AddrInUse.into());
         }
+
         state.net.next_listener += 1;
         let number = state.net.next_listener;
         let listening = Listening { number, start, half_open: 0, queue: VecDeque::new(), waker: None };
@@ -51,19 +54,21 @@ pub(crate) fn listen(world: &World, host: HostId, start: u32, at: &Address) -> i
     })
 }
 
-/// Connects for a process.
+/// Starts a connection attempt for the process with this start number.
 pub(crate) fn connect(world: &World, host: HostId, start: u32, to: &Address) -> BoxFuture<io::Result<Connection>> {
     let id = world.with(|inner| {
         if !inner.is_running(host, start) {
-            return Err(dead());
+            return Err(process_ended_error());
         }
         inner.check_descriptors(host)?;
+
         let target = match &*to.host {
             "" | "0.0.0.0" | "127.0.0.1" | "localhost" => host,
             name => *inner.by_name.get(name).ok_or_else(|| {
                 io::Error::new(io::ErrorKind::NotFound, format!("failed to look up address: no host {name}"))
             })?,
         };
+
         let local_port = free_port(&mut inner.host_mut(host).net).ok_or(io::ErrorKind::AddrNotAvailable)?;
         inner.host_mut(host).net.ephemeral.insert(local_port);
         inner.net.next_attempt += 1;
@@ -81,6 +86,7 @@ pub(crate) fn connect(world: &World, host: HostId, start: u32, to: &Address) -> 
             result: None,
         };
         inner.net.attempts.insert(id.0, attempt);
+
         let at = inner.now + inner.latency(host, target);
         inner.heap.push(at, Scheduled::Syn(id));
         Ok(id)
@@ -103,20 +109,22 @@ impl Future for Connecting {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let world = &self.world;
         world.with(|inner| {
-            let Some(attempt) = inner.net.attempts.get_mut(&self.id.0) else { return Poll::Ready(Err(dead())) };
+            let Some(attempt) = inner.net.attempts.get_mut(&self.id.0) else {
+                return Poll::Ready(Err(process_ended_error()));
+            };
             let Some(result) = attempt.result.take() else {
                 Inner::set_waker(&mut attempt.waker, cx.waker(), &mut inner.out.garbage);
                 return Poll::Pending;
             };
             inner.net.attempts.remove(&self.id.0);
-            Poll::Ready(result.and_then(|conn| connection(world, inner, conn, 0).ok_or_else(dead)))
+            Poll::Ready(result.and_then(|conn| connection(world, inner, conn, 0).ok_or_else(process_ended_error)))
         })
     }
 }
 
 impl Drop for Connecting {
     fn drop(&mut self) {
-        self.world.with(|inner| inner.give_up(self.id));
+        self.world.with(|inner| inner.cancel_attempt(self.id));
     }
 }
 
@@ -141,7 +149,7 @@ impl RawListener for SimListener {
                 if self.listening(inner).is_some_and(|listening| !listening.queue.is_empty()) {
                     inner.check_descriptors(self.host)?;
                 }
-                let Some(listening) = self.listening(inner) else { return Poll::Ready(Err(dead())) };
+                let Some(listening) = self.listening(inner) else { return Poll::Ready(Err(process_ended_error())) };
                 let Some(conn) = listening.queue.pop_front() else {
                     let mut slot = listening.waker.take();
                     Inner::set_waker(&mut slot, cx.waker(), &mut inner.out.garbage);

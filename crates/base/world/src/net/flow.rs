@@ -1,4 +1,4 @@
-//! Sends data through pipes, with acknowledgements, retransmissions, and credits for the window.
+//! Moves data through pipes: transmission, delivery, acknowledgements, retransmissions and window updates.
 
 use bytes::Bytes;
 use protocol::run_time::nanos;
@@ -6,28 +6,30 @@ use protocol::run_time::nanos;
 use crate::causes::Harm;
 use crate::heap::Scheduled;
 use crate::inner::Inner;
-use crate::net::aim::Blow;
+use crate::net::aim::Disruption;
 use crate::net::carried::Carried;
 use crate::net::ids::{ConnId, PipeId};
 use crate::net::pipe::{Fin, Flight, Hold, Recovery};
 use crate::net::state::Net;
 use crate::words::Kind;
 
-/// How much the network card takes at a time from a pipe whose link has a limit. Pipes share the link in turns of this
-/// size.
-const QUANTUM: usize = 64 * 1024;
+/// How much the network card takes from one pipe at a time if the bandwidth is limited. Pipes share a link by taking
+/// turns of this size.
+const QUANTUM_BYTES: usize = 64 * 1024;
 
 impl Inner {
-    /// Sends what a pipe has to send.
+    /// Sends as much of a pipe's unsent data as it may, and schedules the arrival.
     pub fn transmit(&mut self, id: PipeId) {
         let now = self.now;
         let Net { conns, links, .. } = &mut self.net;
         let Some(conn) = conns[id.conn.slot()].get(id.conn) else { return };
         let pipe = &mut conn.pipes[id.side];
-        let waits = pipe.stalled || pipe.recovery.as_ref().is_some_and(|recovery| recovery.tries > 0);
-        if waits || (pipe.unsent.is_empty() && pipe.fin != Fin::Queued) {
+        let is_recovering = pipe.stalled || pipe.recovery.as_ref().is_some_and(|recovery| recovery.tries > 0);
+        if is_recovering || (pipe.unsent.is_empty() && pipe.fin != Fin::Queued) {
             return;
         }
+
+        // With limited bandwidth, wait until the previous data has left, and then send one quantum.
         let link = links.get(self.streams, &self.hosts, pipe.from, pipe.to);
         let mut room = usize::MAX;
         let scale = self.hardware.data_scale;
@@ -39,11 +41,13 @@ impl Inner {
                 }
                 return;
             }
-            room = QUANTUM;
+            room = QUANTUM_BYTES;
         }
+
+        // Turn unsent data into flights. A frame that a fault targets starts a flight of its own.
         let marks = if pipe.marks.is_empty() { Vec::new() } else { pipe.take_marks(&mut room) };
         let first_new = pipe.flights.len();
-        if marks.iter().any(|mark| mark.blow == Blow::Lost) {
+        if marks.iter().any(|mark| mark.disruption == Disruption::Lost) {
             pipe.flights.push_back(Flight { resets: true, ..Flight::of(Bytes::new()) });
         }
         let mut bytes_sent = 0;
@@ -64,21 +68,27 @@ impl Inner {
             pipe.fin = Fin::Sent;
             pipe.flights.push_back(Flight::of(Bytes::new()));
         }
+
+        // Compute when the data has left the sender.
         let real_bytes = scale.real_bytes(conn.ends[1].port, pipe.api, id.side == 0, bytes_sent);
         let passed = self.hardware.pass(now, pipe.from, pipe.to, real_bytes as u64);
         let depart = link.occupy(now, real_bytes).max(passed) + self.hardware.spent();
-        // The bytes that are not simulated would need a round trip for each window, which delays the next data.
+        // In a scaled run, the bytes that are not simulated would need a round trip per window. That delays the next
+        // data.
         let windows = (real_bytes - bytes_sent) as f64 / pipe.window.max(1) as f64;
         let round_trip = 2 * link.latency() + nanos(link.effective().jitter);
         pipe.card_free = depart.max(now.saturating_add((windows * round_trip as f64) as u64));
+
+        // Compute when it arrives, including the delays of faults. It never overtakes earlier data.
         let late = link.late.draw();
         let loss = link.loss.draw();
-        let marked = marks.iter().map(|mark| if let Blow::Late(by) = mark.blow { by } else { 0 }).max();
+        let marked = marks.iter().map(|mark| if let Disruption::Late(by) = mark.disruption { by } else { 0 }).max();
         let by = late.map_or(0, |(_, by)| by).saturating_add(marked.unwrap_or(0));
         let latency = link.draw_latency();
         let slowed = link.slowed_by(bytes_sent, latency);
         let arrive = depart.saturating_add(latency).saturating_add(by).max(pipe.last_arrive);
         pipe.last_arrive = arrive;
+
         for index in first_new..pipe.flights.len() {
             let flight = &mut pipe.flights[index];
             flight.depart = depart;
@@ -89,11 +99,12 @@ impl Inner {
         }
         let first = &mut pipe.flights[first_new];
         for mark in &marks {
-            if let Blow::Held(most) = mark.blow {
+            if let Disruption::Held(most) = mark.disruption {
                 first.arrive = first.arrive.max(arrive.saturating_add(most));
                 first.hold = mark.message.clone().map(|message| Hold { message, due: arrive });
             }
         }
+
         if !pipe.unsent.is_empty() && pipe.transmit.is_none() {
             pipe.transmit = Some(self.heap.push(pipe.card_free, Scheduled::Transmit(id)));
         }
@@ -101,28 +112,32 @@ impl Inner {
             let at = pipe.flights.front().map_or(arrive, |first| first.arrive);
             pipe.deliver = Some(self.heap.push(at, Scheduled::Deliver(id)));
         }
+
+        // Count the hits of the faults that have affected this transmission.
         let from = pipe.from;
         let to = pipe.to;
         for fault in slowed.into_iter().flatten().chain(late.map(|(fault, _)| fault)) {
-            self.harms(fault, from, to, Harm::Delays);
+            self.record_fault_hit(fault, from, to, Harm::Delays);
         }
         if let Some((fault, _)) = loss {
-            self.harms(fault, from, to, Harm::Loses);
+            self.record_fault_hit(fault, from, to, Harm::Loses);
         }
         for mark in marks.iter() {
-            self.struck(mark, from, to);
+            self.report_disrupted_frame(mark, from, to);
         }
     }
 
-    /// Sends lost data again, all at once, when it is known that they will arrive.
-    fn send_again(&mut self, id: PipeId) {
+    /// Retransmits all lost flights at once. The caller has already decided that they get through.
+    fn resend_lost_flights(&mut self, id: PipeId) {
         let now = self.now;
         let Net { conns, links, .. } = &mut self.net;
         let Some(conn) = conns[id.conn.slot()].get(id.conn) else { return };
         let pipe = &mut conn.pipes[id.side];
+
         if !std::mem::take(&mut pipe.stalled) {
             return;
         }
+
         let link = links.get(self.streams, &self.hosts, pipe.from, pipe.to);
         let bytes: usize = pipe.flights.iter().map(|flight| flight.bytes.len()).sum();
         let bytes = self.hardware.data_scale.real_bytes(conn.ends[1].port, pipe.api, id.side == 0, bytes);
@@ -132,6 +147,7 @@ impl Inner {
         let arrive = depart.saturating_add(link.draw_latency()).saturating_add(by);
         pipe.card_free = depart;
         pipe.last_arrive = arrive;
+
         for flight in &mut pipe.flights {
             let arrive = if flight.hold.is_some() { arrive.max(flight.arrive) } else { arrive };
             flight.depart = depart;
@@ -139,6 +155,7 @@ impl Inner {
             flight.lost = false;
             flight.origin = self.heap.origin();
         }
+
         if pipe.deliver.is_none() {
             let at = pipe.flights.front().map_or(arrive, |first| first.arrive);
             pipe.deliver = Some(self.heap.push(at, Scheduled::Deliver(id)));
@@ -146,7 +163,7 @@ impl Inner {
         let from = pipe.from;
         let to = pipe.to;
         if let Some((fault, _)) = late {
-            self.harms(fault, from, to, Harm::Delays);
+            self.record_fault_hit(fault, from, to, Harm::Delays);
         }
     }
 
@@ -154,7 +171,7 @@ impl Inner {
         let Some(conn) = self.net.get(id.conn) else { return };
         conn.pipes[id.side].transmit = None;
         let host = conn.pipes[id.side].from;
-        self.begin(Some(host), Kind::Transmit, 0);
+        self.begin_event(Some(host), Kind::Transmit, 0);
         self.transmit(id);
     }
 
@@ -167,20 +184,24 @@ impl Inner {
         let from = pipe.from;
         let to = pipe.to;
         let Some((depart, lost)) = pipe.flights.front().map(|flight| (flight.depart, flight.lost)) else { return };
+
         if lost || self.is_lost(from, to, depart) {
-            self.begin(Some(to), Kind::Deliver, 0);
-            self.lose_head(id, depart);
+            self.begin_event(Some(to), Kind::Deliver, 0);
+            self.on_first_flight_lost(id, depart);
             return;
         }
+
         if id.side == 0 {
             self.data_completes_handshake(id.conn);
         }
         let Some(conn) = self.net.get(id.conn) else { return };
         if conn.ends[1 - id.side].is_closed() {
-            self.begin(Some(to), Kind::Deliver, 0);
+            self.begin_event(Some(to), Kind::Deliver, 0);
             self.refuse_data(id, depart);
             return;
         }
+
+        // Move all flights that have arrived to the receive buffer.
         let Some(conn) = self.net.get(id.conn) else { return };
         let pipe = &mut conn.pipes[id.side];
         let mut bytes = 0;
@@ -206,6 +227,7 @@ impl Inner {
         if let Some(next) = pipe.flights.front() {
             pipe.deliver = Some(self.heap.push(next.arrive.max(now), Scheduled::Deliver(id)));
         }
+
         let reader = pipe.reader.take();
         let real_bytes = self.hardware.data_scale.real_bytes(conn.ends[1].port, pipe.api, id.side == 0, bytes);
         carried.add(pipe.api, real_bytes - bytes);
@@ -214,10 +236,11 @@ impl Inner {
         }
         self.counters.deliveries += 1;
         self.counters.bytes_delivered += real_bytes as u64;
-        self.begin(Some(to), Kind::Deliver, bytes as u64);
+        self.begin_event(Some(to), Kind::Deliver, bytes as u64);
         self.wake(reader);
+
         if resets {
-            self.silence(id);
+            self.discard_pending(id);
             for side in 0..2 {
                 self.heap.push(now, Scheduled::Reset(id.conn, side));
             }
@@ -226,17 +249,19 @@ impl Inner {
         if self.is_hung(id.conn, 1 - id.side) {
             let hung = self.host(to).net.hung.clone();
             for (fault, _) in hung.iter() {
-                self.harms(*fault, to, to, Harm::Blocks);
+                self.record_fault_hit(*fault, to, to, Harm::Blocks);
             }
         }
-        if self.drops(to, from) {
+
+        // The receiver acknowledges the data, unless that segment is lost.
+        if self.drops_segment(to, from) {
             self.start_recovery(id, depart);
         } else {
-            self.acknowledged(id);
+            self.on_acknowledged(id);
         }
     }
 
-    /// Data from the client complete the handshake as a bare ACK would.
+    /// Data from the client completes the handshake, just as a bare ACK would.
     fn data_completes_handshake(&mut self, id: ConnId) {
         if let Some(key) = self.net.get(id).and_then(|conn| conn.handshake.take()) {
             self.heap.cancel(key);
@@ -244,34 +269,35 @@ impl Inner {
         }
     }
 
-    fn lose_head(&mut self, id: PipeId, depart: u64) {
+    /// Handles the loss of the first flight, which blocks all later ones until it is retransmitted.
+    fn on_first_flight_lost(&mut self, id: PipeId, depart: u64) {
         if let Some(conn) = self.net.get(id.conn) {
             conn.pipes[id.side].stalled = true;
         }
         self.start_recovery(id, depart);
     }
 
-    /// Responds to data for a closed socket with RST.
+    /// Answers data that arrives at a closed socket with an RST.
     fn refuse_data(&mut self, id: PipeId, depart: u64) {
         let Some(conn) = self.net.get(id.conn) else { return };
         let from = conn.pipes[id.side].from;
         let to = conn.pipes[id.side].to;
-        if self.drops(to, from) {
-            self.lose_head(id, depart);
+        if self.drops_segment(to, from) {
+            self.on_first_flight_lost(id, depart);
             return;
         }
         if !self.reset_behind_held(PipeId { conn: id.conn, side: 1 - id.side }) {
             let at = self.now + self.latency(to, from);
             self.heap.push(at, Scheduled::Reset(id.conn, id.side));
         }
-        self.silence(id);
+        self.discard_pending(id);
     }
 
-    /// Drops everything that is unsent or on its way.
-    pub fn silence(&mut self, id: PipeId) {
+    /// Discards all data of a pipe that is unsent or in flight.
+    pub fn discard_pending(&mut self, id: PipeId) {
         let Some(conn) = self.net.get(id.conn) else { return };
         let mut cancelled = Vec::new();
-        let dropped = conn.pipes[id.side].silence(&mut cancelled);
+        let dropped = conn.pipes[id.side].discard_pending(&mut cancelled);
         conn.pipes[id.side].stalled = false;
         for key in cancelled {
             self.heap.cancel(key);
@@ -286,6 +312,7 @@ impl Inner {
         if conn.pipes[id.side].recovery.is_some() || conn.ends[id.side].is_lost() {
             return;
         }
+
         let from = conn.pipes[id.side].from;
         let to = conn.pipes[id.side].to;
         let round_trip = self.latency(from, to) + self.latency(to, from);
@@ -296,8 +323,9 @@ impl Inner {
         }
     }
 
-    /// Handles an acknowledgement that arrives. It also covers everything before it.
-    fn acknowledged(&mut self, id: PipeId) {
+    /// Handles the arrival of an acknowledgement. It is cumulative, so it also makes up for lost ones and lost window
+    /// updates.
+    fn on_acknowledged(&mut self, id: PipeId) {
         let Some(conn) = self.net.get(id.conn) else { return };
         let pipe = &mut conn.pipes[id.side];
         if pipe.recovery.is_none() && pipe.lost_credit == 0 {
@@ -306,6 +334,7 @@ impl Inner {
         if pipe.stalled {
             return;
         }
+
         let recovery = pipe.recovery.take();
         let lost = std::mem::take(&mut pipe.lost_credit);
         let from = pipe.from;
@@ -320,31 +349,35 @@ impl Inner {
         self.transmit(id);
     }
 
+    /// Handles the expiry of the retransmission timer.
     pub fn retransmit(&mut self, id: PipeId) {
         let tcp = self.net.tcp;
         let Some(conn) = self.net.get(id.conn) else { return };
-        let gone = conn.ends[1 - id.side].is_closed();
+        let is_peer_closed = conn.ends[1 - id.side].is_closed();
         let pipe = &mut conn.pipes[id.side];
         let from = pipe.from;
         let to = pipe.to;
         let resends = pipe.stalled;
         let Some(recovery) = &mut pipe.recovery else { return };
+
         recovery.tries += 1;
         let tries = recovery.tries;
         self.counters.retransmissions += 1;
-        self.begin(Some(from), Kind::Retransmit, u64::from(tries));
+        self.begin_event(Some(from), Kind::Retransmit, u64::from(tries));
         if tries > tcp.retries {
             self.time_out(id.conn, id.side);
             return;
         }
-        let there = !self.drops(from, to);
+
+        let reaches_peer = !self.drops_segment(from, to);
         // The acknowledgement of retransmitted data may be lost too, which is decided when the data arrive.
-        let back = !self.is_cut(to, from) && (resends || !self.is_struck(to, from));
-        if there && back {
-            if gone {
+        let ack_returns = !self.is_cut(to, from) && (resends || !self.draw_loss(to, from));
+        // If the retransmission gets through in both directions, the recovery is over.
+        if reaches_peer && ack_returns {
+            if is_peer_closed {
                 let at = self.now + self.latency(from, to) + self.latency(to, from);
                 self.heap.push(at, Scheduled::Reset(id.conn, id.side));
-                self.silence(id);
+                self.discard_pending(id);
                 return;
             }
             let round_trip = self.latency(from, to) + self.latency(to, from);
@@ -356,14 +389,17 @@ impl Inner {
                 let at = self.now + round_trip;
                 self.give_credit(id, at, lost);
             }
-            self.send_again(id);
+            self.resend_lost_flights(id);
             self.transmit(id);
             return;
         }
-        if there && !gone {
-            // The data arrive, and their acknowledgement is lost.
-            self.send_again(id);
+
+        if reaches_peer && !is_peer_closed {
+            // The data arrives, but its acknowledgement is lost.
+            self.resend_lost_flights(id);
         }
+
+        // Try again after twice the timeout.
         let Some(conn) = self.net.get(id.conn) else { return };
         let Some(recovery) = &mut conn.pipes[id.side].recovery else { return };
         recovery.rto = (recovery.rto * 2).min(nanos(tcp.rto_max));
@@ -382,7 +418,7 @@ impl Inner {
         self.arm_credit(id);
     }
 
-    /// Schedules the next credit as an event if a writer waits for it.
+    /// Schedules an event for the next window update, if a writer is waiting for it.
     pub fn arm_credit(&mut self, id: PipeId) {
         let now = self.now;
         let Some(conn) = self.net.get(id.conn) else { return };
@@ -393,9 +429,10 @@ impl Inner {
         {
             pipe.credit = Some(self.heap.push(at.max(now), Scheduled::Credit(id)));
         }
-        // Nothing is on its way whose acknowledgement could replace lost window updates, so only a probe can.
-        let silent = pipe.flights.is_empty() && pipe.unsent.is_empty() && pipe.credits.is_empty();
-        if silent && pipe.writer.is_some() && pipe.lost_credit > 0 {
+
+        // If nothing is in flight whose acknowledgement could make up for a lost window update, only a probe can.
+        let is_idle = pipe.flights.is_empty() && pipe.unsent.is_empty() && pipe.credits.is_empty();
+        if is_idle && pipe.writer.is_some() && pipe.lost_credit > 0 {
             self.start_recovery(id, now);
         }
     }
@@ -406,25 +443,26 @@ impl Inner {
         pipe.credit = None;
         let host = pipe.from;
         let writer = pipe.writer.take();
-        self.begin(Some(host), Kind::Credit, 0);
+        self.begin_event(Some(host), Kind::Credit, 0);
         self.wake(writer);
     }
 
-    /// Reports to the writer that the reader has taken `bytes`.
-    pub fn consumed(&mut self, id: PipeId, bytes: usize) {
+    /// Sends a window update to the writer, because the reader has taken `bytes`.
+    pub fn send_window_update(&mut self, id: PipeId, bytes: usize) {
         let now = self.now;
         let Some(conn) = self.net.get(id.conn) else { return };
         if conn.ends[id.side].is_closed() {
             return;
         }
+
         let from = conn.pipes[id.side].from;
         let to = conn.pipes[id.side].to;
         let cut = self.is_cut(to, from);
-        if cut || self.is_struck(to, from) {
+        if cut || self.draw_loss(to, from) {
             let Some(conn) = self.net.get(id.conn) else { return };
             conn.pipes[id.side].lost_credit += bytes;
-            // If a single window update is lost, only a writer that waits for it must act, because the next
-            // acknowledgement replaces it.
+            // The next acknowledgement makes up for a single lost window update, so only a writer that is waiting for
+            // it has to act.
             if cut {
                 self.start_recovery(id, now);
             } else {
@@ -432,8 +470,9 @@ impl Inner {
             }
             return;
         }
+
         let at = now + self.latency(to, from);
         self.give_credit(id, at, bytes);
-        self.acknowledged(id);
+        self.on_acknowledged(id);
     }
 }

@@ -1,4 +1,4 @@
-//! The handshake of a connection, in three flights: `SYN ->`, `<- SYN-ACK or RST`, `ACK ->`.
+//! The TCP handshake: the client's SYN, the server's SYN-ACK or RST, and the client's final ACK.
 
 use std::io;
 
@@ -15,10 +15,11 @@ use crate::net::ports::{Attempt, Listening};
 use crate::words::Kind;
 
 impl Inner {
-    pub fn give_up(&mut self, id: AttemptId) {
+    /// Cancels a connection attempt.
+    pub fn cancel_attempt(&mut self, id: AttemptId) {
         let Some(attempt) = self.net.attempts.remove(&id.0) else { return };
         match attempt.result {
-            // The connection was made, and the process has not taken it. It is closed like any socket.
+            // The connection was established, but the process has not taken it. Close it like any other socket.
             Some(Ok(conn)) => self.close(conn, 0),
             _ => drop(self.host_mut(attempt.from).net.ephemeral.remove(&attempt.local_port)),
         }
@@ -30,7 +31,7 @@ impl Inner {
         let ids: Vec<u64> =
             self.net.attempts.iter().filter(|(_, attempt)| of_process(attempt)).map(|(id, _)| *id).collect();
         for id in ids {
-            self.give_up(AttemptId(id));
+            self.cancel_attempt(AttemptId(id));
         }
     }
 
@@ -41,22 +42,25 @@ impl Inner {
         let port = attempt.port;
         let depart = attempt.depart;
         let client = Socket::new(from, attempt.start, attempt.local_port);
-        self.begin(Some(to), Kind::Syn, u64::from(port));
+        self.begin_event(Some(to), Kind::Syn, u64::from(port));
         let backlog = self.net.tcp.backlog;
+
         // Either the SYN or the response to it is lost.
-        if self.is_lost(from, to, depart) || self.is_struck(from, to) || self.drops(to, from) {
+        if self.is_lost(from, to, depart) || self.draw_loss(from, to) || self.drops_segment(to, from) {
             self.syn_without_response(id);
             return;
         }
+
         let refusing = if from == to { Vec::new() } else { self.host(to).net.refusing.clone() };
         if !refusing.is_empty() {
             for fault in refusing.iter() {
-                self.harms(*fault, from, to, Harm::Blocks);
+                self.record_fault_hit(*fault, from, to, Harm::Blocks);
             }
             let at = self.now + self.latency(to, from);
             self.heap.push(at, Scheduled::ConnectResult(id, ConnectOutcome::Refused));
             return;
         }
+
         let outcome = match self.host_mut(to).net.listeners.get_mut(&port) {
             None => ConnectOutcome::Refused,
             Some(listening) if listening.half_open + listening.queue.len() > backlog => {
@@ -74,6 +78,7 @@ impl Inner {
         self.heap.push(at, Scheduled::ConnectResult(id, outcome));
     }
 
+    /// Retransmits a SYN that got no response, or lets the attempt time out.
     fn syn_without_response(&mut self, id: AttemptId) {
         let tcp = self.net.tcp;
         let Some(attempt) = self.net.attempts.get_mut(&id.0) else { return };
@@ -81,13 +86,15 @@ impl Inner {
         let next = attempt.depart + wait;
         let from = attempt.from;
         let to = attempt.to;
-        // As in Linux there are two limits: a number of attempts, and the time that so many attempts would take with
-        // back-off from the first one on.
-        let patience = nanos(tcp.syn_rto).saturating_mul((2 << tcp.syn_retries.min(30)) - 1);
-        if attempt.tries >= tcp.syn_linear + tcp.syn_retries || next - attempt.began >= patience {
+
+        // As in Linux, there are two limits: the number of attempts, and the time that `syn_retries` attempts would
+        // take with exponential backoff from the start.
+        let connect_timeout_ns = nanos(tcp.syn_rto).saturating_mul((2 << tcp.syn_retries.min(30)) - 1);
+        if attempt.tries >= tcp.syn_linear + tcp.syn_retries || next - attempt.began >= connect_timeout_ns {
             self.heap.push(next, Scheduled::ConnectResult(id, ConnectOutcome::TimedOut));
             return;
         }
+
         attempt.tries += 1;
         attempt.depart = next;
         self.counters.retransmissions += 1;
@@ -103,6 +110,7 @@ impl Inner {
             }
             return;
         };
+
         let from = attempt.from;
         let to = attempt.to;
         let port = attempt.local_port;
@@ -112,7 +120,8 @@ impl Inner {
             ConnectOutcome::Refused => Err(io::ErrorKind::ConnectionRefused.into()),
             ConnectOutcome::TimedOut => Err(io::ErrorKind::TimedOut.into()),
         });
-        self.begin(Some(from), Kind::ConnectResult, 0);
+
+        self.begin_event(Some(from), Kind::ConnectResult, 0);
         match outcome {
             ConnectOutcome::Accepted(conn) => {
                 self.counters.connections += 1;
@@ -142,15 +151,16 @@ impl Inner {
         self.host_mut(host).net.listeners.get_mut(&port).filter(|listening| listening.number == number)
     }
 
-    pub fn established(&mut self, id: ConnId, tries: u32) {
+    /// Handles the handshake's final ACK, which has been lost `tries` times before.
+    pub fn on_final_ack(&mut self, id: ConnId, tries: u32) {
         let Some(conn) = self.net.get(id) else { return };
         conn.handshake = None;
         let from = conn.ends[0].host;
         let to = conn.ends[1].host;
-        self.begin(Some(to), Kind::Established, 0);
-        if self.drops(from, to) {
-            // The ACK is lost. The listener's machine sends its SYN-ACK again five times (`tcp_synack_retries`) and
-            // then gives up. Data that arrive before that replace the ACK.
+        self.begin_event(Some(to), Kind::Established, 0);
+        if self.drops_segment(from, to) {
+            // The ACK is lost. The listener's machine retransmits its SYN-ACK five times (`tcp_synack_retries`) and
+            // then gives up. Data that arrives before that replaces the ACK.
             if tries < 5 {
                 let at = self.now + (nanos(self.net.tcp.syn_rto) << tries);
                 let key = self.heap.push(at, Scheduled::Established(id, tries + 1));
@@ -185,7 +195,7 @@ impl Inner {
         let Some(conn) = self.net.get(id) else { return };
         let from = conn.ends[0].host;
         let to = conn.ends[1].host;
-        if !self.drops(to, from) {
+        if !self.drops_segment(to, from) {
             let at = self.now + self.latency(to, from);
             self.heap.push(at, Scheduled::Reset(id, 0));
         }
@@ -194,17 +204,17 @@ impl Inner {
         self.close(id, 1);
     }
 
-    pub fn close_listeners(&mut self, host: HostId, machine_stays: bool) {
+    pub fn close_listeners(&mut self, host: HostId, machine_stays_up: bool) {
         self.host_mut(host).net.has_closed_listener = false;
         let listeners = std::mem::take(&mut self.host_mut(host).net.listeners);
         for (_, listening) in listeners {
-            self.close_listening(listening, machine_stays);
+            self.close_listening(listening, machine_stays_up);
         }
     }
 
-    pub fn close_listening(&mut self, listening: Listening, machine_stays: bool) {
+    pub fn close_listening(&mut self, listening: Listening, machine_stays_up: bool) {
         self.out.garbage.extend(listening.waker.map(Garbage::Waker));
-        if machine_stays {
+        if machine_stays_up {
             for conn in listening.queue {
                 self.refuse(conn);
             }

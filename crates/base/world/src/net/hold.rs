@@ -12,18 +12,21 @@ use crate::net::ids::{ConnId, PipeId};
 use crate::net::pipe::Flight;
 
 impl Inner {
-    /// Lets a held message arrive at `at`. Returns whether that is earlier than it would have.
+    /// Lets a held message arrive at `at`. Returns whether that is earlier than planned.
     pub fn release(&mut self, message: &WireMessage, at: u64) -> bool {
         let id = PipeId { conn: ConnId::of_number(message.route.connection), side: message.frame.is_answer.into() };
         let Some(conn) = self.net.get(id.conn) else { return false };
         let pipe = &mut conn.pipes[id.side];
-        let is_it = |flight: &Flight| flight.hold.as_ref().is_some_and(|hold| std::ptr::eq(&*hold.message, message));
-        let Some(index) = pipe.flights.iter().position(is_it) else { return false };
+        let holds_message =
+            |flight: &Flight| flight.hold.as_ref().is_some_and(|hold| std::ptr::eq(&*hold.message, message));
+        let Some(index) = pipe.flights.iter().position(holds_message) else { return false };
+
         let flight = &mut pipe.flights[index];
         let at = flight.hold.as_ref().map_or(at, |hold| hold.due.max(at));
         if at >= flight.arrive {
             return false;
         }
+
         flight.arrive = at;
         if index == 0
             && let Some(key) = pipe.deliver.take()
@@ -34,8 +37,8 @@ impl Inner {
         true
     }
 
-    /// Sends an RST through a pipe that holds a message, which it must not overtake. Returns `false`, and does nothing,
-    /// if the pipe holds none.
+    /// Queues an RST behind a held message, which it must not overtake. Returns `false`, and does nothing, if the pipe
+    /// holds no message.
     pub fn reset_behind_held(&mut self, id: PipeId) -> bool {
         let now = self.now;
         let Some(conn) = self.net.get(id.conn) else { return false };

@@ -1,6 +1,6 @@
 //! The ids of connections, of their directions, and of attempts to connect.
 
-/// A connection. Slots are used again, and the generation distinguishes their connections.
+/// Identifies a connection. Slots are reused, and the generation tells their connections apart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct ConnId {
     pub index: u32,
@@ -12,7 +12,7 @@ impl ConnId {
         self.index as usize
     }
 
-    /// The number in the route of a message.
+    /// The connection number in the route of a message.
     pub const fn number(self) -> u64 {
         (self.generation as u64) << 32 | self.index as u64
     }

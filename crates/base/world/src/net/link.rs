@@ -7,16 +7,16 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::host::HostState;
 use crate::ids::{FaultId, HostId};
-use crate::streams::{Streams, below, strikes};
+use crate::streams::{Streams, below, draw_probability};
 
 /// The speed of a link in one direction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LinkProfile {
-    /// The least time that each flight takes.
+    /// The minimum time that each flight takes.
     pub latency: Duration,
-    /// The most that is added to the latency of a flight, with an even distribution.
+    /// The maximum extra latency of a flight. The extra latency is uniformly distributed.
     pub jitter: Duration,
-    /// The bandwidth in bytes a second; `None` for no limit.
+    /// The bandwidth in bytes per second, or `None` for no limit.
     pub bytes_per_second: Option<u64>,
 }
 
@@ -32,44 +32,44 @@ const LOOPBACK: LinkProfile =
     LinkProfile { latency: Duration::from_micros(10), jitter: Duration::ZERO, bytes_per_second: None };
 
 /// Faults that hit some of the flights on a link at random. They share a stream of random numbers.
-pub(crate) struct Chance {
-    faults: Vec<Strike>,
+pub(crate) struct RandomFaults {
+    faults: Vec<RandomFault>,
     rng: ChaCha8Rng,
 }
 
 #[derive(Clone, Copy)]
-struct Strike {
+struct RandomFault {
     fault: FaultId,
-    /// The chance of each flight, in parts per million.
+    /// The probability for each flight, in parts per million.
     share: u32,
     /// How long the fault delays a flight, in nanoseconds.
     by: u64,
 }
 
-impl Chance {
+impl RandomFaults {
     fn new(rng: ChaCha8Rng) -> Self {
         Self { faults: Vec::new(), rng }
     }
 
     pub fn begin(&mut self, fault: FaultId, share: u32, by: u64) {
-        self.faults.push(Strike { fault, share, by });
+        self.faults.push(RandomFault { fault, share, by });
     }
 
     pub fn end(&mut self, fault: FaultId) {
-        self.faults.retain(|strike| strike.fault != fault);
+        self.faults.retain(|active| active.fault != fault);
     }
 
-    /// Draws whether a fault hits the next flight. Returns the first fault that does, and its delay. Every fault takes
-    /// its draw, so that they do not influence each other.
+    /// Draws whether a fault hits the next flight. Returns the first fault that does, and its delay. Every fault draws
+    /// its random number, so that faults do not influence each other.
     pub fn draw(&mut self) -> Option<(FaultId, u64)> {
-        let mut struck = None;
-        for strike in &self.faults {
-            let hits = strikes(&mut self.rng, strike.share);
-            if hits && struck.is_none() {
-                struck = Some((strike.fault, strike.by));
+        let mut first_hit = None;
+        for active in &self.faults {
+            let hits = draw_probability(&mut self.rng, active.share);
+            if hits && first_hit.is_none() {
+                first_hit = Some((active.fault, active.by));
             }
         }
-        struck
+        first_hit
     }
 }
 
@@ -89,12 +89,12 @@ pub(crate) struct Link {
     /// Faults that cut it. A fault that cuts off both hosts is listed twice.
     pub cuts: Vec<FaultId>,
     /// Faults that lose some of the flights.
-    pub loss: Chance,
+    pub loss: RandomFaults,
     /// Faults that delay some of the flights.
-    pub late: Chance,
+    pub late: RandomFaults,
     /// When the last cut ended. Flights that departed before are lost.
     pub healed_at: u64,
-    /// When the last byte so far will have left.
+    /// The time at which the last byte that was sent so far has left.
     pub busy_until: u64,
     /// The time that sending has taken while no fault slowed the link.
     busy: u64,
@@ -102,7 +102,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// Each property has its value from the latest active fault that sets the property.
+    /// The profile with all slowdowns applied. For each property, the latest fault that sets it wins.
     pub fn effective(&self) -> LinkProfile {
         let mut profile = self.profile;
         for slowdown in &self.slowed {
@@ -134,8 +134,8 @@ impl Link {
         self.busy.saturating_sub(self.busy_until.saturating_sub(now))
     }
 
-    /// The faults that slow a flight of `bytes` with this latency beyond what the link does at worst. A fault whose
-    /// values are all overridden by later faults is not among them.
+    /// The faults that have made a flight of `bytes` with this latency slower than the link's own worst case. A fault
+    /// whose values are all overridden by later faults is not included.
     pub fn slowed_by(&self, bytes: usize, latency: u64) -> [Option<FaultId>; 3] {
         if self.slowed.is_empty() {
             return [None; 3];
@@ -166,7 +166,7 @@ impl Link {
     }
 }
 
-/// All links. Each is made when it is first used.
+/// All links. Each is created when it is first used.
 pub(crate) struct Links {
     default: LinkProfile,
     /// The links by sender and receiver.
@@ -180,7 +180,7 @@ impl Links {
         Self { default, rows: Vec::new(), isolated: Vec::new() }
     }
 
-    /// The sender and the receiver of each link of limited width, with the time that each has been sending so far.
+    /// The sender and receiver of each link with limited bandwidth, and how long that link has been sending.
     pub fn busy(&self, now: u64) -> impl Iterator<Item = ((HostId, HostId), u64)> {
         let number = |index: usize| HostId(u32::try_from(index).expect("fewer hosts than that"));
         self.rows.iter().enumerate().flat_map(move |(from, row)| {
@@ -190,7 +190,7 @@ impl Links {
         })
     }
 
-    /// Whether a link has bytes that will not have left by this time.
+    /// Whether a link will still be sending at this time.
     pub fn is_busy_at(&self, from: HostId, to: HostId, at: u64) -> bool {
         let link = self.rows.get(from.index()).and_then(|row| row.get(to.index())?.as_deref());
         link.is_some_and(|link| link.busy_until > at)
@@ -223,8 +223,8 @@ impl Links {
                 healed_at: 0,
                 busy_until: 0,
                 busy: 0,
-                loss: Chance::new(streams.get(&format!("loss/{names}"))),
-                late: Chance::new(streams.get(&format!("late/{names}"))),
+                loss: RandomFaults::new(streams.get(&format!("loss/{names}"))),
+                late: RandomFaults::new(streams.get(&format!("late/{names}"))),
                 rng: streams.get(&format!("net/{names}")),
             })
         })

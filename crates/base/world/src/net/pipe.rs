@@ -1,7 +1,8 @@
 //! One direction of a connection, from the writer to the reader.
 //!
-//! The way of the data is `write -> unsent -> flights -> received -> read`, and credits come back. Invariant: `used`
-//! counts the bytes between writer and reader and the credits on their way, and is at most the window.
+//! Data moves along `write -> unsent -> flights -> received -> read`, and credits (window updates) travel back.
+//! Invariant: `used` is the number of bytes between writer and reader plus the credits that have not arrived, and is at
+//! most the window.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,34 +14,34 @@ use runtime::WireMessage;
 
 use crate::heap::{Key, Origin};
 use crate::ids::HostId;
-use crate::net::aim::{Mark, Swap};
+use crate::net::aim::{Mark, Replacement};
 
-/// A message that has not been read whole.
+/// A message that has not been read completely.
 pub(crate) struct UnreadMessage {
-    /// The number of bytes of the stream up to its end.
+    /// The stream position after the message.
     pub end: u64,
     pub message: Arc<WireMessage>,
     pub is_forced: bool,
 }
 
-/// A piece of data on its way. An empty one is the FIN.
+/// A piece of the stream that is in flight. An empty one is the FIN.
 pub(crate) struct Flight {
     pub bytes: Bytes,
     pub depart: u64,
     pub arrive: u64,
     /// Whether it will be lost on its way.
     pub lost: bool,
-    /// Whether both ends of the connection get an RST instead of it.
+    /// Whether both ends of the connection get an RST when it would arrive.
     pub resets: bool,
     pub hold: Option<Hold>,
-    /// What made it leave, the last time.
+    /// The event that caused its latest transmission.
     pub origin: Origin,
-    /// That of the last message that was written before it left.
+    /// The API of the last message that was written before it departed.
     pub api: Option<ApiKey>,
 }
 
 impl Flight {
-    /// A flight without times.
+    /// A flight whose times are not set yet.
     pub const fn of(bytes: Bytes) -> Self {
         Self { bytes, depart: 0, arrive: 0, lost: false, resets: false, hold: None, origin: Origin::NONE, api: None }
     }
@@ -49,14 +50,14 @@ impl Flight {
 /// A message that a fault holds back.
 pub(crate) struct Hold {
     pub message: Arc<WireMessage>,
-    /// When it would have arrived.
+    /// The time at which the message would have arrived without the fault.
     pub due: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Fin {
     No,
-    /// It follows the unsent data.
+    /// The FIN will be sent after the unsent data.
     Queued,
     Sent,
 }
@@ -73,17 +74,17 @@ pub(crate) struct Pipe {
     pub from: HostId,
     pub to: HostId,
     pub unsent: VecDeque<Bytes>,
-    /// The number of bytes that are not in `unsent` any more.
+    /// The number of bytes that have left `unsent`.
     pub sent: u64,
-    /// Frames in `unsent`, or behind it, that a fault strikes, in order.
+    /// The frames that a fault will disrupt and that have not been sent yet, in order.
     pub marks: VecDeque<Mark>,
-    /// Frames that were announced and not written yet, and do not travel as they are; in order.
-    pub swaps: VecDeque<Swap>,
-    /// Messages that have not been read whole.
+    /// The frames that were announced but not written yet, and that will be replaced, in order.
+    pub replacements: VecDeque<Replacement>,
+    /// The messages that have not been read completely.
     pub unread: VecDeque<UnreadMessage>,
     /// The number of bytes that were read.
     pub read: u64,
-    /// That of the last message that was written.
+    /// The API of the last message that was written.
     pub api: Option<ApiKey>,
     pub fin: Fin,
     pub flights: VecDeque<Flight>,
@@ -100,7 +101,7 @@ pub(crate) struct Pipe {
     /// How many bytes the writer may be ahead of the reader.
     pub window: usize,
     pub used: usize,
-    /// The bytes that return to the window, each with its time, in order.
+    /// The window updates, each with its arrival time and its number of bytes, in order.
     pub credits: VecDeque<(u64, usize)>,
     pub credit: Option<Key>,
     /// Bytes that were read and whose window update was lost.
@@ -118,7 +119,7 @@ impl Pipe {
             unsent: VecDeque::new(),
             sent: 0,
             marks: VecDeque::new(),
-            swaps: VecDeque::new(),
+            replacements: VecDeque::new(),
             unread: VecDeque::new(),
             read: 0,
             api: None,
@@ -142,37 +143,40 @@ impl Pipe {
         }
     }
 
-    /// Carries out the swaps that lie in `list`, which is what the process writes next.
-    fn swap(&mut self, list: &mut VecDeque<Bytes>) {
+    /// Applies the replacements that fall within `list`, which is what the process is about to write.
+    fn apply_replacements(&mut self, list: &mut VecDeque<Bytes>) {
         let size = |pieces: &VecDeque<Bytes>| pieces.iter().map(Bytes::len).sum::<usize>() as u64;
-        while let Some(swap) = self.swaps.front_mut() {
-            let before = swap.at.saturating_sub(self.sent + size(&self.unsent));
+        while let Some(replacement) = self.replacements.front_mut() {
+            let before = replacement.at.saturating_sub(self.sent + size(&self.unsent));
             if before >= size(list) {
                 return;
             }
+
             let mut rest: Chunks = list.drain(..).collect();
             list.extend(rest.split_to(before as usize));
-            swap.at += swap.instead.len() as u64;
-            list.push_back(std::mem::take(&mut swap.instead));
-            let dropped = swap.len.min(rest.len());
+            replacement.at += replacement.instead.len() as u64;
+            list.push_back(std::mem::take(&mut replacement.instead));
+            let dropped = replacement.len.min(rest.len());
             rest.advance(dropped);
             list.extend(rest);
-            swap.len -= dropped;
-            if swap.len == 0 {
-                self.swaps.pop_front();
+            replacement.len -= dropped;
+            if replacement.len == 0 {
+                self.replacements.pop_front();
             }
         }
     }
 
-    /// Takes pieces from `list` as far as the window has room, and returns the number of bytes.
+    /// Takes as much from `list` as fits into the window, and returns the number of bytes.
     pub fn accept(&mut self, now: u64, list: &mut VecDeque<Bytes>) -> usize {
-        self.swap(list);
+        self.apply_replacements(list);
+
         while let Some(&(at, bytes)) = self.credits.front()
             && at <= now
         {
             self.used -= bytes;
             self.credits.pop_front();
         }
+
         let mut room = self.window.saturating_sub(self.used);
         let before = room;
         while let Some(first) = list.front_mut() {
@@ -193,7 +197,8 @@ impl Pipe {
         before - room
     }
 
-    /// Takes the marks at the next unsent byte, and lowers `room` so that the next marked frame stays unsent.
+    /// Takes the marks at the next unsent byte, and lowers `room` so that the next marked frame is not sent with this
+    /// data.
     pub fn take_marks(&mut self, room: &mut usize) -> Vec<Mark> {
         let mut taken = Vec::new();
         while let Some(mark) = self.marks.front() {
@@ -223,8 +228,8 @@ impl Pipe {
         max - room
     }
 
-    /// Drops everything that the reader has not received, and cancels all future events of the pipe.
-    pub fn silence(&mut self, cancelled: &mut Vec<Key>) -> (VecDeque<Bytes>, VecDeque<Flight>) {
+    /// Discards everything that the reader has not received, and adds the pipe's future events to `cancelled`.
+    pub fn discard_pending(&mut self, cancelled: &mut Vec<Key>) -> (VecDeque<Bytes>, VecDeque<Flight>) {
         cancelled.extend(self.transmit.take());
         cancelled.extend(self.deliver.take());
         cancelled.extend(self.credit.take());

@@ -48,13 +48,13 @@ pub(crate) struct HostNet {
     pub has_closed_listener: bool,
     /// Faults that refuse every new connection from other hosts.
     pub refusing: Vec<FaultId>,
-    /// Faults that keep arriving data from a process, each with the number of the process start that it affects.
+    /// The `hang` faults, each with the start number of the process from which it withholds data.
     pub hung: Vec<(FaultId, u32)>,
 }
 
 const EPHEMERAL: std::ops::RangeInclusive<u16> = 32_768..=60_999;
 
-/// The next free port.
+/// Allocates the next free ephemeral port.
 pub(crate) fn free_port(net: &mut HostNet) -> Option<u16> {
     for _ in EPHEMERAL {
         let port = net.next_ephemeral.max(*EPHEMERAL.start());

@@ -6,7 +6,8 @@ use crate::inner::Inner;
 use crate::net::link::LinkProfile;
 
 impl Inner {
-    /// Whether a cut loses a flight that departed at `depart` and is due now.
+    /// Whether a flight that departed at `depart` and is due now is lost, because the link was cut or the receiver is
+    /// down.
     pub fn is_lost(&mut self, from: HostId, to: HostId, depart: u64) -> bool {
         if !self.hosts[to.index()].up {
             return true;
@@ -16,29 +17,29 @@ impl Inner {
             return false;
         }
         for fault in link.cuts.clone() {
-            self.harms(fault, from, to, Harm::Blocks);
+            self.record_fault_hit(fault, from, to, Harm::Blocks);
         }
         true
     }
 
-    /// Whether the way from one host to the other is cut now.
+    /// Whether the link from one host to the other is cut now.
     pub fn is_cut(&mut self, from: HostId, to: HostId) -> bool {
         let now = self.now;
         self.is_lost(from, to, now)
     }
 
-    /// Whether a fault with a chance loses a flight that leaves now.
-    pub fn is_struck(&mut self, from: HostId, to: HostId) -> bool {
+    /// Draws whether a `loss` fault drops a flight that departs now.
+    pub fn draw_loss(&mut self, from: HostId, to: HostId) -> bool {
         let struck = self.net.links.get(self.streams, &self.hosts, from, to).loss.draw();
         if let Some((fault, _)) = struck {
-            self.harms(fault, from, to, Harm::Loses);
+            self.record_fault_hit(fault, from, to, Harm::Loses);
         }
         struck.is_some()
     }
 
-    /// Whether a segment without data that leaves now is lost: a part of a handshake, an acknowledgement or an RST.
-    pub fn drops(&mut self, from: HostId, to: HostId) -> bool {
-        self.is_cut(from, to) || self.is_struck(from, to)
+    /// Whether a control segment that departs now is lost: a handshake segment, an acknowledgement or an RST.
+    pub fn drops_segment(&mut self, from: HostId, to: HostId) -> bool {
+        self.is_cut(from, to) || self.draw_loss(from, to)
     }
 
     /// The latency without jitter.

@@ -1,4 +1,4 @@
-//! The operations of processes on the sockets of a connection, and the ways in which these end.
+//! The read, write and close operations on sockets, and the other ways in which a connection ends.
 
 use std::collections::VecDeque;
 use std::io;
@@ -32,6 +32,7 @@ impl Inner {
         if end.state != SocketState::Open || pipe.fin != Fin::No {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
+
         let accepted = pipe.accept(now, list);
         let result = if list.is_empty() {
             Poll::Ready(Ok(()))
@@ -39,10 +40,12 @@ impl Inner {
             Self::set_waker(&mut pipe.writer, cx.waker(), &mut self.out.garbage);
             Poll::Pending
         };
+
         match id.side {
             0 => conn.in_flight.set(now, true),
             _ => conn.blocked_responses.set(now, result.is_pending()),
         }
+
         if accepted > 0 {
             self.hardware.charge(Work::Send, 0, accepted as u64);
             self.transmit(id);
@@ -53,7 +56,7 @@ impl Inner {
         result
     }
 
-    /// Reads from a connection. `side` is the reader's.
+    /// Reads from the socket `side` of a connection.
     pub fn poll_read(
         &mut self,
         id: ConnId,
@@ -69,6 +72,7 @@ impl Inner {
             }
             return Poll::Pending;
         }
+
         let Some(conn) = self.net.get(id) else { return Poll::Ready(Err(no_connection())) };
         let end = &mut conn.ends[side];
         let pipe = &mut conn.pipes[1 - side];
@@ -78,10 +82,11 @@ impl Inner {
                 conn.in_flight.set(self.now, false);
             }
             self.hardware.charge(Work::Receive, 0, taken as u64);
-            self.consumed(pipe_id, taken);
-            self.messages_read(pipe_id, taken);
+            self.send_window_update(pipe_id, taken);
+            self.on_bytes_read(pipe_id, taken);
             return Poll::Ready(Ok(taken));
         }
+
         // As in Linux, the end of the stream comes before an error, and an error is reported once.
         if pipe.eof {
             return Poll::Ready(Ok(0));
@@ -106,13 +111,14 @@ impl Inner {
         }
     }
 
-    /// Drops one half of a socket.
-    pub fn let_go(&mut self, id: ConnId, side: usize, writer: bool) {
+    /// Called when a process drops the write half or the read half of a socket.
+    pub fn drop_socket_half(&mut self, id: ConnId, side: usize, writer: bool) {
         let Some(conn) = self.net.get(id) else { return };
         let end = &mut conn.ends[side];
-        if end.is_let_go() {
+        if end.is_released() {
             return;
         }
+
         let waker = if writer {
             end.writer_held = false;
             conn.pipes[side].writer.take()
@@ -120,25 +126,27 @@ impl Inner {
             end.reader_held = false;
             conn.pipes[1 - side].reader.take()
         };
-        let both = !end.reader_held && !end.writer_held;
+        let has_dropped_both = !end.reader_held && !end.writer_held;
+
         self.out.garbage.extend(waker.map(Garbage::Waker));
-        if both {
+        if has_dropped_both {
             self.close(id, side);
         } else if writer {
             self.shutdown(PipeId { conn: id, side });
         }
     }
 
-    /// Closes a socket for its process. The FIN follows the unsent data; if there are received data that were not read,
-    /// RST is sent instead.
+    /// Closes a socket for its process. The FIN follows the unsent data. If received data is still unread, an RST is
+    /// sent instead.
     pub fn close(&mut self, id: ConnId, side: usize) {
         self.report_abandoned(id);
         let Some(conn) = self.net.get(id) else { return };
-        if conn.ends[side].is_let_go() {
+        if conn.ends[side].is_released() {
             return;
         }
         let was_open = conn.ends[side].state == SocketState::Open;
         conn.ends[side].state = SocketState::Closed;
+
         let incoming = &mut conn.pipes[1 - side];
         let unread = !incoming.received.is_empty();
         let here = incoming.to;
@@ -147,11 +155,12 @@ impl Inner {
         let wakers = [incoming.reader.take(), conn.pipes[side].writer.take()];
         self.out.garbage.extend(wakers.into_iter().flatten().map(Garbage::Waker));
         self.release_port(id, side);
+
         let pipe = PipeId { conn: id, side };
         if was_open && unread {
             if !self.reset_behind_held(pipe) {
-                self.silence(pipe);
-                if !self.drops(here, there) {
+                self.discard_pending(pipe);
+                if !self.drops_segment(here, there) {
                     let at = self.now + self.latency(here, there);
                     self.heap.push(at, Scheduled::Reset(id, 1 - side));
                 }
@@ -163,16 +172,18 @@ impl Inner {
             }
             self.transmit(pipe);
         }
+
         self.free_if_done(id);
     }
 
     /// Ends a socket whose machine has disappeared.
-    fn lose(&mut self, id: ConnId, side: usize) {
+    fn lose_socket(&mut self, id: ConnId, side: usize) {
         let now = self.now;
         let Some(conn) = self.net.get(id) else { return };
         if conn.ends[side].is_lost() {
             return;
         }
+
         conn.ends[side].state = SocketState::Lost;
         conn.pipes[1 - side].received.clear();
         let mut cancelled = Vec::new();
@@ -182,13 +193,15 @@ impl Inner {
         for key in cancelled {
             self.heap.cancel(key);
         }
+
         self.release_port(id, side);
         self.free_if_done(id);
     }
 
-    /// Closes or loses every connection of a process, and refuses the connections in the backlogs of its listeners.
-    pub fn close_all(&mut self, host: HostId, start: u32, machine_stays: bool) {
-        self.close_listeners(host, machine_stays);
+    /// Closes every connection of a process, or loses them if the machine is gone. The connections in the backlogs of
+    /// its listeners are refused.
+    pub fn close_all(&mut self, host: HostId, start: u32, machine_stays_up: bool) {
+        self.close_listeners(host, machine_stays_up);
         self.forget_attempts(host, start);
         for id in self.net.of_host(host) {
             for side in 0..2 {
@@ -197,8 +210,8 @@ impl Inner {
                 if end.host != host {
                     continue;
                 }
-                if !machine_stays {
-                    self.lose(id, side);
+                if !machine_stays_up {
+                    self.lose_socket(id, side);
                 } else if end.start == start {
                     self.close(id, side);
                 }
@@ -208,21 +221,20 @@ impl Inner {
 
     fn free_if_done(&mut self, id: ConnId) {
         let Some(conn) = self.net.get(id) else { return };
-        if !conn.ends.iter().all(Socket::is_let_go) {
+        if !conn.ends.iter().all(Socket::is_released) {
             return;
         }
         let Some(mut conn) = self.net.remove(id) else { return };
         let mut cancelled = Vec::new();
         for pipe in &mut conn.pipes {
-            drop(pipe.silence(&mut cancelled));
+            drop(pipe.discard_pending(&mut cancelled));
         }
         for key in cancelled {
             self.heap.cancel(key);
         }
     }
 
-    /// Resets the connections that `chosen` accepts by the hosts of their ends, with the opening host first. Returns
-    /// their number.
+    /// Resets the connections for which `chosen(client, server)` is true, and returns their number.
     pub fn reset_where(&mut self, chosen: impl Fn(HostId, HostId) -> bool) -> u64 {
         let now = self.now;
         let mut count = 0;
@@ -241,7 +253,7 @@ impl Inner {
         count
     }
 
-    /// Whether arriving data are kept from the process of this socket, because it accepted the connection and hangs.
+    /// Whether a `hang` fault withholds arriving data from this socket. That affects only the accepting side.
     pub fn is_hung(&mut self, id: ConnId, side: usize) -> bool {
         if side == 0 {
             return false;
@@ -253,7 +265,7 @@ impl Inner {
     }
 
     /// Delivers the data that arrived while a process was hanging.
-    pub fn unhang(&mut self, host: HostId) {
+    pub fn wake_hung_readers(&mut self, host: HostId) {
         for id in self.net.of_host(host) {
             let Some(conn) = self.net.get(id) else { continue };
             if conn.ends[1].host == host {
@@ -267,20 +279,21 @@ impl Inner {
         let Some(conn) = self.net.get(id) else { return };
         let host = conn.ends[side].host;
         self.counters.resets += 1;
-        self.begin(Some(host), Kind::Reset, 0);
+        self.begin_event(Some(host), Kind::Reset, 0);
         let Some(conn) = self.net.get(id) else { return };
         // If the peer's FIN came before, Linux reports EPIPE (tcp_reset, CLOSE_WAIT).
         let error = if conn.pipes[1 - side].eof { io::ErrorKind::BrokenPipe } else { io::ErrorKind::ConnectionReset };
-        self.break_end(id, side, error);
+        self.fail_socket(id, side, error);
     }
 
     /// Gives up a connection after too many retransmissions.
     pub fn time_out(&mut self, id: ConnId, side: usize) {
         self.counters.timeouts += 1;
-        self.break_end(id, side, io::ErrorKind::TimedOut);
+        self.fail_socket(id, side, io::ErrorKind::TimedOut);
     }
 
-    fn break_end(&mut self, id: ConnId, side: usize, error: io::ErrorKind) {
+    /// Puts a socket into the error state, and wakes its reader and writer.
+    fn fail_socket(&mut self, id: ConnId, side: usize, error: io::ErrorKind) {
         let Some(conn) = self.net.get(id) else { return };
         let end = &mut conn.ends[side];
         let wakers = match end.state {
@@ -291,7 +304,7 @@ impl Inner {
             }
             _ => [None, None],
         };
-        self.silence(PipeId { conn: id, side });
+        self.discard_pending(PipeId { conn: id, side });
         for waker in wakers {
             self.wake(waker);
         }

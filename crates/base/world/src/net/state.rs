@@ -6,7 +6,7 @@ use std::time::Duration;
 use collections::SortedMap;
 
 use crate::ids::HostId;
-use crate::net::aim::Aim;
+use crate::net::aim::MessageFault;
 use crate::net::buffers::HostBuffers;
 use crate::net::carried::Carried;
 use crate::net::conn::Conn;
@@ -19,9 +19,9 @@ use crate::net::ports::Attempt;
 pub struct TcpProfile {
     /// How many bytes a writer may be ahead of the reader, unless the sockets ask for buffers of their own.
     pub window: usize,
-    /// The least time before the first retransmission. Twice the round trip applies if that is longer.
+    /// The minimum time before the first retransmission. Twice the round trip applies if that is longer.
     pub rto_min: Duration,
-    /// The most time between two retransmissions. It doubles up to this.
+    /// The maximum time between two retransmissions. The interval doubles until it reaches this.
     pub rto_max: Duration,
     /// The number of retransmissions after which the connection is given up (`tcp_retries2`).
     pub retries: u32,
@@ -56,18 +56,18 @@ pub(crate) struct Net {
     pub conns: Vec<Slot>,
     free: Vec<u32>,
     pub links: Links,
-    /// Faults that wait for frames.
-    pub aims: Vec<Aim>,
+    /// The faults that target individual frames.
+    pub message_faults: Vec<MessageFault>,
     pub attempts: SortedMap<u64, Attempt>,
     pub next_attempt: u64,
     pub tcp: TcpProfile,
-    /// Of the hosts that do not leave them to the kernel.
+    /// The socket buffer sizes of the hosts that do not use the kernel's default.
     pub buffers: SortedMap<HostId, HostBuffers>,
-    /// By sender and receiver, once somebody has asked for it.
+    /// The bytes delivered, by sender and receiver. Counting starts when they are first asked for.
     pub carried: Option<BTreeMap<(HostId, HostId), Carried>>,
 }
 
-/// A place for connections, one after the other.
+/// A reusable slot for a connection.
 pub(crate) struct Slot {
     generation: u32,
     conn: Option<Box<Conn>>,
@@ -85,7 +85,7 @@ impl Net {
             conns: Vec::new(),
             free: Vec::new(),
             links: Links::new(link),
-            aims: Vec::new(),
+            message_faults: Vec::new(),
             attempts: SortedMap::new(),
             next_attempt: 0,
             tcp,
@@ -94,7 +94,7 @@ impl Net {
         }
     }
 
-    /// Adds a new connection, with the windows that the buffers of its two hosts give it.
+    /// Adds a new connection. Its windows follow from the socket buffers of its two hosts.
     pub fn insert(&mut self, mut conn: Conn) -> ConnId {
         let client = self.buffers.get(&conn.ends[0].host).copied().unwrap_or_default().connecting;
         let server = self.buffers.get(&conn.ends[1].host).copied().unwrap_or_default().accepted;
@@ -132,13 +132,13 @@ impl Net {
     /// The number of sockets on `host` that are not closed.
     pub fn sockets(&self, host: HostId) -> usize {
         let ends = self.conns.iter().filter_map(|slot| slot.conn.as_deref()).flat_map(|conn| &conn.ends);
-        ends.filter(|end| end.host == host && !end.is_let_go()).count()
+        ends.filter(|end| end.host == host && !end.is_released()).count()
     }
 
     /// The hosts of the client and of the server, for each connection that the server has not closed.
     pub fn accepted(&self) -> Vec<(HostId, HostId)> {
         let ends = self.conns.iter().filter_map(|slot| slot.conn.as_deref()).map(|conn| &conn.ends);
-        ends.filter(|[_, server]| !server.is_let_go()).map(|[client, server]| (client.host, server.host)).collect()
+        ends.filter(|[_, server]| !server.is_released()).map(|[client, server]| (client.host, server.host)).collect()
     }
 
     pub fn all(&self) -> Vec<ConnId> {

@@ -42,14 +42,14 @@ impl RawReader for Reader {
 
 impl Drop for Reader {
     fn drop(&mut self) {
-        self.world.with(|inner| inner.let_go(self.conn, self.side, false));
+        self.world.with(|inner| inner.drop_socket_half(self.conn, self.side, false));
     }
 }
 
 struct Writer {
     world: World,
     pipe: PipeId,
-    /// The bytes that travel for all frames that were announced.
+    /// The stream position after the last frame that was announced.
     announced: u64,
 }
 
@@ -76,14 +76,14 @@ impl RawWriter for Writer {
     fn announce(&mut self, frame: Frame) {
         let at = self.announced;
         self.announced += frame.bytes as u64;
-        self.world.with(|inner| inner.announced(self.pipe, frame, None, at));
+        self.world.with(|inner| inner.on_frame_announced(self.pipe, frame, None, at));
     }
 
     fn announce_message(&mut self, outgoing: &Outgoing<'_>) {
         let body = outgoing.body.has_files().then(|| part::in_memory(outgoing.body));
         let mut outgoing = *outgoing;
         outgoing.body = body.as_ref().unwrap_or(outgoing.body);
-        self.announced = self.world.with(|inner| inner.message_written(self.pipe, &outgoing, self.announced));
+        self.announced = self.world.with(|inner| inner.on_message_written(self.pipe, &outgoing, self.announced));
     }
 
     fn announce_bytes(&mut self, bytes: usize) {
@@ -97,6 +97,6 @@ impl RawWriter for Writer {
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        self.world.with(|inner| inner.let_go(self.pipe.conn, self.pipe.side, true));
+        self.world.with(|inner| inner.drop_socket_half(self.pipe.conn, self.pipe.side, true));
     }
 }

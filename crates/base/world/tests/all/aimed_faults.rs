@@ -1,4 +1,4 @@
-//! Faults that are aimed at messages: the right frame is late or lost, and no other.
+//! Faults that target messages: only the selected frame is delayed or lost.
 
 use std::io::ErrorKind;
 use std::sync::{Arc, Mutex};
@@ -15,7 +15,7 @@ use crate::support;
 /// The length of each frame of these tests.
 const LEN: usize = 10;
 
-/// Announces frames and writes them all at once. Each consists of its own number.
+/// Announces frames and writes them all at once. Every byte of a frame is the frame's index.
 async fn send(connection: &mut Connection, frames: &[(ApiKey, bool)]) {
     let mut bytes = Chunks::new();
     for (number, (api, is_answer)) in frames.iter().enumerate() {
@@ -25,7 +25,7 @@ async fn send(connection: &mut Connection, frames: &[(ApiKey, bool)]) {
     connection.writer.write_chunks(bytes).await.expect("the connection lives");
 }
 
-/// When each of the next frames arrives, after now.
+/// The time in ns from now at which each of the next `count` frames arrives.
 async fn arrivals(world: &World, connection: &mut Connection, count: usize) -> Vec<u64> {
     let start = world.now();
     let mut at = Vec::new();
@@ -45,7 +45,7 @@ const FETCH: (ApiKey, bool) = (ApiKey::Fetch, false);
 const PRODUCE: (ApiKey, bool) = (ApiKey::Produce, false);
 
 #[test]
-fn a_late_message_holds_up_what_follows_it() {
+fn late_message_also_delays_the_frames_behind_it() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(2));
@@ -62,7 +62,7 @@ fn a_late_message_holds_up_what_follows_it() {
 }
 
 #[test]
-fn each_of_the_messages_is_late_until_the_fault_ends() {
+fn late_message_without_nth_delays_every_matching_frame_until_it_is_healed() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, None);
@@ -79,7 +79,7 @@ fn each_of_the_messages_is_late_until_the_fault_ends() {
 }
 
 #[test]
-fn a_lost_message_takes_its_connection_along() {
+fn lost_message_resets_both_ends_of_its_connection() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(1));
@@ -96,7 +96,7 @@ fn a_lost_message_takes_its_connection_along() {
 }
 
 #[test]
-fn other_messages_are_left_alone() {
+fn message_fault_ignores_frames_of_another_direction_listener_or_api() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let a = pair.a;
@@ -125,7 +125,7 @@ fn other_messages_are_left_alone() {
     });
 }
 
-/// Like [`send`] for requests with a content, which is their number.
+/// Like [`send`], but announces each request with its body, so that a fault can choose it by content.
 async fn send_requests(connection: &mut Connection, count: u8) {
     for number in 0..count {
         let body = Chunks::from(vec![number; LEN]);
@@ -135,7 +135,7 @@ async fn send_requests(connection: &mut Connection, count: u8) {
     }
 }
 
-/// Holds the request with the number 1 for at most a second. The list gets it.
+/// Holds the second request back for at most one second. The returned list receives the held message.
 fn hold_second(pair: &Pair) -> Arc<Mutex<Vec<Arc<WireMessage>>>> {
     let held = Arc::new(Mutex::new(Vec::new()));
     let list = Arc::clone(&held);
@@ -154,7 +154,7 @@ fn hold_second(pair: &Pair) -> Arc<Mutex<Vec<Arc<WireMessage>>>> {
 }
 
 #[test]
-fn a_held_message_arrives_when_it_is_released_or_its_time_is_up() {
+fn held_message_arrives_when_it_is_released_or_its_maximum_delay_expires() {
     for (after, arrives) in [(30 * MS, 30 * MS), (2_000 * MS, 1_000 * MS + 100 * US)] {
         World::run(1, |world| async move {
             let mut pair = Pair::new(&world).await;

@@ -105,7 +105,7 @@ fn a_panic_ends_only_its_process() {
 }
 
 #[test]
-fn nothing_left_to_happen_is_a_verdict() {
+fn run_that_waits_with_no_event_left_returns_a_stalled_error() {
     let stalled = World::run_with(1, world::Config::default(), |world| async move {
         let host = world.add_host("a");
         let env = world.start(host);

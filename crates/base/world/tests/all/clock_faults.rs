@@ -43,7 +43,7 @@ fn clock_offsets_add_up_until_healed() {
 }
 
 #[test]
-fn a_clock_jump_stays_and_moves_no_timer() {
+fn clock_jump_is_not_undone_by_healing_and_does_not_move_timers() {
     on_a_host(|world, host, env, begin| async move {
         let sleep = env.spawn("sleeper", {
             let env = env.clone();
@@ -104,7 +104,7 @@ fn freezing_the_wall_clock_stops_no_timer() {
 }
 
 #[test]
-fn faults_add_to_the_clock_setting() {
+fn clock_faults_apply_on_top_of_the_hosts_clock_setting() {
     on_a_host(|world, host, env, begin| async move {
         world.set_clock(host, ClockSetting { offset: S as i64, ..ClockSetting::default() });
         let offset = world.apply(Fault::Clock(ClockFault::Offset { host, by: 2 * S as i64 }));
@@ -139,7 +139,7 @@ fn a_timer_moved_by_drift_can_be_cancelled() {
 }
 
 #[test]
-fn monotonic_readings_do_not_count_for_wall_faults() {
+fn monotonic_clock_readings_count_as_hits_only_for_a_drift() {
     on_a_host(|world, host, env, _begin| async move {
         let faults = [
             ClockFault::Offset { host, by: S as i64 },
@@ -155,7 +155,7 @@ fn monotonic_readings_do_not_count_for_wall_faults() {
 }
 
 #[test]
-fn a_clock_that_nobody_reads_was_not_hurt() {
+fn clock_fault_has_no_hits_until_the_clock_is_read() {
     on_a_host(|world, host, env, _begin| async move {
         let offset = world.apply(Fault::Clock(ClockFault::Offset { host, by: S as i64 }));
         world.sleep(Duration::from_secs(60)).await;

@@ -89,7 +89,7 @@ fn a_read_error_hits_the_chosen_reads() {
 }
 
 #[test]
-fn a_write_error_changes_nothing() {
+fn write_error_leaves_the_file_unchanged_and_is_reported() {
     on_a_disk(1, |world, host, disk| async move {
         let reported = Arc::new(Mutex::new(Vec::new()));
         world.on_event(Box::new({
@@ -134,7 +134,7 @@ fn after_a_failed_sync(seed: u64, then: &'static [u8]) -> (Vec<u8>, Vec<u8>) {
 }
 
 #[test]
-fn a_failed_sync_is_reported_once() {
+fn fsync_after_a_failed_fsync_succeeds_without_writing_the_dropped_data() {
     let mut kept = 0;
     let mut evicted = 0;
     for seed in 1..40 {
@@ -150,7 +150,7 @@ fn a_failed_sync_is_reported_once() {
 }
 
 #[test]
-fn a_page_rewritten_after_failure_is_written_whole() {
+fn writing_to_a_page_after_its_fsync_failed_makes_the_whole_page_dirty_again() {
     for seed in 1..20 {
         let (cached, after) = after_a_failed_sync(seed, b"more");
         assert_eq!(after, cached);
@@ -202,7 +202,7 @@ fn a_lying_sync_makes_nothing_durable() {
 }
 
 #[test]
-fn a_full_disk_has_room_after_a_removal() {
+fn full_disk_rejects_growth_until_a_truncation_frees_space() {
     on_a_disk(1, |world, host, disk| async move {
         let file = log(&disk).await;
         disk.append(&file, chunks(b"12345")).await.expect("an append");
@@ -225,7 +225,7 @@ fn a_full_disk_has_room_after_a_removal() {
 }
 
 #[test]
-fn a_short_write_returns_the_rest() {
+fn short_write_returns_the_bytes_that_were_not_written() {
     on_a_disk(3, |world, host, disk| async move {
         let file = log(&disk).await;
         let fault = world.apply(DiskFault::ShortWrite { disk: on(host), which: Which::Nth(1) });
@@ -245,7 +245,7 @@ fn a_short_write_returns_the_rest() {
 }
 
 #[test]
-fn a_lost_rename_takes_both_names() {
+fn power_loss_under_lost_rename_removes_both_names_of_a_renamed_file() {
     on_a_disk(1, |world, host, disk| async move {
         for name in ["moved", "target", "source", "gone"] {
             let file = disk.open(name, OpenMode::Create).await.expect("a file");
@@ -270,7 +270,7 @@ fn a_lost_rename_takes_both_names() {
 }
 
 #[test]
-fn a_lost_rename_counts_only_its_own_effect() {
+fn lost_rename_counts_as_hits_only_the_names_that_would_otherwise_have_survived() {
     for (lose, lost) in [(Lose::Nothing, 2), (Lose::Unsynced, 1)] {
         on_a_disk(1, |world, host, disk| async move {
             log(&disk).await;
@@ -316,7 +316,7 @@ fn bit_rot_changes_one_bit_of_a_sector() {
 }
 
 #[test]
-fn aimed_bit_rot_hits_a_share_of_the_durable_places_and_at_least_one() {
+fn bit_rot_limited_to_byte_ranges_hits_a_share_of_the_durable_ones_and_at_least_one() {
     for (share, expected_hits) in [(1, 1), (250_000, 3), (1_000_000, 10)] {
         on_a_disk(1, |world, host, disk| async move {
             let file = log(&disk).await;
@@ -338,7 +338,7 @@ fn aimed_bit_rot_hits_a_share_of_the_durable_places_and_at_least_one() {
 }
 
 #[test]
-fn a_misdirected_sector_goes_to_another_place() {
+fn misdirected_write_leaves_old_bytes_in_place_and_overwrites_another_sector() {
     on_a_disk(1, |world, host, disk| async move {
         let victim = disk.open("victim", OpenMode::Create).await.expect("a file");
         disk.append(&victim, chunks(&[1; 20_480])).await.expect("an append");
@@ -358,7 +358,7 @@ fn a_misdirected_sector_goes_to_another_place() {
 }
 
 #[test]
-fn a_zero_tail_keeps_only_the_length() {
+fn power_loss_under_zero_tail_keeps_the_length_and_zeroes_the_unsynced_end() {
     on_a_disk(1, |world, host, disk| async move {
         let file = log(&disk).await;
         disk.append(&file, chunks(b"synced ")).await.expect("an append");
@@ -373,7 +373,7 @@ fn a_zero_tail_keeps_only_the_length() {
 }
 
 #[test]
-fn one_fault_more_moves_no_other_faults_draws() {
+fn adding_a_fault_does_not_change_which_operations_another_fault_hits() {
     let run = |another: bool| {
         on_a_disk(9, move |world, host, disk| async move {
             let file = log(&disk).await;

@@ -1,4 +1,4 @@
-//! The laws of queues hold for the cores, drives and network cards of machines.
+//! The cores, drives and network cards of machines behave as queueing theory predicts.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -32,7 +32,7 @@ fn assert_near(value: f64, law: f64, tolerance: f64) {
 }
 
 #[test]
-fn tasks_wait_for_cores_as_the_laws_of_queues_say() {
+fn waiting_time_for_cores_matches_queueing_theory() {
     const JOBS: u64 = 200_000;
     const SERVICE: f64 = 100_000.0;
     // The mean waits of M/M/1, M/D/1 and M/M/2 at half load, in service times.
@@ -77,7 +77,7 @@ async fn spin(env: Env) {
 }
 
 #[test]
-fn a_task_uses_one_core_and_a_process_that_stops_leaves_its_core_to_others() {
+fn busy_tasks_share_the_cores_equally_and_take_over_those_of_a_paused_or_killed_process() {
     World::run(1, async |world| {
         let [a, b, c] = ["a", "b", "c"].map(|name| {
             let env = start(&world, name, "shared", cores(2));
@@ -104,7 +104,7 @@ fn a_task_uses_one_core_and_a_process_that_stops_leaves_its_core_to_others() {
 }
 
 #[test]
-fn a_drive_writes_every_byte_once_and_its_cache_hides_it_for_a_while() {
+fn page_cache_absorbs_writes_up_to_its_dirty_limit_and_the_drive_writes_each_byte_once() {
     World::run(1, async |world| {
         let drive = DriveProfile {
             read_bytes_per_second: 50 * MIB,
@@ -156,7 +156,7 @@ fn a_drive_writes_every_byte_once_and_its_cache_hides_it_for_a_while() {
 }
 
 #[test]
-fn senders_share_the_card_of_their_receiver_and_no_byte_is_lost() {
+fn two_senders_share_the_bandwidth_of_the_receivers_network_card() {
     World::run(1, async |world| {
         let card = MachineProfile { card: Some(10 * MIB), ..MachineProfile::default() };
         let [a, b, c] = ["a", "b", "c"].map(|name| start(&world, name, name, card.clone()));
@@ -182,7 +182,7 @@ fn senders_share_the_card_of_their_receiver_and_no_byte_is_lost() {
 }
 
 #[test]
-fn a_process_pauses_by_its_cpu_time_and_leaves_the_core_to_others() {
+fn process_pauses_in_proportion_to_its_cpu_time_without_delaying_other_processes() {
     World::run(1, async |world| {
         let paused = world.add_host("a");
         world.place(paused, "m", cores(1));
@@ -224,7 +224,7 @@ fn a_process_uses_no_more_cores_than_it_has_threads() {
 }
 
 #[test]
-fn a_drive_stalls_by_the_time_of_its_fsyncs() {
+fn drive_stalls_in_proportion_to_the_time_spent_on_fsyncs() {
     World::run(1, async |world| {
         let drive = DriveProfile {
             read_bytes_per_second: u64::MAX,

@@ -1,4 +1,4 @@
-//! Parts of files, the limit of open files, and faults that concern only some files.
+//! Tests of sendfile, the limit on open files, and disk faults that are limited to some files.
 
 use std::future::poll_fn;
 use std::time::Duration;
@@ -15,7 +15,7 @@ fn of_files(world: &World, fault: DiskFault, pattern: &str) {
 }
 
 #[test]
-fn a_part_of_a_file_is_sent_until_the_file_is_cut() {
+fn sendfile_sends_a_file_range_and_fails_once_the_file_is_truncated() {
     World::run(1, |world| async move {
         let mut kernel = Kernel::default();
         kernel.sendfile = Some(1);
@@ -44,7 +44,7 @@ fn a_part_of_a_file_is_sent_until_the_file_is_cut() {
 }
 
 #[test]
-fn files_and_sockets_share_a_limit() {
+fn files_and_sockets_share_the_limit_on_open_descriptors() {
     World::run(1, |world| async move {
         let mut kernel = Kernel::default();
         kernel.open_files = Some(3);
@@ -68,7 +68,7 @@ fn files_and_sockets_share_a_limit() {
 }
 
 #[test]
-fn faults_of_some_files_leave_the_others_alone() {
+fn disk_fault_limited_to_a_file_pattern_does_not_affect_other_files() {
     World::run(1, |world| async move {
         let host = world.add_host("a");
         let disk = world.start(host).disk("data");

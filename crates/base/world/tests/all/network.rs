@@ -63,7 +63,7 @@ fn a_long_cut_times_out_after_fifteen_retransmissions() {
 }
 
 #[test]
-fn a_one_way_cut_loses_only_acknowledgements() {
+fn cut_in_the_reverse_direction_delivers_data_but_loses_its_acknowledgements() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         pair.until(1.0).await;
@@ -162,7 +162,7 @@ fn accepting_makes_room_in_a_full_backlog() {
 }
 
 #[test]
-fn a_lost_host_closes_no_sockets() {
+fn killed_process_closes_its_sockets_but_a_lost_host_does_not() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let start = world.now();
@@ -213,7 +213,7 @@ fn the_second_write_to_a_dead_process_fails() {
 }
 
 #[test]
-fn closing_with_unread_data_resets() {
+fn closing_a_socket_with_unread_data_resets_the_connection() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         write(&mut pair.near, b"unread").await.expect("accepted");
@@ -269,7 +269,7 @@ fn streams_share_the_bandwidth_of_a_link() {
 }
 
 #[test]
-fn slow_links_count_only_slowed_flights() {
+fn slow_link_counts_a_hit_only_if_it_makes_a_flight_slower() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let slow = |latency: u64, mbit_s: Option<u64>| {
@@ -317,7 +317,7 @@ fn each_property_of_a_link_comes_from_the_latest_active_fault_that_sets_it() {
 }
 
 #[test]
-fn the_window_limits_a_writer() {
+fn writer_blocks_when_the_window_is_full_until_the_reader_takes_data() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let mut list = zeros(5 << 20).into_list();
@@ -431,7 +431,7 @@ fn healing_a_pause_does_not_affect_a_new_process() {
 }
 
 #[test]
-fn a_power_loss_is_silence() {
+fn host_without_power_neither_closes_its_connections_nor_refuses_new_ones() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let off = world.apply(ProcessFault::PowerOff { hosts: vec![pair.b], lose: Lose::Unsynced, torn_write: None });
@@ -459,7 +459,7 @@ fn isolation_includes_hosts_added_later() {
 }
 
 #[test]
-fn a_cancelled_connect_leaves_nothing() {
+fn cancelled_connect_leaves_no_pending_events() {
     World::run(1, |world| async move {
         let pair = Pair::new(&world).await;
         let before = world.pending();

@@ -16,7 +16,7 @@ fn loss(link: Link, share: u32) -> Fault {
     Fault::Network(NetworkFault::Loss { link, share })
 }
 
-/// Sends one byte every 10 ms, and returns when each arrived, in the order in which they were sent.
+/// Sends one byte every 10 ms, and returns the arrival time of each in ns since the first was sent.
 async fn arrivals(pair: &mut Pair, count: u64) -> Vec<u64> {
     let world = pair.world.clone();
     let start = pair.world.now();
@@ -139,7 +139,7 @@ fn lost_handshakes_are_repeated_each_second() {
 }
 
 #[test]
-fn data_complete_a_handshake_without_its_ack() {
+fn data_completes_a_handshake_whose_final_ack_was_lost() {
     World::run(1, |world| async move {
         let pair = Pair::new(&world).await;
         let mut listener = pair.server.listen(Address::new("", 9093)).await.expect("a free port");
@@ -178,7 +178,7 @@ fn faults_do_not_influence_other_links() {
 }
 
 #[test]
-fn a_delayed_message_delays_only_its_stream() {
+fn delayed_flight_holds_up_the_data_behind_it_without_a_retransmission() {
     World::run(2, |world| async move {
         let mut pair = Pair::new(&world).await;
         let link = Link::between(pair.a, pair.b);
@@ -256,7 +256,7 @@ fn resets_break_both_ends_of_chosen_connections() {
 }
 
 #[test]
-fn refusing_connections_keeps_the_old_ones() {
+fn refuse_connections_rejects_new_connections_and_keeps_existing_ones() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let fault = world.apply(Fault::Network(NetworkFault::RefuseConnections(pair.b)));
@@ -323,7 +323,7 @@ fn a_swizzle_restores_hosts_in_another_order() {
 }
 
 #[test]
-fn a_swizzled_link_needs_both_hosts_restored() {
+fn link_between_swizzled_hosts_works_again_only_when_both_are_reconnected() {
     World::run(4, |world| async move {
         let pair = Pair::new(&world).await;
         let healed = Arc::new(Mutex::new(Vec::new()));
@@ -349,7 +349,7 @@ fn a_swizzled_link_needs_both_hosts_restored() {
 }
 
 #[test]
-fn a_hanging_process_accepts_and_receives_nothing() {
+fn hanging_process_accepts_connections_but_reads_nothing_until_it_is_healed() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         // `b` has opened a connection to `a` before.
@@ -386,7 +386,7 @@ fn a_hanging_process_accepts_and_receives_nothing() {
 }
 
 #[test]
-fn a_hang_ends_with_its_process() {
+fn hang_does_not_affect_a_restarted_process() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let hang = world.apply(Fault::Network(NetworkFault::Hang(pair.b)));

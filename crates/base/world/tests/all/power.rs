@@ -1,4 +1,4 @@
-//! What a power loss may take, and what it may not take.
+//! What a power loss may destroy, and what must survive it.
 
 use std::io::ErrorKind;
 use std::pin::pin;
@@ -9,7 +9,7 @@ use crate::support::{chunks, on_a_disk};
 use runtime::{Disk, DiskOp, DiskSpace, Env, OpenMode};
 use world::{DiskFault, DiskProfile, Drive, HostId, Lose, PowerLoss, ProcessFault, Stop, World};
 
-/// Takes the power from a host and returns its disk afterwards.
+/// Cuts the power of a host and restarts it. Returns the new process, its disk, and what was lost.
 async fn lose(world: &World, host: HostId, lose: Lose, torn_write: Option<u64>) -> (Env, Disk, PowerLoss) {
     let fault = world.apply(ProcessFault::PowerOff { hosts: vec![host], lose, torn_write });
     let env = world.start(host);
@@ -20,7 +20,7 @@ async fn lose(world: &World, host: HostId, lose: Lose, torn_write: Option<u64>) 
 }
 
 #[test]
-fn a_power_loss_takes_only_unsynced_data() {
+fn power_loss_discards_only_unsynced_data() {
     on_a_disk(1, |world, host, disk| async move {
         let file = disk.open("log", OpenMode::Create).await.expect("a file");
         disk.append(&file, chunks(b"synced ")).await.expect("an append");
@@ -49,7 +49,7 @@ fn a_kill_keeps_unsynced_data_and_names() {
 }
 
 #[test]
-fn an_unsynced_name_is_lost_with_its_file() {
+fn fsynced_file_is_lost_if_its_directory_was_not_fsynced() {
     on_a_disk(1, |world, host, disk| async move {
         let file = disk.open("log", OpenMode::Create).await.expect("a file");
         disk.append(&file, chunks(b"abc")).await.expect("an append");
@@ -125,7 +125,7 @@ fn an_incomplete_sync_makes_nothing_durable() {
 }
 
 #[test]
-fn with_nothing_to_lose_everything_stays() {
+fn power_loss_with_lose_nothing_keeps_unsynced_data() {
     on_a_disk(1, |world, host, disk| async move {
         let file = disk.open("log", OpenMode::Create).await.expect("a file");
         disk.append(&file, chunks(b"abc")).await.expect("an append");
@@ -199,7 +199,7 @@ fn a_mixed_loss_leaves_synced_pages_whole() {
 
 /// Small files that must not be lost are replaced in this way: temporary file, fsync, rename, fsync of the directory.
 #[test]
-fn a_replaced_file_is_either_old_or_new() {
+fn atomically_replaced_file_is_either_old_or_new_after_a_power_loss() {
     let mut olds = 0;
     let mut news = 0;
     for seed in 0..120 {
@@ -221,7 +221,7 @@ fn a_replaced_file_is_either_old_or_new() {
 }
 
 #[test]
-fn the_same_seed_loses_the_same() {
+fn random_power_loss_is_determined_by_the_seed() {
     let run = |seed| {
         on_a_disk(seed, |world, host, disk| async move {
             let file = disk.open("data", OpenMode::Create).await.expect("a file");
@@ -235,7 +235,7 @@ fn the_same_seed_loses_the_same() {
 }
 
 #[test]
-fn disk_operations_take_their_time_in_order() {
+fn disk_operations_take_the_time_of_their_profile_and_complete_in_order() {
     on_a_disk(1, |world, host, disk| async move {
         let profile = DiskProfile {
             read: Duration::from_micros(70),
@@ -281,7 +281,7 @@ fn disk_operations_take_their_time_in_order() {
 }
 
 #[test]
-fn a_slow_disk_counts_only_what_it_slows() {
+fn slow_disk_counts_hits_only_for_operations_that_it_makes_slower() {
     on_a_disk(1, |world, host, disk| async move {
         let slow = |fsync, x| DiskFault::Slow { disk: Drive::all_of(host), read: None, write: None, fsync, x };
         let syncs = world.apply(slow(Some(Duration::from_millis(20)), 1));
@@ -327,7 +327,7 @@ fn a_slow_fsync_outlasts_its_fault_and_its_process_but_not_a_power_loss() {
 }
 
 #[test]
-fn a_power_loss_without_effect_is_not_counted() {
+fn power_loss_has_no_hit_if_no_process_ran_and_nothing_was_lost() {
     on_a_disk(1, |world, host, disk| async move {
         let off = || {
             let fault = ProcessFault::PowerOff { hosts: vec![host], lose: Lose::Unsynced, torn_write: None };
@@ -344,7 +344,7 @@ fn a_power_loss_without_effect_is_not_counted() {
 }
 
 #[test]
-fn a_fault_includes_disks_first_used_later() {
+fn fault_on_all_disks_also_applies_to_a_disk_that_is_first_used_later() {
     on_a_disk(1, |world, host, _| async move {
         world.apply(DiskFault::Slow { disk: Drive::all_of(host), read: None, write: None, fsync: None, x: 10 });
         world.stop(host, Stop::Exit);
@@ -371,7 +371,7 @@ fn an_append_to_a_full_disk_changes_nothing() {
 }
 
 #[test]
-fn files_can_be_read_from_outside() {
+fn world_returns_the_files_of_a_disk_as_a_process_would_read_them() {
     on_a_disk(1, |world, host, disk| async move {
         disk.create_dir("orders-0").await.expect("a directory");
         let file = disk.open("orders-0/log", OpenMode::Create).await.expect("a file");

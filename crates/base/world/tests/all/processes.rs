@@ -1,4 +1,4 @@
-//! Faults of processes: an end between two effects, an empty disk, a copy of a disk.
+//! Faults of processes: a crash at an effect, a wiped disk, and a copied disk.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ fn crash_at(host: HostId, side: Side, nth: u32) -> ProcessFault {
 }
 
 #[test]
-fn a_process_can_end_around_an_effect() {
+fn crash_at_kills_the_process_right_before_or_after_the_nth_effect() {
     for (side, done_at_end) in [(Side::Before, 2), (Side::After, 3)] {
         World::run(1, |world| async move {
             let ends = Arc::new(Mutex::new(Vec::new()));
@@ -55,7 +55,7 @@ fn a_process_can_end_around_an_effect() {
 }
 
 #[test]
-fn a_crash_point_applies_once() {
+fn crash_at_triggers_only_once_and_healing_cancels_it() {
     World::run(1, |world| async move {
         let host = world.add_host("a");
         let done = Arc::new(AtomicU32::new(0));
@@ -98,7 +98,7 @@ fn a_wiped_host_has_an_empty_disk() {
 }
 
 #[test]
-fn a_twin_has_its_own_durable_copy() {
+fn twin_fault_gives_another_host_an_independent_and_durable_copy_of_the_disks() {
     World::run(1, |world| async move {
         let host = world.add_host("a");
         let twin = world.add_host("a-twin");

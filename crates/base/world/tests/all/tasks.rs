@@ -41,7 +41,7 @@ fn a_sleep_ends_exactly_on_time() {
 }
 
 #[test]
-fn a_sleep_has_at_most_one_event() {
+fn repeatedly_polled_sleep_schedules_only_one_event_and_removes_it_on_drop() {
     in_a_process(|world, env| async move {
         let before = world.pending();
         {
@@ -127,7 +127,7 @@ fn a_panic_in_a_destructor_ends_only_its_process() {
 }
 
 #[test]
-fn a_spinning_task_is_stopped() {
+fn spinning_task_ends_its_process_with_a_livelock_panic() {
     World::run(1, |world| async move {
         let host = world.add_host("a");
         let env = world.start(host);
@@ -148,7 +148,7 @@ fn a_spinning_task_is_stopped() {
 }
 
 #[test]
-fn an_env_is_dead_after_its_process() {
+fn env_of_an_ended_process_cannot_spawn_listen_or_connect() {
     World::run(1, |world| async move {
         let host = world.add_host("a");
         let old = world.start(host);
@@ -205,7 +205,7 @@ fn timers_follow_the_drift_and_not_the_wall_clock() {
 }
 
 #[test]
-fn events_say_what_led_to_them() {
+fn observations_carry_the_event_that_woke_their_task_as_their_cause() {
     let events = Arc::new(Mutex::new(Vec::<Event>::new()));
     World::run(1, |world| {
         let seen = Arc::clone(&events);
@@ -249,7 +249,7 @@ fn events_say_what_led_to_them() {
 }
 
 #[test]
-fn a_subscriber_may_act_on_the_world() {
+fn subscriber_can_apply_a_fault_while_it_handles_an_event() {
     World::run(1, |world| async move {
         let host = world.add_host("a");
         let actor = world.clone();
@@ -288,7 +288,7 @@ fn checkpoints_come_every_thousand_events() {
 }
 
 #[test]
-fn a_world_refuses_a_tokio_runtime() {
+fn running_a_world_inside_a_tokio_runtime_panics() {
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
     let _entered = runtime.enter();
     let result = std::panic::catch_unwind(|| World::run(1, |_| async {}));
@@ -312,7 +312,7 @@ fn a_stalled_world_reports_its_waiting_tasks() {
 }
 
 #[test]
-fn a_run_frees_its_memory() {
+fn finished_run_drops_its_tasks_and_subscribers() {
     let alive = Arc::new(());
     World::run(1, |world| {
         let held = Arc::clone(&alive);

@@ -25,12 +25,12 @@ fn words(by: &[By]) -> BTreeSet<&'static str> {
 }
 
 #[test]
-fn the_table_has_every_fault_that_can_happen() {
+fn documented_fault_table_lists_exactly_the_implemented_faults() {
     assert_eq!(table(), words(&[By::World, By::Administrator]));
 }
 
 #[test]
-fn every_word_of_the_world_is_a_fault() {
+fn every_fault_name_that_the_world_implements_has_a_fault_variant() {
     let mut faults: BTreeSet<&str> =
         network().chain(process()).chain(disk()).chain(clock()).map(|fault| fault.word()).collect();
     let forced =

@@ -39,7 +39,8 @@ impl Inner {
         self.adjust_clock(fault.host());
     }
 
-    /// Updates the counters of clock faults, since clocks are read without the world's lock.
+    /// Updates the hit counts of clock faults. Clocks are read without the world's lock, so they count their readings
+    /// themselves.
     pub(super) fn count_readings(&mut self) {
         for index in 0..self.faults.wrong_clocks.len() {
             let WrongClock { id, host, before } = self.faults.wrong_clocks[index];
@@ -47,7 +48,7 @@ impl Inner {
         }
     }
 
-    /// How many readings of this host's clocks the fault can have made wrong.
+    /// The number of readings of this host's clocks that the fault can have affected.
     fn readings(&self, id: FaultId, host: HostId) -> u64 {
         let clock = &self.host(host).clock;
         match self.faults.all[id.0 as usize].fault {
@@ -56,7 +57,7 @@ impl Inner {
         }
     }
 
-    /// Sets the clocks of `host` by their setting and all faults.
+    /// Sets the clocks of `host` from their base setting and all active faults.
     pub fn adjust_clock(&mut self, host: HostId) {
         let ClockSetting { mut offset, mut drift_ppm, mut frozen } = self.host(host).clock_setting;
         for wrong in self.faults.wrong_clocks.iter().filter(|wrong| wrong.host == host) {
@@ -67,13 +68,17 @@ impl Inner {
                 _ => {}
             }
         }
+
         let clock = Arc::clone(&self.host(host).clock);
         clock.count_reads(self.faults.wrong_clocks.iter().any(|wrong| wrong.host == host));
         let before_ns = clock.error_ns(self.now);
         clock.set(self.now, ClockSetting { offset, drift_ppm, frozen });
+
         let wall_ppm = if frozen { -1_000_000 } else { drift_ppm };
         self.report(host, Fact::ClockSet { before_ns, after_ns: clock.error_ns(self.now), drift_ppm: wall_ppm });
         self.report(host, Fact::TimersSet { drift_ppm });
+
+        // A new drift changes the true time at which the host's timers expire.
         self.heap.move_timers(host, |mono| clock.true_time(mono).max(self.now));
     }
 }

@@ -34,18 +34,18 @@ impl Device {
             self.slowed.push((id, SlowDisk { read: *read, write: *write, sync: *fsync, x: (*x).max(1) }));
         }
         if let Some(harm) = fault.harm(self.used()) {
-            self.troubles.begin(id, harm, rng);
+            self.active_faults.begin(id, harm, rng);
         }
     }
 }
 
 impl Faults {
-    /// Applies the present faults to a disk that is used for the first time.
-    pub fn of_disk(&self, host: HostId, name: &str, streams: Streams, device: &mut Device) {
-        for report in self.all.iter().filter(|report| report.ended.is_none()) {
-            match &report.fault {
+    /// Applies the active faults to a disk that is being used for the first time.
+    pub fn apply_to_new_disk(&self, host: HostId, name: &str, streams: Streams, device: &mut Device) {
+        for state in self.all.iter().filter(|state| state.ended.is_none()) {
+            match &state.fault {
                 AnyFault::Disk(fault) if fault.disk().is(host, name) => {
-                    device.begin(report.id, fault, streams.get(&self.stream(report.id, name)));
+                    device.begin(state.id, fault, streams.get(&self.stream_name(state.id, name)));
                 }
                 AnyFault::Disk(_)
                 | AnyFault::Network(_)
@@ -56,20 +56,20 @@ impl Faults {
         }
     }
 
-    /// The name of the random stream for a fault on a disk. It depends on the fault's own name, so that other faults
-    /// can be added and removed without changing it.
-    fn stream(&self, id: FaultId, device: &str) -> String {
-        let report = &self.all[id.0 as usize];
-        let of = |report: &FaultState| match &report.fault {
+    /// The name of the random stream for a fault on a disk. It depends on the fault's label and not on its id, so that
+    /// adding or removing other faults does not change it.
+    fn stream_name(&self, id: FaultId, device: &str) -> String {
+        let state = &self.all[id.0 as usize];
+        let of = |state: &FaultState| match &state.fault {
             AnyFault::Disk(fault) => (fault.word(), fault.disk().host),
             AnyFault::Network(_) | AnyFault::Process(_) | AnyFault::Clock(_) | AnyFault::ForceError(_) => {
                 ("", HostId(u32::MAX))
             }
         };
-        let same = |other: &&FaultState| other.label == report.label && of(other) == of(report);
+        let same = |other: &&FaultState| other.label == state.label && of(other) == of(state);
         let before = self.all[..id.0 as usize].iter().filter(same).count();
-        let (word, host) = of(report);
-        format!("{word}/{}/{before}/{}/{device}", report.label, host.0)
+        let (word, host) = of(state);
+        format!("{word}/{}/{before}/{}/{device}", state.label, host.0)
     }
 }
 
@@ -78,10 +78,11 @@ impl Inner {
         self.faults.of_files.extend(refinement.files.map(|files| (id, files)));
         let host = fault.disk().host;
         let streams = self.streams;
-        let mut rotten = Vec::new();
+        let mut corrupted_paths = Vec::new();
         let devices = self.host(host).devices.keys();
         let names: BTreeMap<String, String> =
-            devices.map(|name| (name.to_string(), self.faults.stream(id, name))).collect();
+            devices.map(|name| (name.to_string(), self.faults.stream_name(id, name))).collect();
+
         // A disk that is first used later gets its faults then.
         for (name, device) in &mut self.host_mut(host).devices {
             if !fault.disk().is(host, name) {
@@ -89,19 +90,20 @@ impl Inner {
             }
             let mut rng = streams.get(&names[&**name]);
             if let DiskFault::BitRot { files, share, .. } = &fault {
-                rotten.extend(match &refinement.places {
+                corrupted_paths.extend(match &refinement.places {
                     Some(locate) => device.rot_places(files, locate, *share, &mut rng),
                     None => device.rot(files, *share, &mut rng),
                 });
             }
             device.begin(id, &fault, rng);
         }
+
         let cause = Cause(self.current);
-        for _ in rotten.iter() {
+        for _ in corrupted_paths.iter() {
             self.faults.hit(id);
         }
-        rotten.dedup();
-        for path in rotten {
+        corrupted_paths.dedup();
+        for path in corrupted_paths {
             self.report_damage(host, cause, fault.word(), path);
         }
     }
@@ -110,7 +112,7 @@ impl Inner {
         let host = fault.disk().host;
         for device in self.host_mut(host).devices.values_mut() {
             device.slowed.retain(|(fault, _)| *fault != id);
-            device.troubles.end(id);
+            device.active_faults.end(id);
         }
         self.faults.of_files.retain(|(fault, _)| *fault != id);
         self.release_held(host);

@@ -1,4 +1,4 @@
-//! Begins and ends faults, with a file for each family.
+//! Begins and ends faults. Each family of faults has its own file.
 
 mod clock;
 mod disk;
@@ -25,7 +25,7 @@ impl World {
         self.with(|inner| inner.apply(label, fault, refinement))
     }
 
-    /// Lets a message that a fault holds arrive after this time. Returns whether that is earlier than it would have.
+    /// Lets a message that a fault is holding arrive `after` this delay. Returns whether that is earlier than planned.
     pub fn release_message(&self, message: &WireMessage, after: Duration) -> bool {
         self.with(|inner| inner.release(message, inner.now.saturating_add(nanos(after))))
     }
@@ -35,7 +35,7 @@ impl World {
         self.with(|inner| inner.heal(id));
     }
 
-    /// Every fault so far.
+    /// The state of every fault that has been applied so far.
     pub fn fault_states(&self) -> Vec<FaultState> {
         self.with(|inner| {
             inner.count_readings();
@@ -43,7 +43,7 @@ impl World {
         })
     }
 
-    /// Counts effects of a fault that code outside the world carries out.
+    /// Counts the hits of a fault that is carried out by code outside the world.
     pub fn count_hits(&self, id: FaultId, hits: u64) {
         self.with(|inner| {
             for _ in 0..hits {
@@ -52,7 +52,7 @@ impl World {
         });
     }
 
-    /// What became of one fault.
+    /// The state of one fault.
     pub fn fault_state(&self, id: FaultId) -> FaultState {
         self.with(|inner| {
             inner.count_readings();
@@ -65,41 +65,47 @@ impl Inner {
     fn apply(&mut self, label: String, fault: AnyFault, refinement: Refinement) -> FaultId {
         let id = FaultId(self.faults.all.len() as u32);
         let kind = VOCABULARY.iter().position(|word| word.word == fault.word()).unwrap_or_default();
-        let cause = Cause(self.begin(None, Kind::Fault, kind as u64));
+        let cause = Cause(self.begin_event(None, Kind::Fault, kind as u64));
         let what = self.describe(&fault);
         self.observe(None, cause, Observation::FaultBegan { label: label.clone(), what });
         self.report_hindrance(&fault, true);
+
         let began = Time(self.now);
-        let report = FaultState { id, label, fault: fault.clone(), began, ended: None, hits: 0, losses: Vec::new() };
-        self.faults.all.push(report);
+        let state = FaultState { id, label, fault: fault.clone(), began, ended: None, hits: 0, losses: Vec::new() };
+        self.faults.all.push(state);
+
         match fault {
             AnyFault::Network(fault) => self.apply_network(id, fault, refinement),
             AnyFault::Process(fault) => self.apply_process(id, fault),
             AnyFault::Disk(fault) => self.apply_disk(id, fault, refinement),
             AnyFault::Clock(fault) => self.apply_clock(id, fault),
-            AnyFault::ForceError(fault) => self.aim(id, fault.requests(), refinement, Effect::Force(fault)),
+            AnyFault::ForceError(fault) => {
+                self.add_message_fault(id, fault.requests(), refinement, Effect::Force(fault))
+            }
         }
         id
     }
 
     fn heal(&mut self, id: FaultId) {
         let now = self.now;
-        let Some(report) = self.faults.all.get_mut(id.0 as usize) else { return };
-        if report.ended.is_some() {
+        let Some(state) = self.faults.all.get_mut(id.0 as usize) else { return };
+        if state.ended.is_some() {
             return;
         }
-        report.ended = Some(Time(now));
-        let fault = report.fault.clone();
-        let label = report.label.clone();
-        let cause = Cause(self.begin(None, Kind::Healed, u64::from(id.0)));
+        state.ended = Some(Time(now));
+
+        let fault = state.fault.clone();
+        let label = state.label.clone();
+        let cause = Cause(self.begin_event(None, Kind::Healed, u64::from(id.0)));
         self.observe(None, cause, Observation::FaultEnded { label });
         self.report_hindrance(&fault, false);
+
         match fault {
             AnyFault::Network(fault) => self.heal_network(id, fault),
             AnyFault::Process(fault) => self.heal_process(id, fault),
             AnyFault::Disk(fault) => self.heal_disk(id, fault),
             AnyFault::Clock(fault) => self.heal_clock(id, fault),
-            AnyFault::ForceError(_) => self.net.aims.retain(|aim| aim.fault != id),
+            AnyFault::ForceError(_) => self.net.message_faults.retain(|aim| aim.fault != id),
         }
     }
 

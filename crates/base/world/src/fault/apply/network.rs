@@ -1,16 +1,16 @@
-//! Begins and ends faults of links and connections, and takes the steps of those that change by themselves.
+//! Begins and ends faults of links and connections, and advances those that change over time.
 //!
-//! Faults with a chance are drawn when a flight leaves ([`crate::net::link`]).
+//! Whether a random fault hits a flight is drawn when the flight departs ([`crate::net::link`]).
 
 use protocol::run_time::nanos;
 use runtime::{Observation, cause::Cause};
 
-use crate::fault::network::{Link, Messages, NetworkFault, Plan, ResetOf, Steps};
+use crate::fault::network::{FaultSchedule, Link, Messages, NetworkFault, Plan, ResetOf};
 use crate::fault::refinement::Refinement;
 use crate::heap::Scheduled;
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
-use crate::net::aim::{Aim, Blow, Effect};
+use crate::net::aim::{Disruption, Effect, MessageFault};
 use crate::net::link::Slowdown;
 use crate::streams::below;
 use crate::words::Kind;
@@ -61,7 +61,7 @@ impl Inner {
     pub(super) fn apply_network(&mut self, id: FaultId, fault: NetworkFault, refinement: Refinement) {
         match fault {
             NetworkFault::Cut(link) => self.cut(id, link.pairs()),
-            NetworkFault::Isolate(host) => self.cut_off(id, host),
+            NetworkFault::Isolate(host) => self.isolate_host(id, host),
             NetworkFault::SlowLink { link, latency, jitter, mbit_s } => {
                 let bytes_per_second = mbit_s.map(|mbit| mbit * 125_000);
                 for (from, to) in link.pairs() {
@@ -83,7 +83,7 @@ impl Inner {
                 let every = nanos(every).max(1);
                 self.cut(id, link.pairs());
                 let key = self.heap.push(self.now.saturating_add(every), Scheduled::Fault(id, 1));
-                self.faults.steps.push(Steps { id, what: Plan::Flap(link, every), keys: vec![key] });
+                self.faults.steps.push(FaultSchedule { id, what: Plan::Flap(link, every), keys: vec![key] });
             }
             NetworkFault::Swizzle { hosts, lasts } => self.plan_swizzle(id, hosts, nanos(lasts)),
             NetworkFault::ResetConnections(of) => {
@@ -105,19 +105,23 @@ impl Inner {
                 }
             }
             NetworkFault::LateMessage { of, by } => {
-                let blow = if refinement.holds { Blow::Held(nanos(by)) } else { Blow::Late(nanos(by)) };
-                self.aim(id, of, refinement, Effect::Strike(blow));
+                let disruption =
+                    if refinement.holds { Disruption::Held(nanos(by)) } else { Disruption::Late(nanos(by)) };
+                self.add_message_fault(id, of, refinement, Effect::Disrupt(disruption));
             }
-            NetworkFault::LostMessage(of) => self.aim(id, of, refinement, Effect::Strike(Blow::Lost)),
+            NetworkFault::LostMessage(of) => {
+                self.add_message_fault(id, of, refinement, Effect::Disrupt(Disruption::Lost))
+            }
         }
     }
 
-    pub(super) fn aim(&mut self, fault: FaultId, of: Messages, refinement: Refinement, effect: Effect) {
+    /// Adds a fault that waits for matching messages.
+    pub(super) fn add_message_fault(&mut self, fault: FaultId, of: Messages, refinement: Refinement, effect: Effect) {
         let pairs = of.link.pairs();
-        self.net.aims.push(Aim { fault, of, chooses: refinement.chooses, pairs, effect, seen: 0 });
+        self.net.message_faults.push(MessageFault { fault, of, chooses: refinement.chooses, pairs, effect, seen: 0 });
     }
 
-    /// Draws when each host is cut off and when it is restored.
+    /// Draws the times at which each host is cut off and reconnected.
     fn plan_swizzle(&mut self, id: FaultId, hosts: Vec<HostId>, lasts: u64) {
         let mut rng = self.streams.get(&format!("swizzle/{}", self.faults.label(id)));
         let count = hosts.len() as u64;
@@ -126,24 +130,26 @@ impl Inner {
         if heals == cuts && count > 1 {
             heals.rotate_left(1);
         }
+
         let half = lasts / 2;
         let mut steps = Vec::new();
         let mut keys = Vec::new();
         for (list, start, cut) in [(cuts, 0, true), (heals, half, false)] {
             for (index, host) in list.into_iter().enumerate() {
-                // Each host has its own part of the half, so that they follow in the order that was drawn.
+                // Each host has its own slot in this half of the fault, so that the hosts follow in the order that was
+                // drawn.
                 let slot = half / count;
                 let at = self.now + start + slot * index as u64 + below(&mut rng, slot.max(1));
                 keys.push(self.heap.push(at, Scheduled::Fault(id, steps.len() as u32)));
                 steps.push((host, cut));
             }
         }
-        self.faults.steps.push(Steps { id, what: Plan::Swizzle(steps), keys });
+        self.faults.steps.push(FaultSchedule { id, what: Plan::Swizzle(steps), keys });
     }
 
-    /// Takes the next step of a fault that changes by itself.
+    /// Performs the next step of `flap` or `swizzle`.
     pub fn fault_step(&mut self, id: FaultId, step: u32) {
-        let cause = Cause(self.begin(None, Kind::Fault, u64::from(step)));
+        let cause = Cause(self.begin_event(None, Kind::Fault, u64::from(step)));
         let Some(plan) = self.faults.steps.iter().find(|steps| steps.id == id).map(|steps| steps.what.clone()) else {
             return;
         };
@@ -152,7 +158,7 @@ impl Inner {
                 if step.is_multiple_of(2) {
                     self.cut(id, link.pairs());
                 } else {
-                    self.uncut(id, link.pairs());
+                    self.restore_links(id, link.pairs());
                 }
                 let key = self.heap.push(self.now.saturating_add(every), Scheduled::Fault(id, step.wrapping_add(1)));
                 if let Some(steps) = self.faults.steps.iter_mut().find(|steps| steps.id == id) {
@@ -163,10 +169,10 @@ impl Inner {
                 let (host, cut) = steps[step as usize];
                 let name = std::sync::Arc::clone(&self.host(host).name);
                 let what = if cut {
-                    self.cut_off(id, host);
+                    self.isolate_host(id, host);
                     format!("{name} is cut off")
                 } else {
-                    self.put_back(id, host);
+                    self.reconnect_host(id, host);
                     format!("{name} is back")
                 };
                 self.observe(None, cause, Observation::Note { what });
@@ -176,8 +182,8 @@ impl Inner {
 
     pub(super) fn heal_network(&mut self, id: FaultId, fault: NetworkFault) {
         match fault {
-            NetworkFault::Cut(link) => self.uncut(id, link.pairs()),
-            NetworkFault::Isolate(host) => self.put_back(id, host),
+            NetworkFault::Cut(link) => self.restore_links(id, link.pairs()),
+            NetworkFault::Isolate(host) => self.reconnect_host(id, host),
             NetworkFault::SlowLink { link, .. } => {
                 for (from, to) in link.pairs() {
                     self.net.links.get(self.streams, &self.hosts, from, to).slowed.retain(|it| it.fault != id);
@@ -194,14 +200,14 @@ impl Inner {
                 }
             }
             NetworkFault::Flap { link, .. } => {
-                self.end_steps(id);
-                self.uncut(id, link.pairs());
+                self.cancel_steps(id);
+                self.restore_links(id, link.pairs());
             }
             NetworkFault::Swizzle { hosts, .. } => {
-                self.end_steps(id);
+                self.cancel_steps(id);
                 for host in hosts {
                     if self.net.links.isolated.contains(&(id, host)) {
-                        self.put_back(id, host);
+                        self.reconnect_host(id, host);
                     }
                 }
             }
@@ -209,15 +215,15 @@ impl Inner {
             NetworkFault::RefuseConnections(host) => self.host_mut(host).net.refusing.retain(|fault| *fault != id),
             NetworkFault::Hang(host) => {
                 self.host_mut(host).net.hung.retain(|(fault, _)| *fault != id);
-                self.unhang(host);
+                self.wake_hung_readers(host);
             }
             NetworkFault::LateMessage { .. } | NetworkFault::LostMessage(_) => {
-                self.net.aims.retain(|aim| aim.fault != id);
+                self.net.message_faults.retain(|aim| aim.fault != id);
             }
         }
     }
 
-    fn end_steps(&mut self, id: FaultId) {
+    fn cancel_steps(&mut self, id: FaultId) {
         let Some(index) = self.faults.steps.iter().position(|steps| steps.id == id) else { return };
         for key in self.faults.steps.swap_remove(index).keys {
             self.heap.cancel(key);
@@ -230,7 +236,7 @@ impl Inner {
         }
     }
 
-    fn uncut(&mut self, id: FaultId, pairs: Vec<(HostId, HostId)>) {
+    fn restore_links(&mut self, id: FaultId, pairs: Vec<(HostId, HostId)>) {
         let now = self.now;
         for (from, to) in pairs {
             let link = self.net.links.get(self.streams, &self.hosts, from, to);
@@ -244,16 +250,16 @@ impl Inner {
     }
 
     /// Cuts a host off from all others, including those that are added later.
-    fn cut_off(&mut self, id: FaultId, host: HostId) {
+    fn isolate_host(&mut self, id: FaultId, host: HostId) {
         let pairs = self.all_links_of(host);
         self.cut(id, pairs);
         self.net.links.isolated.push((id, host));
     }
 
-    fn put_back(&mut self, id: FaultId, host: HostId) {
+    fn reconnect_host(&mut self, id: FaultId, host: HostId) {
         self.net.links.isolated.retain(|isolated| *isolated != (id, host));
         let pairs = self.all_links_of(host);
-        self.uncut(id, pairs);
+        self.restore_links(id, pairs);
     }
 
     fn all_links_of(&self, host: HostId) -> Vec<(HostId, HostId)> {

@@ -31,26 +31,26 @@ impl ProcessFault {
 impl Inner {
     pub(super) fn apply_process(&mut self, id: FaultId, fault: ProcessFault) {
         match fault {
-            ProcessFault::Kill(host) => self.end_by(id, host, End::Killed),
-            ProcessFault::Stop(host) => self.end_by(id, host, End::Exited),
+            ProcessFault::Kill(host) => self.end_process_by_fault(id, host, End::Killed),
+            ProcessFault::Stop(host) => self.end_process_by_fault(id, host, End::Exited),
             ProcessFault::Pause(host) => {
                 if let Some(process) = &self.host(host).process {
                     let start = process.start;
                     self.faults.paused.push((id, start));
-                    self.harms(id, host, host, Harm::Blocks);
+                    self.record_fault_hit(id, host, host, Harm::Blocks);
                     self.pause(host);
                 }
             }
             ProcessFault::PowerOff { hosts, lose, torn_write } => {
                 for host in hosts {
-                    let ran = self.host(host).process.is_some();
+                    let was_running = self.host(host).process.is_some();
                     let loss = self.power_off(host, lose, torn_write);
-                    let report = &mut self.faults.all[id.0 as usize];
-                    report.hits += u64::from(ran || !loss.is_empty());
-                    report.losses.push((host, loss));
+                    let state = &mut self.faults.all[id.0 as usize];
+                    state.hits += u64::from(was_running || !loss.is_empty());
+                    state.losses.push((host, loss));
                 }
             }
-            // The stops of the single hosts are counted instead.
+            // The caller stops the hosts one by one, and counts those stops as the hits.
             ProcessFault::Roll(_) => {}
             ProcessFault::CrashAt { host, effect, side, nth } => {
                 let state = self.host_mut(host);
@@ -64,8 +64,8 @@ impl Inner {
         }
     }
 
-    /// Ends the process of `host` if a `crash_at` applies here. Returns whether it did.
-    pub fn crashes_at(&mut self, host: HostId, effect: EffectPoint, side: Side) -> bool {
+    /// Ends the process on `host` if a `crash_at` fault is due at this effect. Returns whether it did.
+    pub fn maybe_crash_at(&mut self, host: HostId, effect: EffectPoint, side: Side) -> bool {
         let points = &mut self.host_mut(host).crash_points;
         let mut due = None;
         for (index, point) in points.iter_mut().enumerate() {
@@ -77,23 +77,26 @@ impl Inner {
                 point.left = point.left.max(1);
             }
         }
+
         let Some(index) = due else { return false };
         let fault = points.remove(index).fault;
         self.faults.hit(fault);
-        self.end(host, End::Killed, true);
+        self.end_process(host, End::Killed, true);
         true
     }
 
     fn wipe(&mut self, id: FaultId, host: HostId) {
-        let had = self.host(host).devices.values().any(|device| device.names.files().next().is_some());
-        if had || self.host(host).process.is_some() {
+        let had_files = self.host(host).devices.values().any(|device| device.names.files().next().is_some());
+        if had_files || self.host(host).process.is_some() {
             self.faults.hit(id);
         }
-        self.end(host, End::Killed, true);
+
+        self.end_process(host, End::Killed, true);
         for device in self.host_mut(host).devices.values_mut() {
             device.wipe();
         }
-        let cause = Cause(self.begin(Some(host), Kind::Wiped, 0));
+
+        let cause = Cause(self.begin_event(Some(host), Kind::Wiped, 0));
         self.observe(Some(host), cause, Observation::DiskReplaced);
     }
 
@@ -102,6 +105,7 @@ impl Inner {
         for device in self.host_mut(on).devices.values_mut() {
             device.wipe();
         }
+
         let read = |(name, device): (&Arc<str>, &Device)| (Arc::clone(name), device.image());
         let disks: Vec<_> = self.host(of).devices.iter().map(read).collect();
         let now = self.now;
@@ -111,8 +115,9 @@ impl Inner {
             device.profile = profile;
             device.restore(now, image);
         }
+
         self.faults.hit(id);
-        let cause = Cause(self.begin(Some(on), Kind::Wiped, 1));
+        let cause = Cause(self.begin_event(Some(on), Kind::Wiped, 1));
         self.observe(Some(on), cause, Observation::DiskReplaced);
     }
 
@@ -140,10 +145,10 @@ impl Inner {
         }
     }
 
-    fn end_by(&mut self, id: FaultId, host: HostId, end: End) {
+    fn end_process_by_fault(&mut self, id: FaultId, host: HostId, end: End) {
         if self.host(host).process.is_some() {
             self.faults.hit(id);
-            self.end(host, end, true);
+            self.end_process(host, end, true);
         }
     }
 }
