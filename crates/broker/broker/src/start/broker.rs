@@ -182,6 +182,7 @@ impl Broker {
                 incarnation: broker.as_ref().map(|(link, _)| link.incarnation()),
                 is_alone: common.votes_alone() && config.bootstrap_servers.len() <= 1,
                 formatted: Some(bootstrap_records),
+                has_lost_changes: opened.has_lost_changes(),
             };
             let (callback, pending) = builder.start_controller(&common, quorum.clone(), found)?;
             controller_link::membership::start(&env, &config, quorum.clone());
