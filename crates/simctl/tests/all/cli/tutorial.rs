@@ -1,4 +1,4 @@
-//! Follows `docs/start/tutorial.md` as a reader does, and compares what the commands print with the page.
+//! Follows `docs/start/tutorial.md` and `README.md` as a reader does, and compares the commands' output with the pages.
 //!
 //! | the page has | the test |
 //! |---|---|
@@ -80,7 +80,18 @@ fn save(workdir: &Workdir, prose: &str, block: &str) {
 
 #[test]
 fn the_tutorial_prints_what_its_page_shows_and_ends_with_a_pass() {
-    let path = repository().join("docs/start/tutorial.md");
+    follow_page("docs/start/tutorial.md", &[]);
+}
+
+#[test]
+fn the_scenario_of_the_readme_prints_what_the_page_shows_and_passes() {
+    // The shell blocks show no output, and their commands take minutes or need other programs.
+    follow_page("README.md", &["sh"]);
+}
+
+/// Saves the page's files and runs its commands, of which the last must pass.
+fn follow_page(name: &str, skipped_languages: &[&str]) {
+    let path = repository().join(name);
     let page = std::fs::read_to_string(&path).expect("the page");
     let workdir = Workdir::new();
     let mut new_page = page.clone();
@@ -90,6 +101,9 @@ fn the_tutorial_prints_what_its_page_shows_and_ends_with_a_pass() {
     for &[prose, fenced] in pieces.as_chunks().0 {
         let (language, block) = fenced.split_once('\n').expect("a block has lines");
         edit(&workdir, prose);
+        if skipped_languages.contains(&language) {
+            continue;
+        }
         if language == "toml" {
             save(&workdir, prose, block);
             continue;
