@@ -16,7 +16,7 @@ use crate::resolve::{Resolved, Resolver};
 use crate::target::{Begun, Fault, Roles, SkipReason, Target};
 use crate::timeline::{BegunFault, Cue, Timeline, Todo};
 
-/// How often the player examines a target that is busy, and the condition of `until`.
+/// How often the runner examines a target that is busy, and the condition of `until`.
 pub const TICK: Duration = Duration::from_millis(50);
 
 /// Why the fault of a line has not begun.

@@ -1,7 +1,7 @@
 //! Executes a scenario's timeline on a [`Target`]: runs the phases in order, and injects each fault at its time.
 //!
-//! The player decides which fault is due and which hosts it affects, and records both in the [`Timeline`]. The target
-//! owns the clock and the processes. For example, to kill a partition's leader, the player resolves which broker leads
+//! The runner decides which fault is due and which hosts it affects, and records both in the [`Timeline`]. The target
+//! owns the clock and the processes. For example, to kill a partition's leader, the runner resolves which broker leads
 //! at that moment, and the target kills that broker's process.
 //!
 //! The crate `sim` implements the target for the simulator, and `real-cluster` implements it for real clusters. Both

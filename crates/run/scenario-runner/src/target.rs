@@ -38,7 +38,7 @@ pub trait Target<'a> {
     /// Begins a fault, or refuses it.
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason>;
 
-    /// Undoes the fault with this index. The player then starts the hosts that it took down.
+    /// Undoes the fault with this index. The runner then starts the hosts that it took down.
     fn end(&mut self, index: usize);
 
     /// The timeline has the fault that has just begun.

@@ -1,4 +1,4 @@
-//! The player on a target that has nothing but a clock and the methods without defaults.
+//! The runner on a target that has nothing but a clock and the methods without defaults.
 
 use std::convert::Infallible;
 use std::pin::pin;

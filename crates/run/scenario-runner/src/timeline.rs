@@ -1,4 +1,4 @@
-//! What the player has planned, and what has happened.
+//! What the runner has planned, and what has happened.
 
 use std::borrow::Cow;
 use std::mem::take;
@@ -82,7 +82,7 @@ pub struct Timeline<'a> {
     pub inconclusive_reasons: Vec<String>,
     /// Faults of a random plan that were left out.
     pub skipped: Vec<SkippedRow>,
-    /// By phase: the time just before the player saw that it was over.
+    /// By phase: the time just before the runner saw that it was over.
     pub(crate) last_looks: SortedMap<String, u64>,
 }
 
@@ -99,7 +99,7 @@ pub struct Played {
     pub inconclusive_reasons: Vec<String>,
     pub skipped: Vec<SkippedRow>,
     pub ramps: Vec<RampRow>,
-    /// By phase: the time just before the player saw that it was over. A real clock goes on until its end.
+    /// By phase: the time just before the runner saw that it was over. A real clock goes on until its end.
     pub last_looks: SortedMap<String, u64>,
 }
 

@@ -125,7 +125,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Kills the hosts of a fault that ends, and gives them their saved disks. The player starts them again.
+    /// Kills the hosts of a fault that ends, and gives them their saved disks. The scenario runner starts them again.
     pub(super) fn undo_mistake(&mut self, index: usize) {
         let ended: Vec<BadStart> = self.processes.bad_starts.extract_if(.., |bad| bad.index == index).collect();
         for bad in ended {

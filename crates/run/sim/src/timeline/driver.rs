@@ -20,7 +20,7 @@ use crate::overload::Busy;
 use crate::timeline::state::{self, AppliedFault};
 use crate::watch::Watch;
 
-/// The hosts of a world, as the player and the end of a run act on them.
+/// The hosts of a world, as the scenario runner and the end of a run act on them.
 pub struct Driver<'a> {
     pub(super) world: World,
     pub(super) scenario: &'a Scenario,

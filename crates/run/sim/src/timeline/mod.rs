@@ -1,4 +1,4 @@
-//! The simulated world as a target of the player, and the healing at the end.
+//! The simulated world as a target of the scenario runner, and the healing at the end.
 //!
 //! Only [`Driver`] starts and stops hosts and applies faults.
 

@@ -1,4 +1,4 @@
-//! The simulated world as a target of the player.
+//! The simulated world as a target of the scenario runner.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A real cluster as a target of the player.
+//! A real cluster as a target of the scenario runner.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
