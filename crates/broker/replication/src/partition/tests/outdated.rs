@@ -1,4 +1,4 @@
-//! A follower returns with a log that ends before a dropped marker or tombstone.
+//! A follower returns with a log that ends before a marker or tombstone that the leader's cleaner has removed.
 
 use super::*;
 
@@ -21,7 +21,7 @@ fn fetch_of(replica: i32, offset: i64) -> FetchFrom {
     }
 }
 
-fn cut_of(story: &Story, from: FetchFrom) -> Option<Diverging> {
+fn divergence_for(story: &Story, from: FetchFrom) -> Option<Diverging> {
     match story.partition.plan_fetch(&from, true).expect("a valid fetch") {
         FetchPlan::Diverging { diverging, .. } => Some(diverging),
         FetchPlan::Read { .. } => None,
@@ -29,32 +29,37 @@ fn cut_of(story: &Story, from: FetchFrom) -> Option<Diverging> {
 }
 
 #[test]
-fn a_log_from_before_a_dropped_marker_is_copied_again() {
+fn a_follower_whose_log_ends_before_a_removed_marker_truncates_to_zero_once_per_broker_epoch() {
     let mut leader = leader();
-    let cut = cut_of(&leader, fetch_of(3, 5)).expect("it would miss offset 5");
+    let diverging = divergence_for(&leader, fetch_of(3, 5)).expect("the follower may have missed a marker at offset 5");
     let mut follower = Story::new(3, 1, 5, 5);
-    follower.metadata(1, 1, 2, &[1, 2]).fetched(5, 9, Some((cut.epoch.0, cut.end.0)), &[]);
+    follower.metadata(1, 1, 2, &[1, 2]).fetched(5, 9, Some((diverging.epoch.0, diverging.end.0)), &[]);
     assert_eq!(follower.took(), [Effect::Truncate { to: Offset(0) }]);
 
-    assert_eq!(cut_of(&leader, fetch_of(3, 0)), None);
+    assert_eq!(divergence_for(&leader, fetch_of(3, 0)), None);
     leader.fetch(3, 0).fetch(3, 2);
-    assert_eq!(cut_of(&leader, fetch_of(3, 5)), None, "this copy began at the start");
-    let next_process = FetchFrom { broker_epoch: BrokerEpoch(30), ..fetch_of(3, 5) };
-    assert_eq!(cut_of(&leader, next_process), Some(cut), "it may have another disk");
+    assert_eq!(divergence_for(&leader, fetch_of(3, 5)), None, "the follower is replicating from the start");
+
+    let after_restart = FetchFrom { broker_epoch: BrokerEpoch(30), ..fetch_of(3, 5) };
+    assert_eq!(divergence_for(&leader, after_restart), Some(diverging), "a restarted broker may have another disk");
 }
 
 #[test]
-fn other_logs_and_consumers_are_left_alone() {
+fn consumers_and_followers_that_cannot_have_missed_a_marker_need_not_truncate() {
     let mut leader = leader();
-    assert_eq!(cut_of(&leader, fetch_of(3, 6)), None, "it has all that was dropped");
-    assert_eq!(cut_of(&leader, FetchFrom { replica: NodeId::NONE, ..fetch_of(3, 5) }), None);
+    assert_eq!(divergence_for(&leader, fetch_of(3, 6)), None, "the follower has every removed marker");
+    assert_eq!(divergence_for(&leader, FetchFrom { replica: NodeId::NONE, ..fetch_of(3, 5) }), None);
+
     leader.partition.note_dropped_below(Offset(10));
-    assert_eq!(cut_of(&leader, fetch_of(2, 9)), None, "a member of the ISR that has all committed records");
-    assert!(cut_of(&leader, fetch_of(2, 8)).is_some(), "a member whose new process the leader has not heard of");
+    assert_eq!(divergence_for(&leader, fetch_of(2, 9)), None, "a member of the ISR that has all committed records");
+    assert!(
+        divergence_for(&leader, fetch_of(2, 8)).is_some(),
+        "an ISR member that lacks committed records after a restart"
+    );
 }
 
 #[test]
-fn a_cut_log_lacks_no_marker_behind_its_end() {
+fn truncation_lowers_the_offset_below_which_markers_may_be_missing() {
     let mut story = Story::new(2, 1, 10, 3);
     story.partition.note_dropped_below(Offset(8));
     story.fetched(10, 3, Some((0, 4)), &[]);
