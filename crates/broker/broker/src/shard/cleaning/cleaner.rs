@@ -1,4 +1,4 @@
-//! [`Cleaner`]: cleans the logs of a broker, one after the other.
+//! The log cleaner's threads, which are tasks here. Each repeatedly picks the dirtiest log and compacts it.
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
@@ -24,39 +24,40 @@ use crate::shard::message::{ShardMessage, owner};
 use crate::shard::repair::request::RepairRequest;
 use crate::shard::vitals::CleanerVitals;
 
-/// Whether another cleaning may succeed. A segment is gone if its deletion still waited for a flush when the cleaning
-/// was planned.
+/// Whether a retry may succeed. A segment can be missing if its deletion was still waiting for a flush when the
+/// cleaning was planned.
 fn is_transient(error: &DiskError) -> bool {
     let mut is_gone = error.source.kind() == std::io::ErrorKind::NotFound;
     inject!(deleted_segment_ends_cleaning, is_gone = false);
     error.is_full() || is_gone
 }
 
-/// The cleaner of a broker. It begins with the first compacted log.
+/// The log cleaner of a broker. Its threads start when the first compacted log appears.
 pub struct Cleaner {
     env: Env,
     config: Arc<Config>,
     shards: Vec<ShardPost>,
-    /// Ends all waits when the settings change.
-    changed: Notify,
+    /// Wakes the threads from their backoff or throttling when the settings change.
+    settings_changed: Notify,
     shared: Mutex<Shared>,
 }
 
 #[derive(Default)]
 struct Shared {
     settings: Settings,
-    /// The numbers of the threads that run.
+    /// The indexes of the running threads.
     threads: SortedSet<u64>,
-    /// Until when the bytes of all threads have used up `log.cleaner.io.max.bytes.per.second`.
+    /// Until when the threads must pause to stay within `log.cleaner.io.max.bytes.per.second` together.
     throttled_until: Monotonic,
-    /// The logs that are being cleaned, by name: two cleanings must not write in one directory.
+    /// The logs that are being cleaned. They are identified by name, because two cleanings must not write to the same
+    /// directory.
     busy: Vec<TopicPartition>,
     vitals: CleanerVitals,
 }
 
 impl Cleaner {
     pub fn new(env: Env, config: Arc<Config>, shards: Vec<ShardPost>) -> Self {
-        Self { env, config, shards, changed: Notify::new(), shared: Mutex::default() }
+        Self { env, config, shards, settings_changed: Notify::new(), shared: Mutex::default() }
     }
 
     pub fn vitals(&self) -> CleanerVitals {
@@ -77,48 +78,52 @@ impl Cleaner {
         }
     }
 
-    /// Takes the settings of an image, and starts the threads that are missing, unless `log.cleaner.enable` is off.
+    /// Applies the settings in a metadata image and starts any missing threads, unless `log.cleaner.enable` is false.
     pub fn configure(self: &Arc<Self>, image: &Image) {
         let settings = Settings::new(image, &self.config);
         let mut shared = lock(&self.shared);
         if !self.config.log_cleaner_enable || shared.settings == settings {
             return;
         }
+
         shared.settings = settings;
         shared.throttled_until = Monotonic(0);
         let missing: Vec<_> = (0..settings.threads).filter(|thread| shared.threads.insert(*thread)).collect();
         drop(shared);
-        self.changed.notify_waiters();
+
+        self.settings_changed.notify_waiters();
         for thread in missing {
             let cleaner = Arc::clone(self);
-            let mut secret = [0; 16];
-            self.env.rng(&format!("cleaner-{thread}")).fill_bytes(&mut secret);
-            self.env.spawn_detached("cleaner", async move { cleaner.run(thread, secret).await });
+            let mut hash_key = [0; 16];
+            self.env.rng(&format!("cleaner-{thread}")).fill_bytes(&mut hash_key);
+            self.env.spawn_detached("cleaner", async move { cleaner.run(thread, hash_key).await });
         }
     }
 
-    async fn run(&self, thread: u64, secret: [u8; 16]) {
-        while self.goes_on(thread)
-            && let Some(candidates) = self.survey().await
+    /// The loop of one thread. `hash_key` keys the hash function of the offset map.
+    async fn run(&self, thread: u64, hash_key: [u8; 16]) {
+        while self.should_continue(thread)
+            && let Some(candidates) = self.collect_candidates().await
         {
-            let done = match self.choose(&candidates) {
+            let skips_backoff = match self.claim_dirtiest(&candidates) {
                 Some(chosen) => {
-                    let done = self.clean(chosen, secret).await;
+                    let skips_backoff = self.clean(chosen, hash_key).await;
                     lock(&self.shared).busy.retain(|busy| *busy != chosen.name);
-                    done
+                    skips_backoff
                 }
                 None => false,
             };
-            if !done {
-                let changed = self.changed.notified();
+
+            if !skips_backoff {
+                let settings_changed = self.settings_changed.notified();
                 let backoff = lock(&self.shared).settings.backoff;
-                select(pin!(changed), pin!(self.env.sleep(backoff))).await;
+                select(pin!(settings_changed), pin!(self.env.sleep(backoff))).await;
             }
         }
     }
 
-    /// Whether a thread is still wanted. If not, it no longer counts as running.
-    fn goes_on(&self, thread: u64) -> bool {
+    /// Whether a thread should continue. One whose index is beyond `log.cleaner.threads` is unregistered.
+    fn should_continue(&self, thread: u64) -> bool {
         let mut shared = lock(&self.shared);
         let is_wanted = thread < shared.settings.threads;
         if !is_wanted {
@@ -127,23 +132,23 @@ impl Cleaner {
         is_wanted
     }
 
-    /// Waits after so many bytes were read and written.
+    /// Pauses for as long as the I/O limit requires after `bytes` were read or written.
     async fn throttle(&self, bytes: u64) {
-        let changed = self.changed.notified();
+        let settings_changed = self.settings_changed.notified();
         let now = self.env.mono();
         let until = {
             let mut shared = lock(&self.shared);
-            let cost = Duration::try_from_secs_f64(bytes as f64 / shared.settings.bytes_a_second);
+            let cost = Duration::try_from_secs_f64(bytes as f64 / shared.settings.bytes_per_second);
             shared.throttled_until = shared.throttled_until.max(now) + cost.unwrap_or(Duration::MAX);
             shared.throttled_until
         };
         if until > now {
-            select(pin!(changed), pin!(self.env.sleep_until(until))).await;
+            select(pin!(settings_changed), pin!(self.env.sleep_until(until))).await;
         }
     }
 
-    /// All logs that can be cleaned. `None` if the broker is stopping.
-    async fn survey(&self) -> Option<Vec<Candidate>> {
+    /// Asks every shard for its cleanable logs. Returns `None` if the broker is stopping.
+    async fn collect_candidates(&self) -> Option<Vec<Candidate>> {
         let mut all = Vec::new();
         for shard in &self.shards {
             let (reply, response) = oneshot::channel();
@@ -153,71 +158,78 @@ impl Cleaner {
         Some(all)
     }
 
-    /// The dirtiest log that should be cleaned.
-    fn choose<'a>(&self, candidates: &'a [Candidate]) -> Option<&'a Candidate> {
-        let dirtiest = |these: &mut dyn Iterator<Item = &'a Candidate>| {
-            these.max_by(|one, other| one.dirty.ratio().total_cmp(&other.dirty.ratio()))
+    /// Picks the dirtiest log that is due and not being cleaned, and marks it as busy.
+    fn claim_dirtiest<'a>(&self, candidates: &'a [Candidate]) -> Option<&'a Candidate> {
+        let dirtiest = |logs: &mut dyn Iterator<Item = &'a Candidate>| {
+            logs.max_by(|one, other| one.dirty.ratio().total_cmp(&other.dirty.ratio()))
         };
         let shared = &mut lock(&self.shared);
         shared.vitals.last_run = self.env.mono();
         shared.vitals.max_dirty_ratio = dirtiest(&mut candidates.iter()).map_or(0.0, |it| it.dirty.ratio());
+
         let chosen = dirtiest(&mut candidates.iter().filter(|it| it.is_due && !shared.busy.contains(&it.name)))?;
         shared.busy.push(chosen.name.clone());
         Some(chosen)
     }
 
-    /// Returns whether the next log may follow at once: this one was cleaned, or it was cut or removed meanwhile.
-    async fn clean(&self, chosen: &Candidate, secret: [u8; 16]) -> bool {
+    /// Cleans one log. Returns whether the thread may continue without a backoff, which is the case if the log was
+    /// cleaned, or was truncated or removed meanwhile.
+    async fn clean(&self, chosen: &Candidate, hash_key: [u8; 16]) -> bool {
         let (reply, response) = oneshot::channel();
         self.submit(CleaningRequest::Begin(chosen.log, reply), &chosen.name);
         let Ok(job) = response.await else { return false };
-        let begun = self.env.mono();
+
+        let started_at = self.env.mono();
         let alive = Arc::clone(&job.alive);
         let span = tracing::trace_span!("cleaner", partition = %chosen.name);
-        let result = tracing::Instrument::instrument(self.carry_out(chosen, *job, secret), span).await;
-        let took = self.env.mono().since(begun);
+        let result = tracing::Instrument::instrument(self.rewrite_segments(chosen, *job, hash_key), span).await;
+        let elapsed = self.env.mono().since(started_at);
+
         let end = match &result {
             Ok(Some(summary)) => {
-                self.report(&chosen.name, summary, took);
+                self.report_cleaning(&chosen.name, summary, elapsed);
                 CleaningEnd::Clean(summary.to)
             }
-            Ok(None) => CleaningEnd::Outrun,
-            // The log was removed while it was read: `alive` is held by this function only.
-            Err(_) if Arc::strong_count(&alive) == 1 => CleaningEnd::Outrun,
+            Ok(None) => CleaningEnd::Interrupted,
+            // Only this function still holds `alive`, so the log was truncated or removed during the read.
+            Err(_) if Arc::strong_count(&alive) == 1 => CleaningEnd::Interrupted,
             Err(error) if is_transient(error) => {
                 tracing::warn!(partition = %chosen.name, %error, "log not cleaned; it will be tried again");
-                CleaningEnd::Outrun
+                CleaningEnd::Interrupted
             }
             Err(error) => {
                 tracing::error!(partition = %chosen.name, %error, "log not cleaned, and not tried again before a repair or the next start");
                 self.shard_of(&chosen.name).0.post(Mail::Repair(chosen.log, RepairRequest::ReadFailed(error.clone())));
                 let partition = chosen.name.clone();
-                self.env.report(Fact::CleanerGaveUp { partition, after: took, error: error.to_string() });
+                self.env.report(Fact::CleanerGaveUp { partition, after: elapsed, error: error.to_string() });
                 CleaningEnd::Failed
             }
         };
-        let is_disturbed = Arc::strong_count(&alive) == 1;
+
+        let was_aborted = Arc::strong_count(&alive) == 1;
         self.submit(CleaningRequest::End(chosen.log, end), &chosen.name);
-        if is_disturbed && !matches!(end, CleaningEnd::Clean(_)) {
+        if was_aborted && !matches!(end, CleaningEnd::Clean(_)) {
             instrument::sometimes!("cleaner_skipped_backoff");
         }
-        is_disturbed || matches!(end, CleaningEnd::Clean(_))
+        was_aborted || matches!(end, CleaningEnd::Clean(_))
     }
 
-    /// `None` if the log was cut or removed meanwhile.
-    async fn carry_out(
+    /// Rewrites the planned segments and has the shard swap them in. Returns `None` if the log was truncated or removed
+    /// meanwhile.
+    async fn rewrite_segments(
         &self,
         chosen: &Candidate,
         job: CleaningJob,
-        secret: [u8; 16],
+        hash_key: [u8; 16],
     ) -> Result<Option<CleaningSummary>, DiskError> {
         let CleaningJob { plan, disk, mut delete_retention_ms, alive } = job;
         let Settings { slice_bytes, memory_bytes, load, .. } = lock(&self.shared).settings;
         let now = self.env.now();
         inject!(tombstones_early_after_clock_step if is_stepped(now), delete_retention_ms = 0);
-        let how = CleaningHow { now: now.wall, delete_retention_ms, slice_bytes, memory_bytes, load, secret };
+        let how = CleaningHow { now: now.wall, delete_retention_ms, slice_bytes, memory_bytes, load, secret: hash_key };
         let mut cleaning = Cleaning::new(disk.clone(), plan, how);
-        // The caller and this function hold `alive`, and the log as long as nothing disturbs the cleaning.
+
+        // `alive` has three holders: the caller, this function, and the partition until it aborts the cleaning.
         while Arc::strong_count(&alive) > 2 {
             let working = self.env.in_background(async move { (cleaning.step().await, cleaning) });
             let step;
@@ -231,7 +243,7 @@ impl Cleaner {
                     self.submit(CleaningRequest::Replace(chosen.log, segment, reply), &chosen.name);
                     if !response.await.unwrap_or(false) {
                         for file in files {
-                            // What is left is removed at the next start.
+                            // Any file that remains is removed at the next startup.
                             let _ = disk.remove(&file).await;
                         }
                         return Ok(None);
@@ -243,6 +255,7 @@ impl Cleaner {
                 }
             }
         }
+
         cleaning.abandon().await;
         Ok(None)
     }
@@ -255,18 +268,19 @@ impl Cleaner {
         &self.shards[owner(&name.topic, name.partition, self.shards.len())]
     }
 
-    fn report(&self, partition: &TopicPartition, summary: &CleaningSummary, took: Duration) {
+    fn report_cleaning(&self, partition: &TopicPartition, summary: &CleaningSummary, elapsed: Duration) {
         let CleaningSummary { from, to, bytes_read, bytes_written, filtered, utilization } = *summary;
         let kept = filtered.kept;
         let records = filtered.records;
-        let seconds = took.as_secs_f64();
+        let seconds = elapsed.as_secs_f64();
         tracing::info!(%partition, %from, %to, bytes_read, bytes_written, seconds, "log cleaned: {kept} of {records} records retained");
         if filtered.unkeyed > 0 {
             tracing::warn!(%partition, "{} records without a key removed", filtered.unkeyed);
         }
+
         let vitals = &mut lock(&self.shared).vitals;
         vitals.cleanings += 1;
-        vitals.last_took = took;
+        vitals.last_took = elapsed;
         vitals.last_utilization = utilization;
         vitals.last_recopied = bytes_written as f64 / bytes_read.max(1) as f64;
     }

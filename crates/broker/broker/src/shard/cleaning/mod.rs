@@ -1,14 +1,14 @@
-//! The compaction of logs: a cleaner takes one log after the other, the dirtiest first.
+//! Log compaction. As in Kafka, each cleaner thread cleans one log at a time, the dirtiest first.
 //!
-//! | file | has |
+//! | file | purpose |
 //! |---|---|
-//! | `cleaner` | the task that reads and writes: it may wait for the disk, and its speed is limited |
-//! | `serve` | what the shards do for it: they own the logs, and put cleaned segments in their places |
-//! | `request` | the requests of the cleaner |
+//! | `cleaner` | the throttled tasks that read and rewrite segments; unlike a shard, they may wait for the disk |
+//! | `serve` | the shard's side: it owns the logs, plans each cleaning, and swaps in the cleaned segments |
+//! | `request` | the cleaner's requests to a shard |
 //! | `settings` | the cleaner's properties |
-//! | `state` | what a partition remembers of its cleanings |
+//! | `state` | the compaction state of one partition |
 //!
-//! A broker without a compacted log has no cleaner. Leaders and followers clean their own logs, each at its own time.
+//! The cleaner starts only when the broker has a compacted log. Leaders and followers clean their logs independently.
 
 pub mod cleaner;
 pub mod request;

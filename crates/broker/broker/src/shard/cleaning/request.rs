@@ -1,4 +1,4 @@
-//! What the cleaner asks a shard.
+//! The log cleaner's requests to a shard.
 
 use std::sync::Arc;
 
@@ -7,16 +7,17 @@ use protocol::{Offset, TopicIdPartition, TopicPartition};
 use storage::{CleanedSegment, CleaningPlan};
 use tokio::sync::oneshot;
 
-/// The log of a partition: the number of its opening tells it from an earlier one.
+/// Identifies one instance of an open log: its partition, and the `opening` number that distinguishes it from earlier
+/// instances.
 pub type LogId = (TopicIdPartition, u64);
 
 #[derive(Debug)]
 pub enum CleaningRequest {
     /// Asks for all compacted logs that are not being cleaned.
     Survey(oneshot::Sender<Vec<Candidate>>),
-    /// Begins to clean a log. There is no response if that is not possible now.
+    /// Begins to clean a log. The sender is dropped if the log cannot be cleaned now.
     Begin(LogId, oneshot::Sender<Box<CleaningJob>>),
-    /// Puts a cleaned segment in its place. The response is whether the log has taken it.
+    /// Swaps a cleaned segment into the log. The response is whether that succeeded.
     Replace(LogId, Box<CleanedSegment>, oneshot::Sender<bool>),
     /// The cleaning has ended.
     End(LogId, CleaningEnd),
@@ -38,7 +39,8 @@ pub struct CleaningJob {
     pub plan: CleaningPlan,
     pub(crate) disk: runtime::Disk,
     pub delete_retention_ms: i64,
-    /// Only the cleaner holds this once the log was cut or removed. It then gives up.
+    /// A cancellation token. The partition drops its reference when the log is truncated or removed, and the cleaner
+    /// then aborts.
     pub alive: Arc<()>,
 }
 
@@ -46,8 +48,9 @@ pub struct CleaningJob {
 pub enum CleaningEnd {
     /// The log is clean below this offset.
     Clean(Offset),
-    /// The log has changed, or the disk is full. It can be tried again.
-    Outrun,
-    /// The log has a damaged batch. This process does not try it again.
+    /// The log has changed, or the disk is full. The cleaning can be retried.
+    Interrupted,
+    /// The log could not be cleaned, for example because of a corrupt batch. There is no retry before a repair or a
+    /// restart.
     Failed,
 }

@@ -1,4 +1,4 @@
-//! What a shard does for the cleaner.
+//! Serves the log cleaner's requests in the shard that owns the logs.
 
 use collections::SortedMap;
 use instrument::inject;
@@ -16,7 +16,7 @@ use crate::shard::state::{Shard, Slot};
 impl Shard {
     pub fn cleaning(&mut self, request: CleaningRequest) {
         match request {
-            CleaningRequest::Survey(reply) => drop(reply.send(self.survey())),
+            CleaningRequest::Survey(reply) => drop(reply.send(self.cleaning_candidates())),
             CleaningRequest::Begin(..) | CleaningRequest::Replace(..) if are_logs_held(&self.ctx.env) => {}
             CleaningRequest::Begin(log, reply) => {
                 if let Some(job) = self.begin_cleaning(log) {
@@ -24,13 +24,14 @@ impl Shard {
                 }
             }
             CleaningRequest::Replace(log, segment, reply) => {
-                let Some(hosted) = hosted(&mut self.slots, log) else { return };
+                let Some(hosted) = find_open_log(&mut self.slots, log) else { return };
                 let partition = hosted.name.clone();
                 let end = segment.end();
                 hosted.machine.note_dropped_below(segment.dropped_below());
                 hosted.arm_guard("missed-tombstone", segment.expired().tombstones);
                 hosted.arm_guard("missed-marker", segment.expired().markers);
                 self.ctx.env.observe(Observation::LogCleaned { partition, end });
+
                 self.ctx.env.before(effect!("partition.replace"));
                 let ticket = hosted.log.replace(segment);
                 self.ctx.env.after(effect!("partition.replace"));
@@ -41,20 +42,21 @@ impl Shard {
         }
     }
 
-    /// Lets a log take records again that has waited for the checkpoint of its first dirty offset.
+    /// Resumes the appends to a log, after the cleaner's checkpoint has stored its lowered first dirty offset.
     pub fn lowered_stored(&mut self, log: LogId) {
-        let Some(hosted) = hosted(&mut self.slots, log) else { return };
+        let Some(hosted) = find_open_log(&mut self.slots, log) else { return };
         hosted.cleaning.lowered_stored();
         hosted.release_appends(&mut self.ctx);
         hosted.retry(&mut self.ctx);
         hosted.settle(&mut self.ctx);
     }
 
-    fn survey(&mut self) -> Vec<Candidate> {
+    fn cleaning_candidates(&mut self) -> Vec<Candidate> {
         if !std::mem::replace(&mut self.has_surveyed, true) {
-            // The recovery points must be in their checkpoint before that of the cleaner is first written.
-            self.report(true);
+            // The recovery points must be checkpointed before the cleaner's checkpoint is first written.
+            self.checkpoint_offsets(true);
         }
+
         let now = self.ctx.now.wall;
         if self.stopping.is_some() {
             return Vec::new();
@@ -64,6 +66,7 @@ impl Shard {
             Slot::Open(hosted, _) => Some(&**hosted),
             _ => None,
         });
+
         let candidate = |hosted: &HostedPartition| {
             let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
             let rules = rules::cleaning(image, &self.ctx.config, &hosted.name.topic);
@@ -85,11 +88,14 @@ impl Shard {
             return None;
         }
         let image = self.image.clone()?;
-        let hosted = hosted(&mut self.slots, log).filter(|hosted| hosted.can_be_cleaned())?;
+        let hosted = find_open_log(&mut self.slots, log).filter(|hosted| hosted.can_be_cleaned())?;
+
         let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
         let rules = rules::cleaning(&image, &self.ctx.config, &hosted.name.topic);
         let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), self.ctx.now.wall, &rules);
         let mut plan = hosted.log.plan_cleaning(&dirty);
+
+        // A replica outside the ISR may not have fetched the markers and tombstones yet, and must not miss them.
         plan.keeps_markers = image.partition(log.0).is_none_or(|it| it.isr.len() < it.replicas.len());
         plan.dropped_below = hosted.machine.dropped_below();
         Some(CleaningJob {
@@ -102,24 +108,28 @@ impl Shard {
 
     fn end_cleaning(&mut self, log: LogId, end: CleaningEnd) {
         let stopping = self.stopping.is_some();
-        let Some(hosted) = hosted(&mut self.slots, log) else { return };
+        let Some(hosted) = find_open_log(&mut self.slots, log) else { return };
         hosted.cleaning.end(end);
         self.cleaner.count_failure(&hosted.cleaning);
         if stopping {
             return;
         }
-        // Retention has waited for the cleaner.
+
+        // Retention was paused during the cleaning.
         hosted.retain(&mut self.ctx);
         if hosted.repair.is_some() {
             hosted.settle(&mut self.ctx);
         }
         if matches!(end, CleaningEnd::Clean(_)) {
-            self.report(false);
+            self.checkpoint_offsets(false);
         }
     }
 }
 
-fn hosted(slots: &mut SortedMap<TopicIdPartition, Slot>, (partition, opening): LogId) -> Option<&mut HostedPartition> {
+fn find_open_log(
+    slots: &mut SortedMap<TopicIdPartition, Slot>,
+    (partition, opening): LogId,
+) -> Option<&mut HostedPartition> {
     match slots.get_mut(&partition) {
         Some(Slot::Open(hosted, _)) if hosted.opening == opening => Some(hosted),
         _ => None,
@@ -131,15 +141,15 @@ impl HostedPartition {
         inject!(cleaner_skips_followers if self.view.role == Role::Follower, return false);
         let is_repairing =
             self.repair.as_ref().is_some_and(|repair| repair.machine.is_attempting()) || self.log.must_reopen();
-        let is_idle = !self.cleaning.is_running && !self.is_cutting() && !is_repairing;
-        let is_sound = !self.cleaning.has_failed && !self.closed && self.view.role != Role::Offline;
-        self.log.config().compacted && is_idle && is_sound
+        let is_idle = !self.cleaning.is_running && !self.is_truncating() && !is_repairing;
+        let is_healthy = !self.cleaning.has_failed && !self.closed && self.view.role != Role::Offline;
+        self.log.config().compacted && is_idle && is_healthy
     }
 
-    /// Everything below is committed and decided. An uncommitted record could otherwise remove a committed one and then
-    /// be cut.
+    /// The offset up to which the log may be cleaned: below it, all records are committed and all transactions are
+    /// decided. Otherwise an uncommitted record could replace a committed one, and then be truncated itself.
     fn cleanable_end(&self) -> Offset {
-        // KAFKA-13194: without an open transaction nothing but the end of the log was a bound.
+        // KAFKA-13194: without an open transaction, only the log end offset limited the cleaner.
         inject!(clean_past_hw if self.view.last_stable_offset == self.view.high_watermark, {
             return self.view.log_end_offset;
         });

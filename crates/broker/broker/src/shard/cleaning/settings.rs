@@ -14,7 +14,7 @@ pub struct Settings {
     /// `log.cleaner.backoff.ms`.
     pub backoff: Duration,
     /// `log.cleaner.io.max.bytes.per.second`, for all threads together.
-    pub bytes_a_second: f64,
+    pub bytes_per_second: f64,
     /// A thread's share of `log.cleaner.io.buffer.size` for reading. As in Kafka, the other half is for writing.
     pub slice_bytes: u64,
     /// A thread's share of `log.cleaner.dedupe.buffer.size`.
@@ -36,7 +36,7 @@ impl Settings {
         Self {
             threads: threads.cast_unsigned(),
             backoff: backoff.max(Duration::from_millis(1)),
-            bytes_a_second: real("log.cleaner.io.max.bytes.per.second"),
+            bytes_per_second: real("log.cleaner.io.max.bytes.per.second"),
             slice_bytes: (share("log.cleaner.io.buffer.size") / 2).max(1),
             memory_bytes: Scale::PieceBytes.limit(share("log.cleaner.dedupe.buffer.size")),
             load: real("log.cleaner.io.buffer.load.factor"),

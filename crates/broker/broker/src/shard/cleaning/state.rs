@@ -1,4 +1,4 @@
-//! What a partition remembers of its cleanings.
+//! The compaction state of one partition.
 
 use std::sync::Arc;
 
@@ -12,14 +12,15 @@ use super::request::CleaningEnd;
 pub struct CleaningState {
     /// The first dirty offset; `None` if the log was never cleaned.
     pub cleaned: Option<Offset>,
-    /// Whether a cleaner works on the log. Retention then waits.
+    /// Whether the log is being cleaned. Retention is paused meanwhile.
     pub is_running: bool,
-    /// Whether a cleaning has failed.
+    /// Whether a cleaning has failed, which makes the log uncleanable.
     pub has_failed: bool,
     /// Whether the first dirty offset was lowered since it was last reported to the checkpoint.
     is_lowered: bool,
-    /// How many such reports are not durable yet.
-    unstored: u32,
+    /// The number of checkpoint writes of a lowered offset that are not durable yet.
+    pending_writes: u32,
+    /// Shared with the running cleaning. Dropping it tells the cleaner to abort.
     alive: Option<Arc<()>>,
 }
 
@@ -51,31 +52,35 @@ impl CleaningState {
         }
     }
 
-    /// Whether the checkpoint may have a higher first dirty offset. Nothing is appended then: a start would take those
-    /// records for clean, and remove their tombstones without the older values.
+    /// Whether the cleaner's checkpoint may hold a higher first dirty offset than the true one. Nothing may be appended
+    /// meanwhile, because of this sequence:
+    /// 1. The log is clean up to offset 100, and is truncated to 80.
+    /// 2. A tombstone is appended at 80, and the broker crashes before the checkpoint is written.
+    /// 3. After the restart, the tombstone counts as clean. It is removed, but the older values of its key stay.
     pub fn waits_for_checkpoint(&self) -> bool {
-        inject!(append_counts_as_clean if self.is_lowered || self.unstored > 0, return false);
-        self.is_lowered || self.unstored > 0
+        inject!(append_counts_as_clean if self.is_lowered || self.pending_writes > 0, return false);
+        self.is_lowered || self.pending_writes > 0
     }
 
-    /// Whether the checkpoint must be written at once. [`Self::lowered_stored`] follows.
+    /// Returns whether the checkpoint must be written immediately. If so, the caller must call [`Self::lowered_stored`]
+    /// once the write is durable.
     pub fn take_lowered(&mut self) -> bool {
-        self.unstored += u32::from(self.is_lowered);
+        self.pending_writes += u32::from(self.is_lowered);
         std::mem::take(&mut self.is_lowered)
     }
 
     pub const fn lowered_stored(&mut self) {
-        self.unstored -= 1;
+        self.pending_writes -= 1;
     }
 
-    /// Begins a cleaning. It goes on as long as two hold the result.
+    /// Begins a cleaning. The cleaner continues only while this state also holds the returned `Arc`.
     pub fn begin(&mut self) -> Arc<()> {
         self.is_running = true;
         Arc::clone(self.alive.insert(Arc::new(())))
     }
 
-    /// The log was cut, and now ends at `end`.
-    pub fn cut(&mut self, end: Offset) {
+    /// Aborts the running cleaning, and lowers the first dirty offset to `end` if it is higher.
+    pub fn truncate_to(&mut self, end: Offset) {
         self.alive = None;
         inject!(cut_keeps_cleaned_offset, return);
         self.is_lowered |= self.cleaned.is_some_and(|cleaned| cleaned > end);
@@ -83,12 +88,12 @@ impl CleaningState {
     }
 
     pub fn end(&mut self, end: CleaningEnd) {
-        let undisturbed = self.alive.take().is_some();
+        let was_not_aborted = self.alive.take().is_some();
         self.is_running = false;
         match end {
-            CleaningEnd::Clean(to) if undisturbed => self.cleaned = Some(to),
-            CleaningEnd::Clean(_) | CleaningEnd::Outrun => {}
-            CleaningEnd::Failed => self.has_failed = undisturbed,
+            CleaningEnd::Clean(to) if was_not_aborted => self.cleaned = Some(to),
+            CleaningEnd::Clean(_) | CleaningEnd::Interrupted => {}
+            CleaningEnd::Failed => self.has_failed = was_not_aborted,
         }
     }
 }
@@ -98,14 +103,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cut_ends_a_cleaning_and_lowers_what_is_clean() {
+    fn truncation_aborts_the_cleaning_and_lowers_the_first_dirty_offset() {
         let mut state = CleaningState::default();
         drop(state.begin());
         state.end(CleaningEnd::Clean(Offset(50)));
         assert_eq!(state.cleaned, Some(Offset(50)));
+
         let alive = state.begin();
         assert_eq!(Arc::strong_count(&alive), 2);
-        state.cut(Offset(40));
+        state.truncate_to(Offset(40));
         assert_eq!(Arc::strong_count(&alive), 1, "the cleaner gives up");
         state.end(CleaningEnd::Clean(Offset(60)));
         assert_eq!((state.cleaned, state.is_running), (Some(Offset(40)), false));
@@ -113,10 +119,10 @@ mod tests {
     }
 
     #[test]
-    fn appends_wait_for_the_checkpoint_of_the_last_cut() {
+    fn appends_wait_until_every_lowered_first_dirty_offset_is_checkpointed() {
         let mut state = CleaningState { cleaned: Some(Offset(50)), ..CleaningState::default() };
         for (end, is_lowered) in [(50, false), (40, true), (30, true)] {
-            state.cut(Offset(end));
+            state.truncate_to(Offset(end));
             assert_eq!((state.waits_for_checkpoint(), state.take_lowered()), (is_lowered, is_lowered));
         }
         for waits in [true, false] {
@@ -141,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn the_checkpoint_of_a_longer_log_does_not_count() {
+    fn a_checkpoint_above_the_active_segment_base_makes_the_whole_log_dirty() {
         let restored = |checkpointed| {
             let mut state = CleaningState::default();
             state.restore(Some(Offset(checkpointed)), None, Offset(5), Offset(30));

@@ -1,4 +1,4 @@
-//! Groups and their offsets: the partitions of `__consumer_offsets`.
+//! The group coordinator, which stores groups and their offsets in `__consumer_offsets`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,11 +27,11 @@ impl Hostable for Coordinator {
         if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
     }
 
-    fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
+    fn slot(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
         &mut partition.coordinator
     }
 
-    fn act(partition: &mut HostedPartition, ctx: &mut Context, effect: GroupEffect) {
+    fn execute_own_effect(partition: &mut HostedPartition, ctx: &mut Context, effect: GroupEffect) {
         if let GroupEffect::Report(change) = effect {
             ctx.env.observe(Observation::GroupState {
                 partition: partition.name.clone(),
@@ -47,12 +47,13 @@ impl Hostable for Coordinator {
         if let GroupRequest::Common { request, .. } = request
             && let Request::EndTransaction(end) = &**request
         {
-            // The log checks the marker, so it must have the offsets that were written before.
+            // The marker is checked against the log's producer state, so the log must first get the pending offset
+            // commits.
             if partition.coordinator.as_ref().is_some_and(|hosted| !hosted.machine.is_flushed()) {
-                partition.apply_own::<Self>(ctx, Self::event(Event::Flush));
+                partition.apply_own::<Self>(ctx, Self::to_own_event(Event::Flush));
             }
             partition.check_marker(end)?;
-            partition.refuse_ended(end);
+            partition.reject_writes_of_ended_transaction(end);
         }
         Ok(())
     }
@@ -66,7 +67,7 @@ impl Machine for Coordinator {
     type LoadError = LoadError;
     type Effect = GroupEffect;
 
-    const WHAT: &'static str = "groups";
+    const SUBJECT: &'static str = "groups";
     const ACKS: i16 = 1;
 
     fn configure(&mut self, ctx: &Context, image: &Image) {
@@ -83,7 +84,7 @@ impl Machine for Coordinator {
         self.take_oversized()
     }
 
-    fn event(event: Event<GroupRequest>) -> AnyInput {
+    fn to_own_event(event: Event<GroupRequest>) -> AnyInput {
         let event = match event {
             Event::Load(batches) => GroupEvent::Load { batches },
             Event::Elected { epoch, start, high_watermark } => GroupEvent::Elected { epoch, start, high_watermark },
@@ -101,7 +102,7 @@ impl Machine for Coordinator {
         AnyInput::Common(event.into())
     }
 
-    fn traced(input: &AnyInput) -> &dyn std::fmt::Debug {
+    fn traced_event(input: &AnyInput) -> &dyn std::fmt::Debug {
         if let AnyInput::Common(input) = input { &input.event } else { input }
     }
 
@@ -109,7 +110,7 @@ impl Machine for Coordinator {
         self.handle_any(now, input, out)
     }
 
-    fn effect(effect: GroupEffect) -> Effect<Self> {
+    fn to_common_effect(effect: GroupEffect) -> Effect<Self> {
         match effect {
             GroupEffect::Append { base, end, batch } => Effect::Append { base, end, batch },
             GroupEffect::Reply { token, response } => Effect::Reply(token, response),

@@ -1,14 +1,14 @@
-//! The coordinators of groups, of transactions and of share-partitions. The leader of a partition of an internal topic
-//! has one, in the same shard, and appends its records to that partition.
+//! Hosts the group, transaction and share coordinators. The leader of each partition of an internal topic runs one
+//! coordinator in the partition's shard, and the coordinator appends its records to that partition.
 //!
-//! | file | has |
+//! | file | purpose |
 //! |---|---|
-//! | `hosted` | the coordinator of one partition, from the load of its log to the loss of its leadership |
-//! | `machine` | what all kinds of coordinators have in common |
-//! | `groups`, `transactions`, `share_state` | the three kinds of coordinators |
-//! | `moving` | groups that are in the wrong partition |
-//! | `requests` | requests on the way to their coordinator, and what coordinators and partitions send each other |
-//! | `settings` | their configuration |
+//! | `hosted` | loads, runs and unloads the coordinator of one partition |
+//! | `machine` | the interface that all kinds of coordinators share |
+//! | `groups`, `transactions`, `share_state` | implement that interface |
+//! | `moving` | migrates groups that are stored in the wrong partition |
+//! | `requests` | routes requests to coordinators, and sends transaction markers and verification requests |
+//! | `settings` | builds the coordinators' configuration |
 
 mod groups;
 mod hosted;

@@ -1,7 +1,8 @@
-//! Moves groups to the partition where clients look for them.
+//! Migrates groups that are stored in the wrong partition of `__consumer_offsets` to the partition that their id hashes
+//! to, where clients look for them.
 //!
-//! After it has loaded its log, a coordinator hands the offsets of groups that belong elsewhere over to their
-//! coordinator, as commits. An offset that was committed there meanwhile stays. Then it deletes the group.
+//! After loading its log, a coordinator commits the offsets of each misplaced group to the right coordinator, and then
+//! deletes its own copy of the group. An offset that the right coordinator already has is not overwritten.
 
 use std::time::Duration;
 
@@ -18,15 +19,16 @@ use crate::shard::message::ShardMessage;
 use crate::shard::requests::moves::Move;
 use crate::shard::state::{Shard, Slot};
 
-/// The newest versions in which topics have names.
-const NAMED: i16 = 9;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const MAX_PAUSE: Duration = Duration::from_secs(60);
+/// The last version of OffsetFetch and OffsetCommit that identifies topics by name.
+const LAST_VERSION_WITH_TOPIC_NAMES: i16 = 9;
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 impl Shard {
-    /// Moves the groups of coordinators that have just loaded their log, if they belong elsewhere.
+    /// Starts to migrate the misplaced groups of the coordinators that have just loaded their log, or that are
+    /// retrying.
     pub fn move_groups(&mut self) {
-        for Move { partition, tries } in std::mem::take(&mut self.ctx.moves) {
+        for Move { partition, failed_attempts } in std::mem::take(&mut self.ctx.moves) {
             let (Some(Slot::Open(hosted, _)), Some(image)) = (self.slots.get(&partition), &self.image) else {
                 continue;
             };
@@ -38,6 +40,7 @@ impl Shard {
             if misplaced.is_empty() {
                 continue;
             }
+
             instrument::sometimes!("groups_moved");
             let leaders = misplaced.into_iter().map(|(group, offsets)| {
                 let leader = topic.partitions.get(&partition_of(&group, count)).map(|it| it.leader);
@@ -45,18 +48,20 @@ impl Shard {
             });
             let leaders: Vec<_> = leaders.collect();
             tracing::info!(partition = %hosted.name, groups = leaders.len(), "migrating groups to their correct partitions of __consumer_offsets");
+
             let mut groups = Vec::new();
             for (group, offsets, leader) in leaders {
                 let channel = leader.and_then(|leader| self.coordinator_channel(leader));
                 groups.push((group, offsets, channel));
             }
+
             let env = self.ctx.env.clone();
             let post = self.ctx.post.clone();
             self.ctx.env.spawn_detached("group-mover", async move {
                 let mut is_done = true;
                 for (group, offsets, channel) in groups {
                     let moved = match channel {
-                        Some(channel) => hand_over(&channel, &group, &offsets).await,
+                        Some(channel) => migrate_offsets(&channel, &group, &offsets).await,
                         None => Ok(false),
                     };
                     if matches!(moved, Ok(true)) {
@@ -65,37 +70,41 @@ impl Shard {
                         is_done = false;
                     }
                 }
+
                 if !is_done {
-                    env.sleep(FIRST_PAUSE.saturating_mul(1 << tries.min(16)).min(MAX_PAUSE)).await;
-                    post.post(ShardMessage::MoveGroups(Move { partition, tries: tries + 1 }));
+                    env.sleep(INITIAL_BACKOFF.saturating_mul(1 << failed_attempts.min(16)).min(MAX_BACKOFF)).await;
+                    post.post(ShardMessage::MoveGroups(Move { partition, failed_attempts: failed_attempts + 1 }));
                 }
             });
         }
     }
 
-    /// The coordinator of a group has its offsets, so this one forgets them.
+    /// Deletes a group from `partition`, after the right coordinator has stored its offsets.
     pub fn group_moved(&mut self, partition: TopicIdPartition, group: Str) {
-        // A group that had members is deleted after the next load, when their sessions are over.
+        // The response is ignored. If the group still has members, the deletion fails and is repeated after the next
+        // load, when their sessions have expired.
         let (reply, _) = oneshot::channel();
         self.coordinate::<coordinator::Coordinator>(partition, Box::new(Request::Delete(group)).into(), reply.into());
     }
 }
 
-/// Commits the offsets that the group does not have yet. Returns whether its coordinator took them.
-async fn hand_over(channel: &Channel, group: &Str, offsets: &Offsets) -> Result<bool, RpcError> {
+/// Commits those of a group's offsets that the right coordinator does not have yet. Returns whether it accepted them.
+async fn migrate_offsets(channel: &Channel, group: &Str, offsets: &Offsets) -> Result<bool, RpcError> {
     let connection = channel.connection().await?;
     let wanted = OffsetFetchRequestGroup { group_id: group.clone(), topics: None, ..Default::default() };
     let request = OffsetFetchRequest { groups: vec![wanted], require_stable: true, ..Default::default() };
-    let version = connection.version(OffsetFetchRequest::KEY)?.min(NAMED);
+    let version = connection.version(OffsetFetchRequest::KEY)?.min(LAST_VERSION_WITH_TOPIC_NAMES);
     let mut response = connection.send_version(&request, version).await?;
-    let Some(known) = response.groups.pop().filter(|group| group.error_code == 0) else { return Ok(false) };
-    let known: SortedSet<(&Str, i32)> = known
+    let Some(existing) = response.groups.pop().filter(|group| group.error_code == 0) else { return Ok(false) };
+    let existing: SortedSet<(&Str, i32)> = existing
         .topics
         .iter()
         .flat_map(|topic| topic.partitions.iter().map(|partition| (&topic.name, partition.partition_index)))
         .collect();
+
     let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
-    for ((topic, partition), value) in offsets.iter().filter(|((topic, index), _)| !known.contains(&(topic, *index))) {
+    for ((topic, partition), value) in offsets.iter().filter(|((topic, index), _)| !existing.contains(&(topic, *index)))
+    {
         if topics.last().is_none_or(|last| last.name != *topic) {
             topics.push(OffsetCommitRequestTopic { name: topic.clone(), ..Default::default() });
         }
@@ -111,15 +120,17 @@ async fn hand_over(channel: &Channel, group: &Str, offsets: &Offsets) -> Result<
     if topics.is_empty() {
         return Ok(true);
     }
+
     let request = OffsetCommitRequest {
         group_id: group.clone(),
         generation_id_or_member_epoch: -1,
         topics,
         ..Default::default()
     };
-    let version = connection.version(OffsetCommitRequest::KEY)?.min(NAMED);
+    let version = connection.version(OffsetCommitRequest::KEY)?.min(LAST_VERSION_WITH_TOPIC_NAMES);
     let response = connection.send_version(&request, version).await?;
+
     let mut errors = response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
-    // Offsets of topics that are gone are of no use.
+    // Offsets of deleted topics need not be migrated.
     Ok(errors.all(|code| matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::UnknownTopicOrPartition)))
 }

@@ -1,4 +1,5 @@
-//! Requests on the way to their coordinator, and what coordinators and partitions send each other.
+//! Routes requests to coordinators, and sends the transaction protocol's requests between brokers: WriteTxnMarkers from
+//! a coordinator to partition leaders, and AddPartitionsToTxn from a partition leader to a coordinator.
 
 use std::time::Duration;
 
@@ -20,19 +21,20 @@ use crate::shard::copying::source::address;
 use crate::shard::message::ShardMessage;
 use crate::shard::requests::markers::{Mark, Marked, Markers};
 use crate::shard::requests::produce::ProduceReply;
-use crate::shard::requests::verification::{answers, request};
+use crate::shard::requests::verification::{build_request, split_response};
 use crate::shard::state::{Shard, Slot};
 
-const JOIN_AGAIN: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to add a partition to a transaction");
-const REQUEST: Timer =
+const ADD_PARTITIONS_RETRY_TIMER: Timer =
+    Timer::fixed(TimerKind::Repeat, "the next attempt to add a partition to a transaction");
+const REQUEST_TIMER: Timer =
     Timer::of(TimerKind::Timeout, "request.timeout.ms", "a broker that does not respond about a transaction");
-const TIMERS: ChannelTimers = ChannelTimers::of_node(REQUEST);
+const TIMERS: ChannelTimers = ChannelTimers::of_node(REQUEST_TIMER);
 
 /// Kafka's `add.partitions.to.txn.retry.backoff.ms`.
-const JOIN_BACKOFF: Duration = Duration::from_millis(20);
+const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
 
 impl Shard {
-    /// Passes a request about a group or a transactional id to the partition that has its records.
+    /// Passes a request to the coordinator that runs in `partition`.
     pub fn coordinate<M: Hostable>(&mut self, partition: TopicIdPartition, request: M::Request, reply: M::ReplyTo) {
         let error = match self.slots.get_mut(&partition) {
             _ if self.stopping.is_some() => ErrorCode::NotCoordinator,
@@ -43,7 +45,7 @@ impl Shard {
         M::respond(reply, M::refused(&request, error));
     }
 
-    /// Passes a marker to its partition.
+    /// Passes a transaction marker to the partition that must append it.
     pub fn mark(&mut self, mark: Mark, reply: &Post<ProduceReply>) {
         let error = match self.slots.get_mut(&mark.partition) {
             Some(Slot::Open(hosted, _)) if self.stopping.is_none() => return hosted.mark(&mut self.ctx, mark, reply),
@@ -52,7 +54,7 @@ impl Shard {
         reply.post(ProduceReply::refused(mark.part, error, LeaderEpoch::NONE));
     }
 
-    /// Sends the markers that the coordinators of transactions have written to the leaders of their partitions.
+    /// Sends the markers that the transaction coordinators have queued to the partition leaders.
     pub fn send_markers(&mut self) {
         for Markers { partition, flight, broker, request } in std::mem::take(&mut self.ctx.markers) {
             let post = self.ctx.post.clone();
@@ -70,32 +72,37 @@ impl Shard {
         }
     }
 
-    /// Asks the coordinators of transactions about the partitions that got transactional batches. Those of one Produce
-    /// request share a request, so the coordinator writes one record for them.
+    /// Sends the queued verification requests to the transaction coordinators. Consecutive partitions of the same
+    /// transaction, as from one Produce request, share a request, so that the coordinator writes one record for them.
     pub fn call_coordinators(&mut self) {
         let mut requests = std::mem::take(&mut self.ctx.verifications).into_iter().peekable();
         while let Some(first) = requests.next() {
-            let mut together = vec![first];
-            while let Some(next) = requests.next_if(|next| next.asker == together[0].asker) {
-                together.push(next);
+            let mut batch = vec![first];
+            while let Some(next) = requests.next_if(|next| next.transaction == batch[0].transaction) {
+                batch.push(next);
             }
-            let (transaction, _) = &together[0].asker;
-            let coordinator = self.image.as_ref().and_then(|image| coordinator(image, &transaction.id));
+
+            let (transaction, _) = &batch[0].transaction;
+            let coordinator =
+                self.image.as_ref().and_then(|image| find_transaction_coordinator(image, &transaction.id));
             let post = self.ctx.post.clone();
-            let request = request(&together);
-            // Kafka's coordinators let no request wait. Its leaders ask again for a Produce request that joins.
-            let repeats =
-                transaction.joins && together[0].name.topic != OFFSETS_TOPIC && self.ctx.config.conduct().is_kafka();
+            let request = build_request(&batch);
+            // While a producer's previous transaction is completing, this broker's coordinator delays the request, but
+            // Kafka's returns CONCURRENT_TRANSACTIONS. Kafka's leader then retries, if the request adds a partition for
+            // a Produce request.
+            let should_retry =
+                transaction.joins && batch[0].name.topic != OFFSETS_TOPIC && self.ctx.config.conduct().is_kafka();
             let respond = move |response: Option<AddPartitionsToTxnResponse>| {
-                for outcome in answers(&together, response) {
+                for outcome in split_response(&batch, response) {
                     post.post(ShardMessage::Verified(outcome));
                 }
             };
+
             match coordinator.and_then(|broker| self.coordinator_channel(broker)) {
-                Some(channel) if repeats => {
-                    let patience = Config::ms(self.ctx.config.numbers.add_partitions_to_txn_retry_backoff_max_ms);
-                    let requested = call_until_settled(self.ctx.env.clone(), channel, request, patience);
-                    self.ctx.env.spawn_detached("joining a transaction", async move { respond(requested.await) });
+                Some(channel) if should_retry => {
+                    let timeout = Config::ms(self.ctx.config.numbers.add_partitions_to_txn_retry_backoff_max_ms);
+                    let response = send_with_retries(self.ctx.env.clone(), channel, request, timeout);
+                    self.ctx.env.spawn_detached("joining a transaction", async move { respond(response.await) });
                 }
                 Some(channel) => channel.submit(request, move |result| respond(result.ok())),
                 None => respond(None),
@@ -108,7 +115,8 @@ impl Shard {
         self.channel(broker, "coordination", |shard| &mut shard.coordinator_channels)
     }
 
-    /// The connection to a broker for this purpose.
+    /// The connection to a broker from the map that `channels` selects, created on first use. `purpose` ends the client
+    /// id.
     fn channel(
         &mut self,
         broker: NodeId,
@@ -120,17 +128,19 @@ impl Shard {
             channel.set_address(address);
             return Some(channel.clone());
         }
+
         let request_timeout = Config::ms(self.ctx.config.numbers.request_timeout_ms);
         let name = format!("broker-{}-{purpose}", self.ctx.node);
         let mut options = ClientOptions { request_timeout, ..ClientOptions::new(name) };
-        // As in Kafka, a request that cannot be sent times out too. Its partition may have another leader by then.
+        // As in Kafka, a request that cannot be sent times out too, because its partition may have another leader by
+        // then.
         options.connect_timeout = options.connect_timeout.min(request_timeout);
         let channel = Channel::timed(Peer::Broker, &self.ctx.env, address, ChannelOptions::new(options), &TIMERS);
         channels(self).insert(broker, channel.clone());
         Some(channel)
     }
 
-    /// A broker has responded to markers.
+    /// Passes a WriteTxnMarkers response to the transaction coordinator that sent the markers.
     pub fn marked(&mut self, Marked { partition, flight, response }: Marked) {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
             hosted.apply_own::<Coordinator>(&mut self.ctx, Event::MarkersAnswered { flight, response });
@@ -139,28 +149,28 @@ impl Shard {
     }
 }
 
-/// Repeats a request while it gets CONCURRENT_TRANSACTIONS, until `patience` is over.
-async fn call_until_settled(
+/// Sends a request, and retries it for up to `timeout` while it fails with CONCURRENT_TRANSACTIONS.
+async fn send_with_retries(
     env: Env,
     channel: Channel,
     request: AddPartitionsToTxnRequest,
-    patience: Duration,
+    timeout: Duration,
 ) -> Option<AddPartitionsToTxnResponse> {
-    let until = env.mono() + patience;
+    let deadline = env.mono() + timeout;
     loop {
         let response = channel.send(request.clone()).await.ok()?;
         let topics = response.results_by_transaction.iter().flat_map(|transaction| &transaction.topic_results);
         let mut codes = topics.flat_map(|topic| &topic.results_by_partition).map(|it| it.partition_error_code);
-        if !codes.any(|code| code == ErrorCode::ConcurrentTransactions.code()) || env.mono() >= until {
+        if !codes.any(|code| code == ErrorCode::ConcurrentTransactions.code()) || env.mono() >= deadline {
             return Some(response);
         }
-        env.sleep(JOIN_BACKOFF).await;
-        JOIN_AGAIN.ran_out(JOIN_BACKOFF);
+        env.sleep(ADD_PARTITIONS_BACKOFF).await;
+        ADD_PARTITIONS_RETRY_TIMER.ran_out(ADD_PARTITIONS_BACKOFF);
     }
 }
 
 /// The broker that coordinates a transactional id.
-fn coordinator(image: &Image, transactional_id: &str) -> Option<NodeId> {
+fn find_transaction_coordinator(image: &Image, transactional_id: &str) -> Option<NodeId> {
     let topic = image.topic_named(TRANSACTIONS_TOPIC)?;
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     let partition = topic.partitions.get(&partition_of(transactional_id, count))?;

@@ -1,4 +1,4 @@
-//! The configuration of coordinators, from the properties of the node.
+//! Builds the configuration of each kind of coordinator from the broker's properties.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::shard::rules;
 
-/// The configuration of the coordinators of transactions on this node.
+/// The configuration of the transaction coordinators on this node.
 pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::transactions::Config {
     let numbers = &config.numbers;
     coordinator::transactions::Config {
@@ -29,15 +29,16 @@ pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::tran
     }
 }
 
-/// The configuration of the coordinators of groups on this node.
+/// The configuration of the group coordinators on this node.
 pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
     let numbers = &config.numbers;
     let values = BrokerValues::new(image, config);
-    let words = |name| values.value(name).unwrap_or_default().split(',').map(str::trim);
+    let list = |name| values.value(name).unwrap_or_default().split(',').map(str::trim);
     let size = |number: i64| usize::try_from(number).unwrap_or(usize::MAX);
     let bounded =
         |default, min, max| Bounded { default: Config::ms(default), min: Config::ms(min), max: Config::ms(max) };
     let minutes = u64::try_from(numbers.offsets_retention_minutes).unwrap_or(u64::MAX);
+
     coordinator::Config {
         commit_timeout: Config::ms(numbers.offsets_commit_timeout_ms),
         offset_metadata_max: size(numbers.offset_metadata_max_bytes),
@@ -52,7 +53,7 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
         },
         consumer: ConsumerConfig {
             enabled: image.features().get(GROUP_VERSION).is_some_and(|level| *level > 0)
-                && words("group.coordinator.rebalance.protocols").any(|word| word == "consumer"),
+                && list("group.coordinator.rebalance.protocols").any(|word| word == "consumer"),
             session: bounded(
                 numbers.group_consumer_session_timeout_ms,
                 numbers.group_consumer_min_session_timeout_ms,
@@ -69,7 +70,7 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
                 numbers.group_consumer_max_assignment_interval_ms,
             ),
             size_max: size(numbers.group_consumer_max_size),
-            assignors: words("group.consumer.assignors").filter_map(assignor).collect(),
+            assignors: list("group.consumer.assignors").filter_map(assignor).collect(),
             migration: values
                 .value("group.consumer.migration.policy")
                 .and_then(Migration::named)

@@ -1,4 +1,4 @@
-//! The durable state of share-partitions: the partitions of `__share_group_state`.
+//! The share coordinator, which stores the state of share-partitions in `__share_group_state` (KIP-932).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,11 +20,11 @@ impl Hostable for Coordinator {
         Self::new(share_state_settings(image, &ctx.config), Arc::clone(image), ctx.now)
     }
 
-    fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
+    fn slot(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
         &mut partition.share_states
     }
 
-    fn act(partition: &mut HostedPartition, ctx: &mut Context, effect: StateEffect) {
+    fn execute_own_effect(partition: &mut HostedPartition, ctx: &mut Context, effect: StateEffect) {
         if let StateEffect::Prune { before } = effect {
             partition.prune(ctx, before);
         }
@@ -43,7 +43,7 @@ impl Machine for Coordinator {
     type LoadError = LoadError;
     type Effect = StateEffect;
 
-    const WHAT: &'static str = "share-partitions";
+    const SUBJECT: &'static str = "share-partitions";
     const ACKS: i16 = 1;
 
     fn configure(&mut self, ctx: &Context, image: &Image) {
@@ -59,7 +59,7 @@ impl Machine for Coordinator {
         self.take_oversized()
     }
 
-    fn event(event: Event<Self::Request>) -> StateEvent {
+    fn to_own_event(event: Event<Self::Request>) -> StateEvent {
         match event {
             Event::Load(batches) => StateEvent::Load { batches },
             Event::Elected { epoch, start, high_watermark } => StateEvent::Elected { epoch, start, high_watermark },
@@ -73,7 +73,7 @@ impl Machine for Coordinator {
         }
     }
 
-    fn traced(event: &StateEvent) -> &dyn std::fmt::Debug {
+    fn traced_event(event: &StateEvent) -> &dyn std::fmt::Debug {
         event
     }
 
@@ -81,7 +81,7 @@ impl Machine for Coordinator {
         self.step(now, event, out)
     }
 
-    fn effect(effect: StateEffect) -> Effect<Self> {
+    fn to_common_effect(effect: StateEffect) -> Effect<Self> {
         match effect {
             StateEffect::Append { base, end, batch } => Effect::Append { base, end, batch },
             StateEffect::Reply { token, response } => Effect::Reply(token, response),

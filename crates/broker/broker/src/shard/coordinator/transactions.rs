@@ -1,4 +1,4 @@
-//! Transactional ids and their transactions: the partitions of `__transaction_state`.
+//! The transaction coordinator, which stores transactional ids and their transactions in `__transaction_state`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,11 +24,11 @@ impl Hostable for Coordinator {
         if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
     }
 
-    fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
+    fn slot(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
         &mut partition.transactions
     }
 
-    fn act(partition: &mut HostedPartition, ctx: &mut Context, effect: TransactionEffect) {
+    fn execute_own_effect(partition: &mut HostedPartition, ctx: &mut Context, effect: TransactionEffect) {
         if let TransactionEffect::SendMarkers { flight, broker, request } = effect {
             ctx.markers.push(Markers { partition: partition.id, flight, broker, request });
         }
@@ -51,7 +51,7 @@ impl Machine for Coordinator {
     type LoadError = LoadError;
     type Effect = TransactionEffect;
 
-    const WHAT: &'static str = "transactions";
+    const SUBJECT: &'static str = "transactions";
     const ACKS: i16 = -1;
 
     fn configure(&mut self, ctx: &Context, image: &Image) {
@@ -67,7 +67,7 @@ impl Machine for Coordinator {
         self.take_oversized()
     }
 
-    fn event(event: Event<Box<Request>>) -> TransactionEvent {
+    fn to_own_event(event: Event<Box<Request>>) -> TransactionEvent {
         match event {
             Event::Load(batches) => TransactionEvent::Load { batches },
             Event::Elected { epoch, start, high_watermark } => {
@@ -83,7 +83,7 @@ impl Machine for Coordinator {
         }
     }
 
-    fn traced(event: &TransactionEvent) -> &dyn std::fmt::Debug {
+    fn traced_event(event: &TransactionEvent) -> &dyn std::fmt::Debug {
         event
     }
 
@@ -91,7 +91,7 @@ impl Machine for Coordinator {
         self.step(now, event, out)
     }
 
-    fn effect(effect: TransactionEffect) -> Effect<Self> {
+    fn to_common_effect(effect: TransactionEffect) -> Effect<Self> {
         match effect {
             TransactionEffect::Append { base, end, batch } => Effect::Append { base, end, batch },
             TransactionEffect::Reply { token, response } => Effect::Reply(token, response),

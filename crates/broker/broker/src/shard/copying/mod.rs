@@ -1,4 +1,4 @@
-//! Copies records from other brokers: the shard's fetchers, and their responses on the way to the partitions.
+//! The shard's replica fetchers: assigns follower partitions to them, and passes their responses to the partitions.
 
 pub mod source;
 
@@ -16,12 +16,14 @@ use crate::shard::rules;
 use crate::shard::state::{Shard, Slot};
 
 impl Shard {
-    /// Reports to the fetchers which leader a partition follows, and from which offset.
-    pub fn follow(&mut self, id: TopicIdPartition) {
+    /// Tells the replica fetchers which leader a partition follows, and from which offset.
+    pub fn update_fetcher(&mut self, id: TopicIdPartition) {
         let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) else { return };
         let view = &hosted.view;
-        let follows = view.role == Role::Follower && !view.leader.is_none() && self.stopping.is_none();
-        let wanted = follows.then(|| match self.ctx.env.thread_pools() {
+        let is_follower = view.role == Role::Follower && !view.leader.is_none() && self.stopping.is_none();
+
+        // A shard has one fetcher for each leader, unless the simulator models Kafka's pool of fetcher threads.
+        let wanted = is_follower.then(|| match self.ctx.env.thread_pools() {
             Some(pools) => (view.leader, owner(&hosted.name.topic, id.partition, pools.fetchers)),
             None => (view.leader, 0),
         });
@@ -31,6 +33,7 @@ impl Shard {
             }
             hosted.following = wanted;
         }
+
         let Some(key @ (leader, _)) = wanted else { return };
         let source = self.sources.entry(key).or_insert_with(|| {
             self.generations += 1;
@@ -39,25 +42,28 @@ impl Shard {
         let event =
             FetcherEvent::Follow { partition: id, leader_epoch: view.leader_epoch, position: hosted.fetch_position() };
         source.step(self.ctx.now, event);
-        if std::mem::take(&mut hosted.starved) {
-            // The append failed. Fetching again at once would copy the same records again and again.
+
+        if std::mem::take(&mut hosted.must_back_off) {
+            // An append has failed. Without a backoff, the fetcher would fetch the same records in a tight loop.
             source.step(self.ctx.now, FetcherEvent::Rest { partition: id });
         }
-        if hosted.mistrusted {
+        if hosted.is_leader_mistrusted {
             source.step(self.ctx.now, FetcherEvent::Mistrusted { partition: id });
         }
     }
 
-    /// The key of the source that a response belongs to, unless that source is closed.
+    /// The key in `sources` of the fetcher that a response belongs to; `None` if that fetcher has been closed.
     fn source_key(&self, leader: NodeId, generation: u64) -> Option<(NodeId, usize)> {
         let mut of_leader = self.sources.range((leader, 0)..=(leader, usize::MAX));
         of_leader.find(|(_, source)| source.is_current(generation)).map(|(key, _)| *key)
     }
 
+    /// Handles a leader's Fetch response: appends the records, and tells the fetcher the outcome for each partition.
     pub fn fetched(&mut self, leader: NodeId, generation: u64, result: Result<FetchResponse, RpcError>) {
         let Some(from @ (_, index)) = self.source_key(leader, generation) else { return };
         let Some(source) = self.sources.get_mut(&from) else { return };
         self.ctx.env.work_at(WorkPlace::Fetcher { source: leader, index });
+
         let response = match result {
             Ok(response) if response.error_code == 0 => response,
             Ok(response) => {
@@ -70,6 +76,7 @@ impl Shard {
                 return source.step(self.ctx.now, FetcherEvent::Failed);
             }
         };
+
         let session = response.session_id;
         let mut parts = std::mem::take(&mut self.fetched);
         source.parts(response, &mut parts);
@@ -79,10 +86,11 @@ impl Shard {
             _ => 0,
         };
         instrument::disorder(&mut parts, |(id, _)| *id, |(id, _)| address(id));
-        let mut counts = false;
+
+        let mut counts_against_quota = false;
         for (partition, part) in parts.drain(..) {
             if let SourceResponse::Fetched { records, .. } = &part {
-                counts |= self.ctx.follower_throttle.add(self.ctx.now.mono, partition, records.len());
+                counts_against_quota |= self.ctx.follower_throttle.add(self.ctx.now.mono, partition, records.len());
             }
             inject!(copy_checks_batch_size, {
                 if let (SourceResponse::Fetched { records, .. }, Some(image)) = (&part, &self.image)
@@ -96,6 +104,7 @@ impl Shard {
                     }
                 }
             });
+
             let mut outcome = part.summary();
             if let (SourceResponse::Fetched { fetched, records }, Some(Slot::Open(hosted, _))) =
                 (part, self.slots.get_mut(&partition))
@@ -106,26 +115,27 @@ impl Shard {
             answers.push((partition, outcome));
         }
         self.fetched = parts;
-        // The fetchers get the new positions first. Otherwise a partition whose log is busy would be fetched again from
-        // its old one.
+
+        // Update the fetch positions before the fetcher sends its next request. Otherwise a partition whose append is
+        // still pending would be fetched again from its old position.
         self.follow_touched();
-        if counts {
-            self.throttle(from);
+        if counts_against_quota {
+            self.throttle_lagging_replicas(from);
         }
         if let Some(source) = self.sources.get_mut(&from) {
             source.step(self.ctx.now, FetcherEvent::Answered { session, answers });
         }
     }
 
-    /// If a response has exceeded the rate, the listed replicas that lag rest. The ISR alone does not tell which do,
-    /// because a follower learns late that it has joined.
-    fn throttle(&mut self, from: (NodeId, usize)) {
+    /// If the follower's replication quota is exceeded, pauses the throttled replicas that are lagging and outside the
+    /// ISR. The ISR alone is not enough, because a follower learns late that it has joined.
+    fn throttle_lagging_replicas(&mut self, from: (NodeId, usize)) {
         let throttle = &self.ctx.follower_throttle;
         let Some(until) = throttle.exceeded_until(self.ctx.now.mono) else { return };
         let Some(source) = self.sources.get_mut(&from) else { return };
         for partition in &throttle.listed {
             if let Some(Slot::Open(hosted, _)) = self.slots.get(partition)
-                && hosted.lags
+                && hosted.is_lagging
                 && !hosted.view.isr.contains(&self.ctx.node)
             {
                 source.fetcher.throttle(*partition, self.ctx.now.mono, until);
@@ -133,7 +143,8 @@ impl Shard {
         }
     }
 
-    /// Takes the start or the end of a leader's log, as the leader answered it.
+    /// Handles a leader's response to one of the two ListOffsets requests that a follower sends when it has no valid
+    /// fetch offset. Once the leader's log start and end offsets are both known, they are passed to the partition.
     pub fn ranged(
         &mut self,
         source: NodeId,
@@ -144,12 +155,13 @@ impl Shard {
     ) {
         let Some(source) = self.source_key(source, generation) else { return };
         let Some(from) = self.sources.get_mut(&source) else { return };
-        let known = match from.ranged(partition, which, result) {
+
+        let known = match from.handle_range_response(partition, which, result) {
             LeaderRange::Undecided => return,
             LeaderRange::Failed => false,
             LeaderRange::Known { start, end } => {
                 self.notify(partition, Event::LeaderRange { leader_epoch, start, end });
-                self.follow(partition);
+                self.update_fetcher(partition);
                 true
             }
         };
@@ -158,12 +170,14 @@ impl Shard {
         }
     }
 
+    /// Updates the replica fetchers for every partition that may have changed.
     pub fn follow_touched(&mut self) {
         for index in 0..self.ctx.touched.len() {
-            self.follow(self.ctx.touched[index]);
+            self.update_fetcher(self.ctx.touched[index]);
         }
     }
 
+    /// Sends the pending requests of all replica fetchers, and closes the fetchers that have no partitions left.
     pub fn act(&mut self) {
         let Some(image) = &self.image else { return };
 
@@ -172,12 +186,12 @@ impl Shard {
             Some(Slot::Open(hosted, _)) => Some(hosted.name.topic.clone()),
             _ => None,
         };
-        let mut idle = false;
+        let mut has_idle_source = false;
         for source in self.sources.values_mut() {
             if !source.fetcher.awaits_answer() {
                 source.step(self.ctx.now, FetcherEvent::Tick);
             }
-            if source.wants() {
+            if source.has_pending_requests() {
                 let context = SourceContext {
                     env: &self.ctx.env,
                     config: &self.ctx.config,
@@ -189,10 +203,11 @@ impl Shard {
                 };
                 source.act(&context, self.ctx.now);
             }
-            idle |= source.fetcher.is_empty();
+            has_idle_source |= source.fetcher.is_empty();
         }
-        if idle {
-            // A source without partitions is closed. Its late responses carry an old generation and are ignored.
+
+        if has_idle_source {
+            // Late responses to a closed fetcher carry an old generation, and are ignored.
             self.sources.retain(|_, source| !source.fetcher.is_empty());
         }
     }

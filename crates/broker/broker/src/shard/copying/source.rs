@@ -1,4 +1,4 @@
-//! One broker from which this one copies: the fetcher machine, and the connection to that broker.
+//! The replica fetcher for one source broker: its state machine, and its connection to that broker.
 
 use std::sync::Arc;
 
@@ -26,13 +26,12 @@ use crate::shard::rules;
 pub struct Source {
     node: NodeId,
     pub fetcher: Fetcher<TopicIdPartition>,
-    /// The connection, and the cluster's level when it was made: it does not use newer versions of requests than that
-    /// level allows.
+    /// The connection, and the `metadata.version` at the time it was created, which limits its request versions.
     channel: Option<(Channel, MetadataVersion)>,
-    /// The number of this connection. Responds with an older number are ignored.
+    /// Distinguishes this fetcher from earlier ones for the same broker, whose responses are ignored.
     generation: u64,
     effects: Vec<FetcherEffect<TopicIdPartition>>,
-    /// Log ranges that were asked for: the start and the end, as their responses arrive.
+    /// For each pending range request: the leader's log start and end offsets, filled in as their responses arrive.
     ranges: SortedMap<TopicIdPartition, (Option<Offset>, Option<Offset>)>,
 }
 
@@ -42,17 +41,17 @@ pub struct SourceContext<'a> {
     pub config: &'a Config,
     pub node: NodeId,
     pub broker_epoch: protocol::BrokerEpoch,
-    /// The metadata, which have the address of the source and the level of the cluster.
+    /// The metadata, which provides the source's address and the `metadata.version`.
     pub image: &'a Image,
     pub post: &'a ShardPost,
     /// The name of a partition's topic.
     pub name: &'a dyn Fn(TopicIdPartition) -> Option<Str>,
 }
 
-/// The response for one partition, prepared for its machine.
+/// One partition of a Fetch response, converted for the partition's state machine.
 pub enum SourceResponse {
     Error(ErrorCode),
-    /// The leader's fetch session contains a partition that this side did not ask for.
+    /// The response contains a partition that this fetcher did not ask for.
     NotSent,
     Fetched {
         fetched: Fetched,
@@ -83,8 +82,7 @@ impl Source {
         self.fetcher.step(now, event, &mut self.effects);
     }
 
-    /// Whether there are requests to send.
-    pub fn wants(&self) -> bool {
+    pub fn has_pending_requests(&self) -> bool {
         !self.effects.is_empty()
     }
 
@@ -95,13 +93,13 @@ impl Source {
         }
     }
 
-    /// Sends the requests that the fetcher has ordered.
+    /// Sends the requests that the state machine has asked for.
     pub fn act(&mut self, context: &SourceContext<'_>, now: Now) {
         while !self.effects.is_empty() {
             let mut effects = std::mem::take(&mut self.effects);
             for effect in effects.drain(..) {
                 let Some((channel, version)) = self.channel(context) else {
-                    // The address is unknown: this counts as a failed request.
+                    // The source's address is unknown, which counts as a failed request.
                     match effect {
                         FetcherEffect::Send(_) => self.step(now, FetcherEvent::Failed),
                         FetcherEffect::AskRange(part) => {
@@ -110,6 +108,7 @@ impl Source {
                     }
                     continue;
                 };
+
                 let point = match &effect {
                     FetcherEffect::Send(_) => effect!("fetcher.send"),
                     FetcherEffect::AskRange(_) => effect!("fetcher.ask_range"),
@@ -121,7 +120,8 @@ impl Source {
                 }
                 context.env.after(point);
             }
-            // The list keeps its memory for the next request.
+
+            // Reuse the vector's allocation for the next request.
             effects.append(&mut self.effects);
             self.effects = effects;
         }
@@ -158,10 +158,11 @@ impl Source {
                 fetch_offset: position.offset.0,
                 last_fetched_epoch: position.last_fetched_epoch.0,
                 log_start_offset: position.log_start_offset.0,
-                partition_max_bytes: int(numbers.replica_fetch_max_bytes),
+                partition_max_bytes: saturate_i32(numbers.replica_fetch_max_bytes),
                 ..Default::default()
             });
         }
+
         // Before version 15 a Fetch has no broker epoch.
         let (replica_id, replica_state) = match version.fetch_version() {
             ..15 => (context.node.0, ReplicaState::default()),
@@ -171,25 +172,28 @@ impl Source {
                 (-1, ReplicaState { replica_id, replica_epoch, ..Default::default() })
             }
         };
+
         let request = FetchRequest {
             replica_id,
             replica_state,
-            max_wait_ms: int(numbers.replica_fetch_wait_max_ms),
-            min_bytes: int(numbers.replica_fetch_min_bytes),
-            max_bytes: int(numbers.replica_fetch_response_max_bytes),
+            max_wait_ms: saturate_i32(numbers.replica_fetch_wait_max_ms),
+            min_bytes: saturate_i32(numbers.replica_fetch_min_bytes),
+            max_bytes: saturate_i32(numbers.replica_fetch_response_max_bytes),
             session_id: order.session,
             session_epoch: order.epoch,
             topics,
-            forgotten_topics_data: forgotten(context, &order.forgotten),
+            forgotten_topics_data: forgotten_topics(context, &order.forgotten),
             ..Default::default()
         };
+
         let post = context.post.clone();
         let source = self.node;
         let generation = self.generation;
         channel.submit(request, move |result| post.post(ShardMessage::Fetched { source, generation, result }));
     }
 
-    /// Asks for the start and the end of the leader's log. For a replica, `latest` is the log end offset.
+    /// Asks for the leader's log start and end offsets. For a replica, `LATEST` returns the log end offset rather than
+    /// the high watermark.
     fn request_range(&mut self, context: &SourceContext<'_>, channel: &Channel, part: FetchPart<TopicIdPartition>) {
         let FetchPart { partition, position } = part;
         self.ranges.insert(partition, (None, None));
@@ -208,6 +212,7 @@ impl Source {
                 }],
                 ..Default::default()
             };
+
             let post = context.post.clone();
             let source = self.node;
             let generation = self.generation;
@@ -218,8 +223,8 @@ impl Source {
         }
     }
 
-    /// Takes one response about a log range.
-    pub fn ranged(
+    /// Handles the response to one of the two requests of `request_range`.
+    pub fn handle_range_response(
         &mut self,
         partition: TopicIdPartition,
         which: Timestamp,
@@ -234,6 +239,7 @@ impl Source {
             self.ranges.remove(&partition);
             return LeaderRange::Failed;
         };
+
         match which {
             EARLIEST => range.0 = Some(found),
             _ => range.1 = Some(found),
@@ -243,13 +249,13 @@ impl Source {
         LeaderRange::Known { start, end }
     }
 
-    /// Splits a response into the responses for the single partitions, and adds them to `parts`.
+    /// Splits a Fetch response by partition, and appends the pieces to `parts`.
     pub fn parts(&self, mut response: FetchResponse, parts: &mut Vec<(TopicIdPartition, SourceResponse)>) {
         for topic in &mut response.responses {
             for data in &mut topic.partitions {
                 let partition = TopicIdPartition { topic_id: topic.topic_id, partition: data.partition_index };
                 let result = match self.fetcher.asked(partition) {
-                    Some(requested) => part(requested, data),
+                    Some(requested) => convert_partition_data(requested, data),
                     None => SourceResponse::NotSent,
                 };
                 parts.push((partition, result));
@@ -271,7 +277,7 @@ impl SourceResponse {
     }
 }
 
-fn forgotten(context: &SourceContext<'_>, partitions: &[TopicIdPartition]) -> Vec<ForgottenTopic> {
+fn forgotten_topics(context: &SourceContext<'_>, partitions: &[TopicIdPartition]) -> Vec<ForgottenTopic> {
     let mut topics: Vec<ForgottenTopic> = Vec::new();
     for partition in partitions {
         if topics.last().is_none_or(|topic| topic.topic_id != partition.topic_id) {
@@ -286,7 +292,7 @@ fn forgotten(context: &SourceContext<'_>, partitions: &[TopicIdPartition]) -> Ve
     topics
 }
 
-fn part(requested: FetchPosition, data: &mut fetch_response::PartitionData) -> SourceResponse {
+fn convert_partition_data(requested: FetchPosition, data: &mut fetch_response::PartitionData) -> SourceResponse {
     if data.error_code != 0 {
         return SourceResponse::Error(ErrorCode::from_code(data.error_code));
     }
@@ -294,6 +300,7 @@ fn part(requested: FetchPosition, data: &mut fetch_response::PartitionData) -> S
         epoch: LeaderEpoch(data.diverging_epoch.epoch),
         end: Offset(data.diverging_epoch.end_offset),
     });
+
     let records = data.records.take().unwrap_or_default();
     let mut batches = Vec::new();
     for batch in AnyBatches::new(records.clone()) {
@@ -305,6 +312,7 @@ fn part(requested: FetchPosition, data: &mut fetch_response::PartitionData) -> S
             leader_epoch: batch.leader_epoch(),
         });
     }
+
     let fetched = Fetched {
         offset: requested.offset,
         leader_epoch: requested.leader_epoch,
@@ -316,7 +324,7 @@ fn part(requested: FetchPosition, data: &mut fetch_response::PartitionData) -> S
     SourceResponse::Fetched { fetched, records }
 }
 
-/// A connection on which this broker fetches from `node`. `purpose` begins the client id.
+/// Creates a connection for fetching from `node`. `purpose` is the prefix of the client id.
 pub fn connect(env: &Env, config: &Config, image: &Image, node: NodeId, purpose: &str) -> Option<Channel> {
     let address = address(image, config, node)?;
     let client_id = format!("{purpose}-{}", config.node_id);
@@ -333,13 +341,13 @@ pub fn connect(env: &Env, config: &Config, image: &Image, node: NodeId, purpose:
     Some(Channel::timed(Peer::Broker, env, address, ChannelOptions::new(options), rules::fetch_timers(config)))
 }
 
-/// The address at which brokers reach `node`, on their own listener.
+/// The address of `node` on the inter-broker listener.
 pub fn address(image: &Image, config: &Config, node: NodeId) -> Option<Address> {
     let endpoint = image.broker(node)?.endpoints.get(config.broker_listener_name.as_str())?;
     Some(Address::new(Arc::from(endpoint.host.as_str()), endpoint.port))
 }
 
-fn int(number: i64) -> i32 {
+fn saturate_i32(number: i64) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }
 
@@ -347,9 +355,9 @@ pub const EARLIEST: Timestamp = Timestamp(-2);
 
 pub const LATEST: Timestamp = Timestamp(-1);
 
-/// What a response has told about the range of a leader's log.
+/// What is known about a leader's log start and end offsets after a ListOffsets response.
 pub enum LeaderRange {
-    /// The other response is still to come, or nobody waits for this one.
+    /// The other response has not arrived yet, or this one is no longer needed.
     Undecided,
     /// One of the two requests has failed.
     Failed,

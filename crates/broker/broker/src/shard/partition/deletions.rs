@@ -1,8 +1,8 @@
-//! DeleteRecords at a partition. The response waits until no live replica has the records any more.
+//! Serves DeleteRecords for one partition. The response waits until every live replica has deleted the records.
 //!
-//! A new log start is written to `log-start-offset-checkpoint` before the leader responds, and before a follower
-//! reports it in its next Fetch. Kafka writes it within a minute; a process that is killed before that serves the
-//! deleted records again.
+//! A new log start offset is written to `log-start-offset-checkpoint` before the leader responds, and before a follower
+//! reports it in its next Fetch. Kafka writes that file only once a minute, so a Kafka broker that is killed in between
+//! serves the deleted records again.
 
 use protocol::{ErrorCode, Offset};
 use replication::{Event, Token};
@@ -25,6 +25,7 @@ impl HostedPartition {
         let token = ctx.token();
         let wait = DeletionWait { request, part: part.part, reply: reply.clone() };
         self.waiters.insert(token, Waiter::Deletion(wait));
+
         let start = self.view.log_start_offset;
         self.run(ctx, Event::DeleteRecords { token, before: part.before });
         if self.view.log_start_offset > start {
@@ -34,7 +35,8 @@ impl HostedPartition {
         self.settle(ctx);
     }
 
-    /// Deletes the records below an offset for this partition's coordinator, which does not wait for the followers.
+    /// Deletes the records below an offset on behalf of this partition's coordinator, without waiting for the
+    /// followers.
     pub fn prune(&mut self, ctx: &mut Context, before: Offset) {
         if before > self.view.log_start_offset && !self.closed {
             let token = ctx.token();
@@ -43,8 +45,9 @@ impl HostedPartition {
         }
     }
 
-    /// No live replica has the records any more.
-    pub fn deleted(&mut self, token: Token) {
+    /// Completes a request whose records every live replica has deleted, as soon as this broker's checkpoint is
+    /// durable.
+    pub fn complete_deletion_when_durable(&mut self, token: Token) {
         let low = self.machine.low_watermark();
         if low <= self.start.stored {
             self.complete_deletion(token, Ok(low));
@@ -53,11 +56,12 @@ impl HostedPartition {
         }
     }
 
-    /// The time of the request is over. Records that were deleted here stay deleted. The timeout covers only the wait
-    /// for followers: a deletion that waits for nothing but this broker's checkpoint gets its response from there.
+    /// Times out a request. The records that this replica has deleted stay deleted. The timeout covers only the wait
+    /// for followers, so a deletion that waits only for this broker's checkpoint keeps waiting.
     pub fn end_deletions(&mut self, ctx: &mut Context, request: RequestId) {
-        let of = |waiter: &Waiter| matches!(waiter, Waiter::Deletion(wait) if wait.request == request);
-        let mut tokens: Vec<Token> = self.waiters.iter().filter(|(_, it)| of(it)).map(|(token, _)| *token).collect();
+        let is_of_request = |waiter: &Waiter| matches!(waiter, Waiter::Deletion(wait) if wait.request == request);
+        let mut tokens: Vec<Token> =
+            self.waiters.iter().filter(|(_, it)| is_of_request(it)).map(|(token, _)| *token).collect();
         tokens.retain(|token| !self.start.waiting.iter().any(|(_, waiting)| waiting == token));
         for token in tokens {
             if let Some(Waiter::Deletion(wait)) = self.waiters.remove(&token) {
@@ -67,7 +71,7 @@ impl HostedPartition {
         }
     }
 
-    /// The partition is removed, so no checkpoint will confirm its start.
+    /// Fails the requests that wait for the checkpoint. The partition is being removed, so they would never complete.
     pub fn forget_deletions(&mut self) {
         for (_, token) in std::mem::take(&mut self.start.waiting) {
             self.complete_deletion(token, Err((ErrorCode::UnknownTopicOrPartition, Offset::NONE)));

@@ -1,4 +1,4 @@
-//! Fetch at a partition: reads records, or places a watch.
+//! Serves Fetch for one partition: reads records, and places a watch if the request has to wait for more.
 
 use instrument::inject;
 use log::AbortedTransaction;
@@ -13,8 +13,8 @@ use crate::shard::context::{Context, NewWatch};
 use crate::shard::requests::fetch::{Fetch, FetchPart, FetchReply, PartData, ReplyTo};
 
 impl HostedPartition {
-    /// Reads one partition of a request. Returns how many bytes of the request's budget the read may take, and the
-    /// watch if it placed one.
+    /// Reads one partition of a request. Returns how many bytes to subtract from the request's `budget`, and the token
+    /// of the watch if one was placed. With `min_one`, the first batch is returned even if it exceeds the size limits.
     pub fn fetch(
         &mut self,
         ctx: &mut Context,
@@ -28,14 +28,16 @@ impl HostedPartition {
             ctx.reply(&fetch.reply, FetchReply::Read(data));
             return (0, None);
         };
+
         let offset = part.from.offset;
         let max_bytes = part.max_bytes.min(budget);
         let reading = match fetch.reply {
             ReplyTo::SharePartition(_) => self.log.read(offset, limit, max_bytes as u64, min_one),
             _ => self.log.read_to_send(offset, limit, max_bytes as u64, min_one),
         };
-        self.count_follower(ctx, fetch, part);
-        let (taken, watched) = match reading {
+        self.record_follower_fetch(ctx, fetch, part);
+
+        let (reserved_bytes, watched) = match reading {
             Err(error) => {
                 tracing::warn!(partition = %self.name, %error, "read failed");
                 data.error = ErrorCode::KafkaStorageError;
@@ -44,23 +46,24 @@ impl HostedPartition {
             }
             // The size of a pending read is not known, so the whole budget is reserved for it.
             Ok(Reading::Pending(ticket)) => {
-                (max_bytes.max(1), self.await_read(fetch, part, data, (limit, kind), ticket))
+                (max_bytes.max(1), self.wait_for_disk_read(fetch, part, data, (limit, kind), ticket))
             }
             Ok(Reading::Ready(read)) => {
                 let bytes = read.records.len();
-                self.served(ctx, &read, part.from.replica, data.high_watermark);
-                if self.release_lagging(ctx, &read, part.from.replica, data.high_watermark) {
+                self.record_bytes_out(ctx, &read, part.from.replica, data.high_watermark);
+                if self.stop_waiting_for_throttled(ctx, &read, part.from.replica, data.high_watermark) {
                     self.run(ctx, Event::Tick);
                 }
-                data.aborted = part.from.read_committed.then(|| self.aborted(offset, &read));
+                data.aborted = part.from.read_committed.then(|| self.aborted_transactions(offset, &read));
                 inject!(delayed_fetch_omits_aborted if !fetch.arrives, data.aborted.take_if(|it| !it.is_empty()));
-                data.filled(read, limit, part.max_bytes);
-                (bytes, self.finish_read(ctx, fetch, part, data, kind))
+                data.set_records(read, limit, part.max_bytes);
+                (bytes, self.reply_from_memory(ctx, fetch, part, data, kind))
             }
         };
         if !watched {
-            return (taken, None);
+            return (reserved_bytes, None);
         }
+
         let wait = FetchWait {
             request: fetch.request,
             part: part.part,
@@ -70,11 +73,12 @@ impl HostedPartition {
             kind,
             reply: fetch.reply.clone(),
         };
-        (taken, Some(self.watch(ctx, wait, limit.plus(1))))
+        (reserved_bytes, Some(self.delay_fetch(ctx, wait, limit.plus(1))))
     }
 
-    /// Fills `data` with what the machine knows. Returns the offset up to which the log may be read, and the kind of
-    /// watch that waits for it to advance; `None` if `data` is complete without a read.
+    /// Validates the request and fills in the offsets and the error of `data`. Returns the offset up to which the log
+    /// may be read, and the kind of watch that waits for that offset to advance. Returns `None` if `data` is complete
+    /// without a read.
     fn plan_read(
         &mut self,
         ctx: &mut Context,
@@ -95,7 +99,8 @@ impl HostedPartition {
                 data.error = error;
                 None
             }
-            // An outdated follower must keep its log while that may have the only intact copy of a batch.
+            // An outdated follower would be told to discard its whole log. But this leader's log is corrupt, so the
+            // follower may have the only intact copy of a batch and must keep it.
             Ok(FetchPlan::Diverging { diverging, .. })
                 if diverging.end == Offset::ZERO
                     && self.machine.is_outdated(&part.from)
@@ -119,11 +124,12 @@ impl HostedPartition {
                         end: diverging.end,
                     });
                 }
+
                 data.high_watermark = high_watermark;
                 data.last_stable_offset = last_stable_offset;
                 data.log_start_offset = log_start_offset;
                 data.diverging = Some(diverging);
-                inject!(diverging_fetch_counts, self.count_follower(ctx, fetch, part));
+                inject!(diverging_fetch_counts, self.record_follower_fetch(ctx, fetch, part));
                 None
             }
             Ok(FetchPlan::Read { limit, kind, high_watermark, last_stable_offset, log_start_offset }) => {
@@ -131,27 +137,31 @@ impl HostedPartition {
                 data.high_watermark = high_watermark;
                 data.last_stable_offset = last_stable_offset;
                 data.log_start_offset = log_start_offset;
+
                 if !fetch.near.is_empty()
                     && let Some(preferred) = self.machine.preferred_replica(&fetch.near, offset)
                 {
                     data.preferred = preferred;
                     return None;
                 }
+
                 let follower = part.from.replica;
                 if offset < limit && self.is_throttled(ctx, follower) {
-                    // This very fetch may show that the follower has caught up.
-                    self.count_follower(ctx, fetch, part);
+                    // Record the follower's position first: if it has just caught up, it is no longer throttled.
+                    self.record_follower_fetch(ctx, fetch, part);
                     if self.is_throttled(ctx, follower) {
                         ctx.env.report(Fact::FollowerThrottled { partition: self.name.clone(), follower });
-                        // Nothing wakes the request for this partition. It is read again when the wait is over.
+                        // No watch is placed, so the partition is read again only when the request's wait ends.
                         data.read.end = FetchEnd::Waits;
                         return None;
                     }
                 }
+
                 if part.from.read_committed
                     && let Some(undecided) = self.log.undecided_offsets()
                 {
-                    // Until the log is repaired, the response could lack an aborted transaction there.
+                    // The outcome of the transactions in this range is unknown until the log is repaired, so a response
+                    // could omit an aborted transaction.
                     if undecided.contains(&offset) {
                         *data = PartData { error: self.corruption_error(), ..PartData::unread(part) };
                         return None;
@@ -160,6 +170,7 @@ impl HostedPartition {
                         return Some((limit.min(undecided.start), watch_kind(kind)));
                     }
                 }
+
                 inject!(roll_exposes_uncommitted if kind == ReadLimit::HighWatermark && offset == limit, {
                     let is_leader = self.view.role == replication::Role::Leader;
                     let has_uncommitted = is_leader && limit < self.view.log_end_offset;
@@ -172,7 +183,7 @@ impl HostedPartition {
         }
     }
 
-    /// Whether the leader's replication quota holds back this follower. It never holds back an in-sync replica.
+    /// Whether the leader's replication quota throttles this follower. An in-sync replica is never throttled.
     fn is_throttled(&self, ctx: &Context, replica: NodeId) -> bool {
         if replica.is_none() || !ctx.leader_throttle.listed.contains(&self.id) {
             return false;
@@ -182,9 +193,16 @@ impl HostedPartition {
         !is_in_sync && ctx.leader_throttle.exceeded_until(ctx.now.mono).is_some()
     }
 
-    /// Stops waiting for a follower that still lags after `read` and that either side may throttle from now on. Returns
-    /// whether the machine needs a tick.
-    pub fn release_lagging(&mut self, ctx: &Context, read: &ReadData, replica: NodeId, high_watermark: Offset) -> bool {
+    /// Lets the high watermark pass a follower outside the ISR that still lags after `read`, if the leader or the
+    /// follower may throttle it. Otherwise the quota would delay producers. Returns whether the state machine needs a
+    /// tick.
+    pub fn stop_waiting_for_throttled(
+        &mut self,
+        ctx: &Context,
+        read: &ReadData,
+        replica: NodeId,
+        high_watermark: Offset,
+    ) -> bool {
         if replica.is_none() || read.end >= high_watermark {
             return false;
         }
@@ -197,8 +215,8 @@ impl HostedPartition {
         may_be_throttled && self.machine.stop_waiting_for(replica)
     }
 
-    /// Keeps `data` until the disk has completed the read. Returns whether the request needs a watch.
-    fn await_read(
+    /// Stores `data` until the disk has completed the read. Returns whether the request needs a watch.
+    fn wait_for_disk_read(
         &mut self,
         fetch: &Fetch<ReplyTo>,
         part: &FetchPart,
@@ -206,9 +224,11 @@ impl HostedPartition {
         (limit, kind): (Offset, WatchKind),
         ticket: Ticket,
     ) -> bool {
-        // The read may find no records at all, if compaction has removed all of them up to the limit.
+        // The watch is needed because the read may find no records, if compaction has removed all of them up to the
+        // limit.
         let watched = fetch.may_wait && fetch.arrives && part.place.is_none();
         data.watched = watched;
+
         let mut read = ReadWait {
             data,
             from: part.from,
@@ -224,17 +244,18 @@ impl HostedPartition {
         watched
     }
 
-    /// Sends the records that the disk has read to the request.
-    pub(super) fn complete_read(&mut self, ctx: &mut Context, wait: ReadWait, read: ReadData) {
+    /// Replies to the request with the records that the disk has read.
+    pub(super) fn reply_from_disk(&mut self, ctx: &mut Context, wait: ReadWait, read: ReadData) {
         let ReadWait { mut data, from, place, kind, committed_from, limit, max_bytes, reply } = wait;
-        self.served(ctx, &read, from.replica, data.high_watermark);
-        if self.release_lagging(ctx, &read, from.replica, data.high_watermark) {
-            self.later(Event::Tick);
+        self.record_bytes_out(ctx, &read, from.replica, data.high_watermark);
+        if self.stop_waiting_for_throttled(ctx, &read, from.replica, data.high_watermark) {
+            self.enqueue(Event::Tick);
         }
-        data.aborted = committed_from.map(|offset| self.aborted(offset, &read));
-        data.filled(read, limit, max_bytes);
+        data.aborted = committed_from.map(|offset| self.aborted_transactions(offset, &read));
+        data.set_records(read, limit, max_bytes);
 
-        // A session that got no records must learn of changes, including those during the read.
+        // A fetch session that got no records must learn of later changes, so it is parked here. If the partition has
+        // changed during the read, the request is answered immediately instead.
         if let Some(place) = place
             && data.read.end == FetchEnd::Waits
             && data.records.is_empty()
@@ -243,7 +264,7 @@ impl HostedPartition {
             let plan = self.machine.plan_fetch(&from, false);
             let is_unchanged = matches!(plan, Ok(FetchPlan::Read { limit: now, .. }) if now == limit);
             if is_unchanged && ctx.sessions.last_asked(place).is_some() {
-                self.park(ctx, place, &from, kind, (data.high_watermark, data.log_start_offset));
+                self.park_session(ctx, place, &from, kind, (data.high_watermark, data.log_start_offset));
             } else {
                 data.read.end = FetchEnd::AtOnce;
             }
@@ -251,9 +272,9 @@ impl HostedPartition {
         ctx.reply(&reply, FetchReply::Read(data));
     }
 
-    /// Sends `data`, which has its records, to the request. A session that got none is parked at this partition.
-    /// Returns whether the request needs a watch.
-    fn finish_read(
+    /// Replies with `data`, whose records were in memory. A fetch session that got no records is parked at this
+    /// partition. Returns whether the request needs a watch.
+    fn reply_from_memory(
         &mut self,
         ctx: &mut Context,
         fetch: &Fetch<ReplyTo>,
@@ -264,7 +285,7 @@ impl HostedPartition {
         let waits = data.read.end == FetchEnd::Waits;
         match part.place {
             Some(place) if waits && data.records.is_empty() => {
-                self.park(ctx, place, &part.from, kind, (data.high_watermark, data.log_start_offset));
+                self.park_session(ctx, place, &part.from, kind, (data.high_watermark, data.log_start_offset));
             }
             Some(_) => {}
             None => data.watched = fetch.may_wait && fetch.arrives && waits && data.read.readable < fetch.min_bytes,
@@ -274,27 +295,27 @@ impl HostedPartition {
         watched
     }
 
-    /// Reports to the machine how far a follower has come, when its fetch arrives.
-    fn count_follower(&mut self, ctx: &mut Context, fetch: &Fetch<ReplyTo>, part: &FetchPart) {
+    /// Reports a follower's fetch offset to the state machine. Only the first read of a request counts.
+    fn record_follower_fetch(&mut self, ctx: &mut Context, fetch: &Fetch<ReplyTo>, part: &FetchPart) {
         let FetchFrom { replica, broker_epoch, offset, .. } = part.from;
         if fetch.arrives && !replica.is_none() && self.machine.counts_fetch(&part.from, part.log_start_offset) {
             let follower = FollowerFetch { replica, broker_epoch, offset, log_start_offset: part.log_start_offset };
             self.run(ctx, Event::FollowerFetch(follower));
-            self.unsettle_other_sessions(ctx, replica, part.place);
+            self.mark_other_sessions_changed(ctx, replica, part.place);
         }
     }
 
-    /// The aborted transactions that overlap `read`, for a consumer of committed records that asked for the offset
+    /// The aborted transactions that overlap `read`, for a `read_committed` consumer that fetches from the offset
     /// `from`.
-    pub fn aborted(&self, from: Offset, read: &ReadData) -> Vec<AbortedTransaction> {
+    pub fn aborted_transactions(&self, from: Offset, read: &ReadData) -> Vec<AbortedTransaction> {
         if read.records.is_empty() {
             return Vec::new();
         }
         self.log.aborted().overlapping(from..read.end).copied().collect()
     }
 
-    /// Counts bytes sent to consumers and followers. Observers learn of those sent to consumers.
-    pub fn served(&mut self, ctx: &Context, read: &ReadData, replica: NodeId, high_watermark: Offset) {
+    /// Counts the bytes sent to a consumer or a follower. Reads by consumers are also reported to observers.
+    pub fn record_bytes_out(&mut self, ctx: &Context, read: &ReadData, replica: NodeId, high_watermark: Offset) {
         ctx.env.charge_for(Work::Read, 0, read.records.len());
         let bytes = read.records.len() as u64;
         if !replica.is_none() {
@@ -302,6 +323,7 @@ impl HostedPartition {
             ctx.leader_throttle.add(ctx.now.mono, self.id, read.records.len());
             return;
         }
+
         self.traffic.bytes_out += bytes;
         if bytes > 0 && ctx.env.observed() {
             ctx.env.observe(Observation::Served {
@@ -314,7 +336,8 @@ impl HostedPartition {
         }
     }
 
-    pub fn watch(&mut self, ctx: &mut Context, wait: FetchWait, offset: Offset) -> replication::Token {
+    /// Delays a fetch until the offset up to which it may read has reached `offset`.
+    pub fn delay_fetch(&mut self, ctx: &mut Context, wait: FetchWait, offset: Offset) -> replication::Token {
         let token = ctx.token();
         let kind = wait.kind;
         self.waiters.insert(token, Waiter::Fetch(wait));
@@ -328,8 +351,9 @@ impl HostedPartition {
         }
     }
 
-    /// The offset up to which a waiting fetch may read has advanced.
-    pub fn moved(&mut self, ctx: &mut Context, wait: FetchWait) {
+    /// Tells a delayed fetch how many bytes it can read, after its read limit has advanced. Places a new watch if that
+    /// is still less than `min_bytes`.
+    pub fn wake_fetch(&mut self, ctx: &mut Context, wait: FetchWait) {
         let limit = match wait.kind {
             WatchKind::LogEnd => self.view.log_end_offset,
             WatchKind::LastStable => self.view.last_stable_offset,
@@ -339,18 +363,19 @@ impl HostedPartition {
             ctx.reply(&wait.reply, FetchReply::Moved { part: wait.part, readable: 1 });
             return;
         }
-        // Records that have left memory are more than any fetch waits for.
+        // If the records are no longer all in memory, assume that there are enough of them.
         let readable = match self.log.read_in_memory(wait.offset, limit, wait.max_bytes as u64) {
             Some(read) if read.end >= limit => read.records.len(),
             _ => wait.min_bytes,
         };
         ctx.reply(&wait.reply, FetchReply::Moved { part: wait.part, readable });
+
         if readable < wait.min_bytes {
             let token = ctx.token();
             let kind = wait.kind;
             ctx.watches.push(NewWatch { request: wait.request, partition: self.id, token });
             self.waiters.insert(token, Waiter::Fetch(wait));
-            self.later(Event::Watch { token, kind, offset: limit.plus(1) });
+            self.enqueue(Event::Watch { token, kind, offset: limit.plus(1) });
         }
     }
 }
@@ -364,7 +389,7 @@ const fn watch_kind(limit: ReadLimit) -> WatchKind {
 }
 
 impl PartData {
-    /// The result for a partition before anything is known of it.
+    /// An empty result with no error and unknown offsets.
     pub(crate) fn unread(part: &FetchPart) -> Self {
         Self {
             part: part.part,
@@ -381,11 +406,11 @@ impl PartData {
         }
     }
 
-    /// Takes the records of a read. If they end before the reader's limit (at a size limit or at the end of a segment),
-    /// the request is answered at once, since waiting brings no more.
-    fn filled(&mut self, read: ReadData, limit: Offset, max_bytes: usize) {
-        let whole = read.end >= limit || read.records.is_empty() && read.start >= limit;
-        self.read = if whole {
+    /// Stores the records of a read. If they end before `limit` (at a size limit or at the end of a segment), the
+    /// request is answered immediately, because waiting would not add any.
+    fn set_records(&mut self, read: ReadData, limit: Offset, max_bytes: usize) {
+        let reaches_limit = read.end >= limit || read.records.is_empty() && read.start >= limit;
+        self.read = if reaches_limit {
             PartRead { end: FetchEnd::Waits, readable: read.records.len().min(max_bytes.max(1)) }
         } else {
             PartRead { end: FetchEnd::AtOnce, readable: read.records.len() }
@@ -395,7 +420,8 @@ impl PartData {
 }
 
 impl ReadWait {
-    pub fn failed(mut self, ctx: &mut Context, error: ErrorCode) {
+    /// Replies to the request with an error.
+    pub fn fail(mut self, ctx: &mut Context, error: ErrorCode) {
         self.data.error = error;
         self.data.high_watermark = Offset::NONE;
         self.data.last_stable_offset = Offset::NONE;

@@ -1,4 +1,5 @@
-//! Reports where a partition is safer than Apache Kafka's would be. `probe::GUARDS` describes each case.
+//! Reports guards: the situations in which this broker is deliberately safer than Apache Kafka. `probe::GUARDS`
+//! describes each one.
 
 use instrument::guards;
 use protocol::Offset;
@@ -8,12 +9,14 @@ use super::state::HostedPartition;
 use crate::shard::context::Context;
 
 impl HostedPartition {
+    /// Reports a situation at `offset` in which Kafka would depend on luck. See [`guards::armed`].
     pub fn arm_guard(&self, guard: &'static str, offset: Offset) {
         guards::armed(guard, &self.name.topic, self.name.partition, offset.0);
     }
 
-    /// The controller also refuses a leader that knows the new minimum and has not sent a heartbeat since. Only a
-    /// leader that considers the smaller ISR sufficient would have committed records with it.
+    /// Reports that the controller rejected an ISR shrink because `min.insync.replicas` was raised. The shrink only
+    /// counts if the leader considers the smaller ISR sufficient, because only then would it have committed records.
+    /// The controller also rejects a leader that knows the new minimum but has not sent a heartbeat since.
     pub(super) fn report_refused_shrink(&self, event: &Event) {
         if let Event::Altered { partition_epoch, answer: AlterResponse::NotDone, .. } = event
             && let Some(request) = self.machine.pending_isr_change()
@@ -24,7 +27,8 @@ impl HostedPartition {
         }
     }
 
-    /// Kafka recognizes the retry of the batch that ends at `end` unless its producer snapshot has a later batch.
+    /// Reports the retry of the batch that ends at `end`. Kafka would not recognize it as a duplicate after loading a
+    /// producer snapshot that has a later batch.
     pub(super) fn report_retry(&self, producer_id: i64, end: Offset) {
         if let Some(producer) = self.log.producers().get(producer_id)
             && let Some(next) = producer.window().iter().find(|span| span.base >= end)
@@ -33,10 +37,12 @@ impl HostedPartition {
         }
     }
 
+    /// Whether `event` is the tick at which the leader checks for lagging followers.
     pub(super) fn is_isr_check(&self, ctx: &Context, event: &Event) -> bool {
         matches!(event, Event::Tick) && self.machine.deadline().is_some_and(|at| at <= ctx.now.mono)
     }
 
+    /// Reports that the check for lagging followers has advanced the high watermark.
     pub(super) fn report_isr_check(&self, after: &View) {
         if after.role == Role::Leader && after.high_watermark > self.view.high_watermark {
             guards::acted("stale-high-watermark", &self.name);

@@ -1,4 +1,4 @@
-//! Reports events of the log to the partition's machine and to observers.
+//! Handles completed and failed log operations, and reports them to the partition's state machine and to observers.
 
 use instrument::inject;
 use log::BatchSpan;
@@ -18,7 +18,7 @@ fn is_transactional(span: &BatchSpan) -> bool {
 }
 
 impl HostedPartition {
-    pub fn log_event(&mut self, ctx: &mut Context, event: LogEvent) {
+    pub fn handle_log_event(&mut self, ctx: &mut Context, event: LogEvent) {
         let _span = tracing::trace_span!("log", partition = %self.name, event = %Variant(&event)).entered();
         match event {
             LogEvent::Appended { ticket, end, batches, .. } => {
@@ -39,13 +39,14 @@ impl HostedPartition {
                         });
                     }
                 }
+
                 self.unflushed(ctx.now.mono);
                 if batches.iter().any(is_transactional) {
-                    self.later(Event::Transactional {
+                    self.enqueue(Event::Transactional {
                         batches: batches.into_iter().filter(is_transactional).collect(),
                     });
                 }
-                self.later(Event::Appended { end });
+                self.enqueue(Event::Appended { end });
             }
             LogEvent::Trimmed { files } => {
                 inject!(deleted_segment_stays, return);
@@ -59,8 +60,8 @@ impl HostedPartition {
                 ctx.env.observe(Observation::LogFlushed { partition: self.name.clone(), end });
             }
             LogEvent::Read { ticket, data } => match self.tickets.remove(&ticket) {
-                Some(Purpose::Read(wait)) => self.complete_read(ctx, *wait, data),
-                Some(Purpose::Scan(scan)) => self.scan_goes_on(ctx, *scan, data),
+                Some(Purpose::Read(wait)) => self.reply_from_disk(ctx, *wait, data),
+                Some(Purpose::Scan(scan)) => self.resume_scan(ctx, *scan, data),
                 Some(Purpose::Load) => self.loaded(ctx, Ok(data)),
                 Some(Purpose::Abandoned) => {}
                 _ => unreachable!("a read that nobody asked for"),
@@ -72,19 +73,20 @@ impl HostedPartition {
                     to: end,
                     leader_epoch: self.view.leader_epoch,
                 });
-                if ticket.is_some_and(|ticket| self.cuts.remove(&ticket)) {
+
+                if ticket.is_some_and(|ticket| self.truncations.remove(&ticket)) {
                     let open = self.log.producers().open_transactions();
-                    self.later(Event::Truncated { end, open });
+                    self.enqueue(Event::Truncated { end, open });
                 }
-                self.cleaning.cut(end);
+                self.cleaning.truncate_to(end);
                 // A log that was emptied may start at a lower offset than before.
                 self.store_start();
                 self.release_appends(ctx);
-                self.assign_again();
+                self.retry_assign_epoch();
             }
             LogEvent::EpochStored { ticket, epoch, .. } => {
                 if let Some(Purpose::LogStart(start)) = self.tickets.remove(&ticket) {
-                    return self.checkpoint_start(ctx, start);
+                    return self.checkpoint_log_start(ctx, start);
                 }
                 if std::mem::take(&mut self.has_warned_of_full_disk) {
                     tracing::info!(partition = %self.name, "the disk has room for the leader epoch checkpoint again");
@@ -92,7 +94,7 @@ impl HostedPartition {
                 if self.cleaning.waits_for_checkpoint() {
                     self.unassigned = self.unassigned.max(Some(epoch));
                 } else {
-                    self.later(Event::EpochAssigned { epoch });
+                    self.enqueue(Event::EpochAssigned { epoch });
                 }
             }
             LogEvent::Replaced { ticket } => {
@@ -108,34 +110,36 @@ impl HostedPartition {
                 if let LogError::Disk(error) = &error {
                     let why = || format!("log of {}: {error}", self.name);
                     if error.is_full() && ctx.config.conduct().is_kafka() {
-                        // Kafka's log directory fails with any error of the disk.
+                        // In Kafka, any disk error fails the log directory, even a full disk.
                         ctx.fail_directory(self.place.directory, why());
                     } else if error.is_full() {
                         instrument::guards::acted("full-disk", &self.name);
                     } else if error.is_of_disk() {
-                        // A read that fails is no reason to end the broker.
+                        // A failed read may take the directory offline, but must not stop the broker.
                         ctx.directories.take_offline(self.place.directory, &why());
                     }
                 }
-                self.log_failed(ctx, ticket, &error);
+                self.handle_failed_operation(ctx, ticket, &error);
             }
             LogEvent::Broken { error } => {
                 let why = format!("log of {}: {error}", self.name);
                 tracing::error!(%why, "the log directory has failed");
                 ctx.fail_directory(self.place.directory, why);
                 self.closed = true;
-                self.later(Event::LogFailed);
+                self.enqueue(Event::LogFailed);
             }
         }
     }
 
-    pub fn log_failed(&mut self, ctx: &mut Context, ticket: Ticket, error: &LogError) {
-        self.cuts.remove(&ticket);
+    /// Tells whoever waits for a log operation that it has failed.
+    pub fn handle_failed_operation(&mut self, ctx: &mut Context, ticket: Ticket, error: &LogError) {
+        self.truncations.remove(&ticket);
         ctx.past.has_disk_error |= matches!(error, LogError::Disk(_));
+
         match self.tickets.remove(&ticket) {
             Some(Purpose::Append(from)) => {
-                self.starved = true;
-                self.later(Event::AppendFailed { from });
+                self.must_back_off = true;
+                self.enqueue(Event::AppendFailed { from });
             }
             Some(Purpose::Epoch(epoch)) => {
                 self.unassigned = Some(epoch);
@@ -152,9 +156,9 @@ impl HostedPartition {
             Some(Purpose::LogStart(start)) => self.start_stored(ctx, start, false),
             Some(Purpose::Read(read)) if matches!(error, LogError::Disk(error) if error.is_damage()) => {
                 self.machine.note_unreadable(read.from.replica, read.from.offset);
-                read.failed(ctx, self.corruption_error());
+                read.fail(ctx, self.corruption_error());
             }
-            Some(Purpose::Read(read)) => read.failed(
+            Some(Purpose::Read(read)) => read.fail(
                 ctx,
                 match error {
                     LogError::Disk(_) | LogError::Busy(_) => ErrorCode::KafkaStorageError,
@@ -173,30 +177,30 @@ impl HostedPartition {
         }
     }
 
-    /// The replica is removed, so the reads that wait for its disk will not complete.
+    /// Fails the reads that wait for the disk. The replica is being removed, so they would never complete.
     pub(crate) fn refuse_reads(&mut self, ctx: &mut Context) {
         for (_, purpose) in std::mem::take(&mut self.tickets) {
             match purpose {
-                Purpose::Read(read) => read.failed(ctx, ErrorCode::NotLeaderOrFollower),
+                Purpose::Read(read) => read.fail(ctx, ErrorCode::NotLeaderOrFollower),
                 Purpose::Scan(scan) => scan.respond(Err(ErrorCode::NotLeaderOrFollower)),
                 _ => {}
             }
         }
     }
 
-    /// Repeats what the log could not do because the disk was full.
+    /// Retries the log operations that failed because the disk was full.
     pub fn retry(&mut self, ctx: &mut Context) {
-        // Most partitions have nothing to repeat. Only the others are marked as touched, since there may be thousands
-        // of idle ones.
+        // Only a partition with something to retry is settled, and thereby marked as touched, because there may be
+        // thousands of idle ones.
         let has_unstored_start = self.start.requested != self.log.log_start_offset();
         self.store_start();
-        if has_unstored_start | self.log.retry() | self.assign_again() {
+        if has_unstored_start | self.log.retry() | self.retry_assign_epoch() {
             self.settle(ctx);
         }
     }
 
-    /// Gives the log the epoch that it could not store before. Returns whether there was one.
-    fn assign_again(&mut self) -> bool {
+    /// Retries storing the leader epoch, if this replica still leads in that epoch. Returns whether it did.
+    fn retry_assign_epoch(&mut self) -> bool {
         self.retry_at = None;
         let leads = self.view.role == Role::Leader;
         let epoch = self.unassigned.take().filter(|epoch| leads && *epoch == self.view.leader_epoch);

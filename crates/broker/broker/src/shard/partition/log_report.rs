@@ -1,4 +1,5 @@
-//! Tells the controller how far a log reaches, if an election may have to compare it with the other replicas' logs.
+//! Reports a log's end offset and epochs to the controller, when a leader election may have to compare the replicas'
+//! logs.
 
 use metadata::MetadataVersion;
 use metadata::controller::LogReport;
@@ -10,7 +11,8 @@ use super::state::HostedPartition;
 use crate::shard::context::Context;
 
 impl HostedPartition {
-    /// Decides whether the log that was just opened may have lost records. `how` is what the last process has left.
+    /// Decides whether the log that was just opened may have lost records. `how` describes what the previous process
+    /// left behind.
     pub fn assess_opened_log(&mut self, how: &OpenHow, version: MetadataVersion) {
         // Without directory ids, nothing shows that a disk was removed, or has returned with outdated logs.
         self.is_in_doubt = !how.clean || self.log.log_end_offset() < how.known_end() || !version.has_directories();
@@ -22,7 +24,7 @@ impl HostedPartition {
         }
     }
 
-    /// Sends the log's report if it has changed.
+    /// Sends the log's report to the controller if it has changed.
     pub fn update_log_report(&mut self, ctx: &Context) {
         if self.is_in_doubt && !self.view.leader.is_none() && self.view.isr.contains(&ctx.node) {
             self.is_in_doubt = false;
@@ -43,15 +45,16 @@ impl HostedPartition {
     }
 
     fn describe_log(&self) -> Option<LogReport> {
-        let is_final = self.view.leader.is_none() && self.view.role == Role::Follower && !self.is_cutting();
+        // The log can only be compared while it cannot change: there is no leader, and no truncation is pending.
+        let is_final = self.view.leader.is_none() && self.view.role == Role::Follower && !self.is_truncating();
         if self.log.redundancy() != Redundancy::OtherReplicas {
             return None;
         } else if !is_final {
             return self.is_in_doubt.then_some(LogReport::IN_DOUBT);
         }
 
-        // A former leader has an entry for its epoch even if it wrote nothing. An epoch that no leader has had is
-        // corrupt, and would make the log look different from all others.
+        // Leave out two kinds of epochs, which would make this log look different from all others: the entry of a
+        // former leader that wrote nothing, and a corrupt epoch that no leader has had yet.
         let end = self.log.log_end_offset().min(self.machine.confirmed_end());
         let entries = self.log.epochs().entries();
         let count = entries.partition_point(|entry| entry.start < end && entry.epoch < self.view.leader_epoch);
@@ -61,7 +64,7 @@ impl HostedPartition {
             is_in_doubt: self.is_in_doubt,
             leaderless_in: self.view.leader_epoch,
             end,
-            // The epochs of a corrupt log may be wrong, so they must not count as committed.
+            // The epochs of a corrupt log may be wrong, so none of its records is reported as committed.
             high_watermark: if self.repair.is_some() { Offset::ZERO } else { self.view.high_watermark },
             epochs: newest.iter().map(|entry| (entry.epoch, entry.start)).collect(),
         })

@@ -1,4 +1,5 @@
-//! Keeps the checkpoint of log starts up to date.
+//! Makes a new log start offset durable: first in the partition's leader epoch checkpoint, then in
+//! `log-start-offset-checkpoint`. In the other order, log recovery would mistake the new offset for corruption.
 
 use instrument::inject;
 use protocol::{ErrorCode, Offset};
@@ -10,8 +11,8 @@ use crate::shard::checkpoint::LogStart;
 use crate::shard::context::Context;
 
 impl HostedPartition {
-    /// Begins to store the start of the log if it has changed, first in the leader epoch checkpoint. Recovery would
-    /// otherwise take the new start for corruption. The caller must [settle](Self::settle) the partition.
+    /// Starts the first write if the log start offset has changed. The caller must [settle](Self::settle) the
+    /// partition.
     pub fn store_start(&mut self) {
         let start = self.log.log_start_offset();
         if start != self.start.requested && !self.is_switching {
@@ -25,29 +26,32 @@ impl HostedPartition {
         }
     }
 
-    /// Reports a start that the leader epoch checkpoint has to the checkpoint of log starts.
-    pub(super) fn checkpoint_start(&mut self, ctx: &mut Context, start: Offset) {
+    /// Requests the second write, after the leader epoch checkpoint has stored `start`.
+    pub(super) fn checkpoint_log_start(&mut self, ctx: &mut Context, start: Offset) {
         if self.is_switching {
-            // The end of the move reports the start again.
+            // The offset is stored again when the move to another log directory has ended.
             self.start.requested = self.start.stored;
             return;
         }
+
         let of = (self.id, self.opening);
         ctx.starts.push(LogStart { of, name: self.name.clone(), start, directory: self.place.directory });
     }
 
-    /// The checkpoint has the start, or (`done` is false) there was no room to write it.
+    /// Handles the end of the writes, and completes the DeleteRecords requests that waited for them. `done` is false if
+    /// the disk was full.
     pub fn start_stored(&mut self, ctx: &mut Context, start: Offset, done: bool) {
         if done {
             self.start.stored = start;
         } else {
-            // The next call of `retry` reports the start again.
+            // The next call of `retry` stores the offset again.
             self.start.requested = self.start.stored;
         }
+
         let stored = self.start.stored;
         let ready = |(needed, _): &mut (Offset, Token)| !done || *needed <= stored;
-        // Each deletion gets the low watermark that completed it. The present low watermark is unknown if this replica
-        // no longer leads.
+        // Each request gets the low watermark that was saved with it, because the current one is unknown if this
+        // replica is no longer the leader.
         for (mut low, token) in self.start.waiting.extract_if(.., ready).collect::<Vec<_>>() {
             inject!(low_watermark_read_again, low = self.machine.low_watermark());
             self.complete_deletion(token, if done { Ok(low) } else { Err((ErrorCode::KafkaStorageError, low)) });

@@ -1,4 +1,4 @@
-//! The marker at the end of a transaction, at one of its partitions.
+//! Serves WriteTxnMarkers for one partition: appends the marker that commits or aborts a transaction.
 
 use coordinator::TransactionEnd;
 use instrument::inject;
@@ -22,6 +22,7 @@ impl HostedPartition {
         if self.log.available().is_err() {
             return refuse(ErrorCode::KafkaStorageError);
         }
+
         let mut checked = self.check_marker(&mark.end);
         inject!(short_expiry_takes_any_marker if ctx.config.numbers.producer_id_expiration_ms < 60_000, {
             checked = Ok(());
@@ -31,7 +32,7 @@ impl HostedPartition {
         }
 
         inject!(verified_across_marker, return self.append_marker(ctx, mark, reply));
-        self.refuse_ended(&mark.end);
+        self.reject_writes_of_ended_transaction(&mark.end);
         self.append_marker(ctx, mark, reply);
     }
 
@@ -39,6 +40,7 @@ impl HostedPartition {
     fn append_marker(&mut self, ctx: &mut Context, mark: Mark, reply: &Post<ProduceReply>) {
         let mut acks = -1;
         inject!(marker_acks_one, acks = 1);
+
         let token = ctx.token();
         let base = self.view.next_offset;
         let wait = ProduceWait {
@@ -52,10 +54,10 @@ impl HostedPartition {
         };
         self.waiters.insert(token, Waiter::Produce(wait));
         let batch = mark.end.marker(ctx.now.wall);
-        self.run_with(ctx, Event::Produce { token, acks, records: 1 }, Incoming::Produced(batch));
+        self.run_with_records(ctx, Event::Produce { token, acks, records: 1 }, Incoming::Produced(batch));
     }
 
-    /// Whether the log may take a marker. It refuses those of earlier transactions and of former coordinators.
+    /// Rejects a marker that belongs to an earlier transaction or comes from a former coordinator.
     pub fn check_marker(&self, end: &TransactionEnd) -> Result<(), ErrorCode> {
         let producers = self.log.producers();
         producers.check_marker(end.producer_id, end.producer_epoch, end.coordinator_epoch, end.epoch_each)

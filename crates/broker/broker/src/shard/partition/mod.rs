@@ -1,18 +1,20 @@
-//! One partition of a shard. [`state::HostedPartition`] has the fields, and each other file adds methods for one
-//! purpose.
+//! One partition replica in a shard. [`state::HostedPartition`] holds the fields, and each other file adds the methods
+//! for one purpose. "The state machine" is the partition's [`::replication::Partition`], which makes all replication
+//! decisions and does no I/O.
 //!
-//! | file | has |
+//! | file | purpose |
 //! |---|---|
-//! | `step` | an event through the machine, and its effects in order |
-//! | `log_events` | what the log reports, on the way to the machine |
-//! | `observe` | what observers learn of a step |
-//! | `log_report` | what the controller learns of the log, for elections |
-//! | `produce`, `fetch`, `offsets`, `deletions`, `markers` | the requests, named as in `shard::requests` |
-//! | `verification` | transactional batches that wait for their coordinator |
-//! | `watches`, `sessions` | the responses to requests that waited |
-//! | `replication` | records copied from the leader |
-//! | `retention`, `log_start` | the start of the log |
-//! | `scan`, `waiting` | what waits for the disk or for a condition |
+//! | `step` | passes an event to the state machine and executes its effects |
+//! | `log_events` | handles completed and failed log operations |
+//! | `observe`, `guards` | report state changes to the simulator's checks |
+//! | `log_report` | reports the log's end and epochs to the controller, for leader elections |
+//! | `produce`, `fetch`, `offsets`, `deletions`, `markers` | serve the requests that `shard::requests` defines |
+//! | `verification` | verifies transactional writes with the transaction coordinator |
+//! | `watches`, `sessions` | complete delayed requests and wake fetch sessions |
+//! | `replication` | appends the records that a follower has fetched |
+//! | `retention`, `log_start` | advance and checkpoint the log start offset |
+//! | `scan` | searches batches for a timestamp |
+//! | `waiting` | the types for delayed requests and pending log operations |
 
 mod deletions;
 mod fetch;

@@ -1,4 +1,4 @@
-//! Reports what a step changed to observers.
+//! Reports the changes that a step of the state machine has made to observers, such as the simulator's checks.
 
 use protocol::NodeId;
 use replication::{Role, View};
@@ -22,12 +22,13 @@ impl HostedPartition {
         if !ctx.env.observed() {
             return;
         }
+
         let now = &self.view;
-        let took_role = match now.role {
+        let has_new_role = match now.role {
             Role::Leader => now.serving && (!before.serving || before.leader_epoch != now.leader_epoch),
             _ => before.role != now.role || before.leader_epoch != now.leader_epoch,
         };
-        if took_role {
+        if has_new_role {
             ctx.env.observe(Observation::ReplicaRole {
                 partition: self.name.clone(),
                 role: role(now.role),
@@ -37,6 +38,7 @@ impl HostedPartition {
                 epoch_start: now.epoch_start,
             });
         }
+
         let leads = now.role == Role::Leader;
         if leads && (before.isr != now.isr || before.maximal_isr != now.maximal_isr || !before.serving && now.serving) {
             ctx.env.observe(Observation::Isr {
@@ -47,6 +49,7 @@ impl HostedPartition {
                 maximal: now.maximal_isr.to_vec(),
             });
         }
+
         if before.high_watermark != now.high_watermark {
             let members = |isr: &[NodeId]| if leads { isr.to_vec() } else { Vec::new() };
             ctx.env.observe(Observation::HighWatermark {
@@ -60,6 +63,7 @@ impl HostedPartition {
                 min_isr: now.min_isr as u32,
             });
         }
+
         // The log start is reported after the high watermark, because emptying a log changes both.
         if before.log_start_offset != now.log_start_offset {
             ctx.env.observe(Observation::LogStart {

@@ -1,6 +1,6 @@
-//! ListOffsets and OffsetForLeaderEpoch at a partition.
+//! Serves ListOffsets and OffsetForLeaderEpoch for one partition.
 //!
-//! A look-up by time starts at the position that the time indexes name, and reads the batches from there on.
+//! A lookup by timestamp starts at the position that the time index gives, and scans the batches from there.
 
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use replication::{ListOffsets, ListOffsetsPlan, ListedOffset};
 use runtime::Post;
 use storage::{Newest, ReadData, Reading};
 
-use super::scan::{Looked, Progress, SCAN_BYTES, Scan};
+use super::scan::{Progress, SCAN_READ_BYTES, Scan, ScanStep};
 use super::state::HostedPartition;
 use super::waiting::Purpose;
 use crate::shard::context::Context;
 use crate::shard::message::ShardMessage;
 use crate::shard::requests::offsets::{ListOffset, OffsetReply};
 
-/// A shard that has been busy for so long leaves all decompression to other threads.
-const BUSY_MAX: Duration = Duration::from_millis(10);
+/// Once a shard has been busy for this long, its scans leave all decompression to other threads.
+const MAX_BUSY_TIME: Duration = Duration::from_millis(10);
 
 impl HostedPartition {
     pub fn list_offset(&mut self, ctx: &mut Context, lookup: &ListOffset, reply: &Post<OffsetReply>) {
@@ -34,6 +34,7 @@ impl HostedPartition {
         if let ListOffsetsPlan::Answer(response) = plan {
             return reply.post((lookup.part, Ok(response)));
         }
+
         let start = self.view.log_start_offset;
         let end = self.view.log_end_offset;
         let at_least = match (lookup.what, self.log.newest()) {
@@ -48,34 +49,39 @@ impl HostedPartition {
             (_, Newest::At { timestamp, .. }) => Some(timestamp),
             (_, Newest::Hidden) => None,
         };
+
         let part = lookup.part;
         let reply = reply.clone();
-        let wants_newest = !matches!(lookup.what, ListOffsets::AtTimestamp(_));
-        self.scan(ctx, Scan { part, plan, at_least, wants_newest, start, next: start, end, largest: None, reply });
+        let wants_max_timestamp = !matches!(lookup.what, ListOffsets::AtTimestamp(_));
+        let scan = Scan { part, plan, at_least, wants_max_timestamp, start, next: start, end, largest: None, reply };
+        self.scan(ctx, scan);
     }
 
+    /// Runs a scan until it has responded, waits for the disk, or continues on another thread.
     pub fn scan(&mut self, ctx: &mut Context, mut scan: Scan) {
         loop {
             if let Some(at_least) = scan.at_least {
                 match self.log.seek(at_least, scan.next) {
                     Some(next) if next < scan.end => scan.next = next,
-                    // The record is so new that it is not written yet, or there is no such record.
+                    // No record below the scan's end matches: the record is too new to have been written, or there is
+                    // none.
                     Some(offset) => {
                         let leader_epoch = self.view.leader_epoch;
                         let found = ListedOffset { offset, timestamp: at_least, leader_epoch };
                         return scan.respond(scan.plan.found(Some(found)));
                     }
-                    None if scan.wants_newest => scan.search_all(),
+                    None if scan.wants_max_timestamp => scan.restart_as_full_scan(),
                     None => return scan.respond(scan.plan.found(None)),
                 }
             }
-            match self.log.read(scan.next, scan.end, Scale::PieceBytes.limit(SCAN_BYTES), true) {
+
+            match self.log.read(scan.next, scan.end, Scale::PieceBytes.limit(SCAN_READ_BYTES), true) {
                 Err(_) => return scan.respond(Err(ErrorCode::KafkaStorageError)),
                 Ok(Reading::Pending(ticket)) => {
                     self.tickets.insert(ticket, Purpose::Scan(Box::new(scan)));
                     return;
                 }
-                Ok(Reading::Ready(data)) => match self.look(ctx, scan, data) {
+                Ok(Reading::Ready(data)) => match self.examine(ctx, scan, data) {
                     Some(unfinished) => scan = unfinished,
                     None => return,
                 },
@@ -83,27 +89,30 @@ impl HostedPartition {
         }
     }
 
-    pub fn scan_goes_on(&mut self, ctx: &mut Context, scan: Scan, data: ReadData) {
-        if let Some(scan) = self.look(ctx, scan, data) {
+    /// Continues a scan with the records that the disk has read.
+    pub fn resume_scan(&mut self, ctx: &mut Context, scan: Scan, data: ReadData) {
+        if let Some(scan) = self.examine(ctx, scan, data) {
             self.scan(ctx, scan);
         }
     }
 
-    /// Gives a scan the records that were read. Returns it if it needs more now.
-    fn look(&self, ctx: &mut Context, mut scan: Scan, data: ReadData) -> Option<Scan> {
-        match scan.look(data, || ctx.env.mono().since(ctx.now.mono) > BUSY_MAX) {
-            Looked::Done(found) => scan.respond(found),
-            Looked::More => return Some(scan),
-            Looked::Slow(batch) => {
+    /// Passes records to a scan. Returns the scan if the caller should read more for it.
+    fn examine(&self, ctx: &mut Context, mut scan: Scan, data: ReadData) -> Option<Scan> {
+        match scan.examine(data, || ctx.env.mono().since(ctx.now.mono) > MAX_BUSY_TIME) {
+            ScanStep::Done(found) => scan.respond(found),
+            ScanStep::More => return Some(scan),
+            ScanStep::Offload(batch) => {
                 let env = ctx.env.clone();
                 let log = (self.id, self.opening);
                 let unfinished = ctx.scans.0.clone();
                 let shard = ctx.post.clone();
                 ctx.env.spawn_detached("scan", async move {
-                    let (found, scan) = env.compute(move || (scan.look_slowly(batch), scan)).await;
+                    let (found, scan) = env.compute(move || (scan.examine_in_background(batch), scan)).await;
                     if let Progress::Done(found) = found {
                         return scan.respond(found);
                     }
+
+                    // Hand the scan back to the shard, and wake the shard with an empty request.
                     let reply = scan.reply.clone();
                     unfinished.post((log, scan));
                     shard.post(ShardMessage::ListOffsets { parts: Vec::new(), reply });

@@ -1,4 +1,4 @@
-//! Produce at a partition: appends a batch, or refuses it.
+//! Serves Produce for one partition: validates a batch against the partition's state, and appends or rejects it.
 
 use instrument::inject;
 use log::{BatchProducer, Verdict};
@@ -27,13 +27,14 @@ impl HostedPartition {
                 repeated: None,
             });
         };
+
         if self.view.role != Role::Leader || !self.view.serving {
             return refuse(ErrorCode::NotLeaderOrFollower, Offset::NONE);
         }
         let log_start = self.view.log_start_offset;
         if acks == -1 && self.view.isr.len() < self.view.min_isr {
-            // The machine has the same rule. It is checked here as well because Kafka gives this error before it looks
-            // at the batch.
+            // The state machine checks this too. It is checked here first, because Kafka returns this error before it
+            // looks at the batch.
             instrument::sometimes!("produce_refused_below_min_isr");
             return refuse(ErrorCode::NotEnoughReplicas, log_start);
         }
@@ -47,17 +48,19 @@ impl HostedPartition {
         if self.log.available().is_err() {
             return refuse(ErrorCode::KafkaStorageError, Offset::NONE);
         }
+
         if let Some(transaction) = part.transaction {
             if !self.is_verified(&batch.header) {
                 let part = ProducePart { batch: Ok(batch), transaction: Some(transaction.clone()), ..part };
-                return self.verify(ctx, acks, part, transaction, reply);
+                return self.verify_batch(ctx, acks, part, transaction, reply);
             }
-            if !self.may_begin(&batch.header, transaction.joins) {
+            if !self.accept_first_sequence(&batch.header, transaction.joins) {
                 return refuse(ErrorCode::OutOfOrderSequenceNumber, log_start);
             }
         }
 
-        // An idempotent producer's batch may repeat one that is in the log already, and then gets that batch's offsets.
+        // An idempotent producer's batch may be a duplicate of one in the log. It then gets the offsets of the
+        // original.
         let token = ctx.token();
         let records =
             u32::try_from(batch.header.last_offset_delta).expect("a validated batch ends behind its base") + 1;
@@ -109,31 +112,33 @@ impl HostedPartition {
             self.report_retry(batch.header.producer_id, end);
             self.run(ctx, Event::Repeat { token, acks, next: end });
         } else {
-            self.run_with(ctx, Event::Produce { token, acks, records }, Incoming::Produced(batch));
+            self.run_with_records(ctx, Event::Produce { token, acks, records }, Incoming::Produced(batch));
         }
+
         match acks {
-            -1 if self.view.isr.len() > 1 => self.report_append(token),
-            // The timeout of the request is for followers, and must not end a wait for the leader's own write.
+            -1 if self.view.isr.len() > 1 => self.start_produce_timeout(token),
+            // There is no follower to wait for. The request's timeout covers only replication, so it must not start
+            // before the leader's own write has finished.
             -1 => {
-                self.unreported.push_back((end, token));
-                self.report_written();
+                self.untimed_produces.push_back((end, token));
+                self.start_timeouts_of_written();
             }
             _ => {}
         }
     }
 
-    /// Reports the appends that had no follower to wait for, and that are written but not acknowledged all the same.
-    pub fn report_written(&mut self) {
-        while let Some((end, token)) = self.unreported.front().copied()
+    /// Starts the timeouts of the requests in `untimed_produces` whose batches are written but still not acknowledged.
+    pub fn start_timeouts_of_written(&mut self) {
+        while let Some((end, token)) = self.untimed_produces.front().copied()
             && (end <= self.view.log_end_offset || !self.waiters.contains_key(&token))
         {
-            self.unreported.pop_front();
-            self.report_append(token);
+            self.untimed_produces.pop_front();
+            self.start_produce_timeout(token);
         }
     }
 
-    /// Tells a request that still waits where its batch is. This starts its timeout.
-    fn report_append(&self, token: Token) {
+    /// Tells a delayed request the offsets of its batch, which starts the request's timeout.
+    fn start_produce_timeout(&self, token: Token) {
         if let Some(Waiter::Produce(wait)) = self.waiters.get(&token) {
             wait.reply.post(ProduceReply {
                 part: wait.part,
@@ -147,19 +152,20 @@ impl HostedPartition {
         }
     }
 
-    pub fn complete_produce(&mut self, token: Token, error: ErrorCode) {
+    /// Responds with an error to a Produce or DeleteRecords request that the state machine has rejected.
+    pub fn reject_request(&mut self, token: Token, error: ErrorCode) {
         let wait = match self.waiters.remove(&token) {
             Some(Waiter::Produce(wait)) => wait,
             Some(Waiter::Deletion(wait)) => return wait.respond(Err((error, Offset::NONE))),
             _ => return,
         };
-        let known = !matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError);
+        let reports_log_start = !matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError);
         wait.reply.post(ProduceReply {
             part: wait.part,
             error: Some(error),
             base: Offset::NONE,
             end: Offset::NONE,
-            log_start_offset: if known { self.view.log_start_offset } else { Offset::NONE },
+            log_start_offset: if reports_log_start { self.view.log_start_offset } else { Offset::NONE },
             leader_epoch: self.view.leader_epoch,
             repeated: None,
         });

@@ -1,4 +1,4 @@
-//! Appends the records that a leader sent.
+//! The follower's side of replication: where to fetch next, and appending the fetched records.
 
 use protocol::batch::{AnyBatch, AnyBatches};
 use protocol::{Chunks, ErrorCode, Offset};
@@ -9,8 +9,9 @@ use super::waiting::Incoming;
 use crate::shard::context::Context;
 
 impl HostedPartition {
-    /// The position of the next fetch. There is none while a new log start is being written to the checkpoint, because
-    /// the next Fetch reports it, nor while appends must wait for the cleaner's checkpoint.
+    /// The position of the next fetch, or `None` if the follower must not fetch now. It pauses while a new log start
+    /// offset is being checkpointed, because the next Fetch reports that offset to the leader. It also pauses while
+    /// appends wait for the cleaner's checkpoint.
     pub fn fetch_position(&self) -> Option<FetchPosition> {
         let stored = self.start.stored;
         let position = self.view.fetch?;
@@ -25,8 +26,8 @@ impl HostedPartition {
         self.traffic.replication_bytes_in += records.len() as u64;
         self.append_error = None;
 
-        // A batch of a later epoch is left for the next fetch. No CRC covers the epoch, so it may be corrupt, and
-        // fetching again at once would then never end.
+        // A batch from a later epoch than the follower knows is left for a later fetch. The error makes the fetcher
+        // back off: the CRC does not cover the epoch, so it may be corrupt, and immediate retries would then never end.
         if let Some(first) = fetched.batches.first()
             && first.leader_epoch > fetched.leader_epoch
         {
@@ -39,20 +40,22 @@ impl HostedPartition {
         }
 
         let end = fetched.batches.last().map_or(fetched.offset, |batch| batch.last.plus(1));
-        self.lags = fetched.diverging.is_none() && end < fetched.high_watermark;
+        self.is_lagging = fetched.diverging.is_none() && end < fetched.high_watermark;
         self.leader_high_watermark = Some(fetched.high_watermark);
-        // Only committed records are compacted.
+
+        // Only committed records are compacted, so there are no gaps above the high watermark.
         let may_have_gaps = self.log.config().compacted && fetched.offset < fetched.high_watermark;
         let gaps_end = if may_have_gaps { end_of_gaps(fetched.offset, &records) } else { Offset::ZERO };
         let incoming = Incoming::Copied(records, fetched.leader_epoch);
-        self.run_with(ctx, Event::Fetched(fetched), incoming);
-        // The leader may have dropped markers or tombstones there.
+        self.run_with_records(ctx, Event::Fetched(fetched), incoming);
+        // The leader's cleaner may have removed markers or tombstones in those gaps.
         self.machine.note_dropped_below(gaps_end);
         self.append_error.take()
     }
 }
 
-/// The offset behind the last one from `from` on for which these batches may have no record; 0 if there is none.
+/// The end of the last gap in the offsets of `records`, which were fetched from the offset `from`; 0 if there is no
+/// gap. A batch with fewer records than offsets counts as a gap up to its end.
 fn end_of_gaps(from: Offset, records: &Chunks) -> Offset {
     let mut end = Offset::ZERO;
     let mut next = from;
@@ -77,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gaps_lie_between_batches_and_within_them() {
+    fn end_of_gaps_finds_the_last_gap_between_or_within_batches() {
         // Each batch is given by its first and last offset, and has one record.
         let end = |batches: &[(i64, i64)]| {
             let mut records = Chunks::new();

@@ -13,15 +13,16 @@ use crate::shard::context::Context;
 use crate::shard::hold::are_logs_held;
 
 impl HostedPartition {
-    /// Raises the log start to the first record that retention keeps, at leaders and followers alike, and removes the
-    /// segments below it.
+    /// Applies retention, on leaders and followers alike: advances the log start offset to the first retained record,
+    /// and deletes the segments below it.
     pub fn retain(&mut self, ctx: &mut Context) {
-        if self.closed || self.view.role == Role::Offline || self.is_cutting() || self.cleaning.is_running {
+        if self.closed || self.view.role == Role::Offline || self.is_truncating() || self.cleaning.is_running {
             return;
         }
         if are_logs_held(&ctx.env) {
             return;
         }
+
         let mut now = ctx.now.wall;
         inject!(retention_early, now.0 += 1_500);
         inject!(retention_early_after_clock_step if is_stepped(ctx.now), now.0 += 1_500);
@@ -39,10 +40,11 @@ impl HostedPartition {
         self.settle(ctx);
     }
 
-    /// Forgets the producers that have written nothing for `age`.
+    /// Removes the state of the producers that have written nothing for `age`.
     pub fn expire_producers(&mut self, ctx: &Context, mut age: Duration) {
         inject!(followers_keep_producers if self.view.role == Role::Follower, return);
         inject!(producer_expires_early, age /= 4);
+
         let mut known = Vec::new();
         if ctx.env.observed() {
             let producers = self.log.producers().iter();
@@ -60,8 +62,8 @@ impl HostedPartition {
         }
     }
 
-    /// Starts the timer of `flush.ms` for appended records, unless a running timer ends earlier. A running timer may
-    /// end later, if it began before `flush.ms` was lowered.
+    /// Starts the `flush.ms` timer after an append. Of the new deadline and a running one, the earlier wins; the
+    /// running one can be later if `flush.ms` was lowered.
     pub fn unflushed(&mut self, now: Monotonic) {
         inject!(flush_keeps_former_time if self.flush_at.is_some(), return);
         if let Some(interval) = self.upkeep.flush_interval {
@@ -69,10 +71,10 @@ impl HostedPartition {
         }
     }
 
-    /// Flushes the log if records have been unflushed for `flush.ms`. A flush that fails is repeated after the same
-    /// time.
+    /// Flushes the log if records have been unflushed for `flush.ms`. A failed flush is retried after the same
+    /// interval.
     pub fn flush_if_due(&mut self, now: Monotonic) {
-        // A time that stayed in the past would keep the shard busy until the log has closed.
+        // The deadline is cleared even for a closed log, because a deadline in the past would make the shard spin.
         if self.flush_at.take_if(|at| *at <= now).is_some() && !self.closed {
             instrument::sometimes!("log_flushed_by_time");
             if self.log.recovery_point() < self.view.log_end_offset {

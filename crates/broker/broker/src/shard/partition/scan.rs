@@ -1,4 +1,4 @@
-//! A look-up by time that reads the batches of a log.
+//! The scan of a log's batches for a ListOffsets lookup by timestamp, or for the maximum timestamp (KIP-734).
 
 use instrument::inject;
 use protocol::batch::{AnyBatch, AnyBatches, BatchError, Codec};
@@ -10,18 +10,18 @@ use storage::ReadData;
 use crate::shard::requests::offsets::OffsetReply;
 
 /// How many bytes a scan reads at once.
-pub const SCAN_BYTES: u64 = 1 << 20;
+pub const SCAN_READ_BYTES: u64 = 1 << 20;
 
-/// A batch that may expand to more bytes is not read by a shard.
-const QUICK_BYTES: u64 = 4 << 20;
+/// A batch that may decompress to more than this is examined on another thread, so that it does not block the shard.
+const MAX_INLINE_DECOMPRESSED_BYTES: u64 = 4 << 20;
 
-/// What came of the records that a scan has read.
-pub enum Looked {
+/// What a scan does after it has examined the records of one read.
+pub enum ScanStep {
     Done(Result<ListedOffset, ErrorCode>),
-    /// It must read more.
+    /// Read more records.
     More,
-    /// It goes on with [`Scan::look_slowly`], apart from the shard.
-    Slow(Option<AnyBatch>),
+    /// Call [`Scan::examine_in_background`] on another thread, because decompression would block the shard.
+    Offload(Option<AnyBatch>),
 }
 
 /// Whether a scan has its response.
@@ -30,23 +30,24 @@ pub enum Progress {
     Unfinished,
 }
 
-/// A scan that must read more, with its partition and the number of the log's opening.
+/// A scan that returns from another thread to read more, with its partition and the `opening` number of the log.
 pub type Unfinished = ((TopicIdPartition, u64), Scan);
 
 pub struct Scan {
     pub part: usize,
     pub plan: ListOffsetsPlan,
-    /// Look for the first record with at least this timestamp; `None`: for the first with the largest timestamp.
+    /// The scan finds the first record with at least this timestamp. If `None`, it reads the whole log to find the
+    /// first record with the largest timestamp.
     pub at_least: Option<Timestamp>,
-    /// The log start when the scan began. Records below it do not count.
+    /// The log start offset when the scan began. Records below it are ignored.
     pub start: Offset,
     /// The offset at which the next read begins.
     pub next: Offset,
-    /// The log end when the scan began.
+    /// The log end offset when the scan began.
     pub end: Offset,
-    /// Whether the first record with the largest timestamp is wanted. Then `at_least` is that timestamp, if it is
+    /// Whether the client asks for the record with the largest timestamp. `at_least` is then that timestamp, if it is
     /// known.
-    pub wants_newest: bool,
+    pub wants_max_timestamp: bool,
     /// The largest timestamp so far, and its batch.
     pub largest: Option<(Timestamp, AnyBatch)>,
     pub reply: Post<OffsetReply>,
@@ -57,74 +58,82 @@ impl Scan {
         self.reply.post((self.part, found));
     }
 
-    /// The largest timestamp of the index is that of no record, because compaction has emptied its batch. Only the
-    /// whole log says which is next.
-    pub const fn search_all(&mut self) {
+    /// Restarts the scan from the log start. This is needed if no record has the largest indexed timestamp, because
+    /// compaction has emptied its batch. Only a scan of the whole log can find the next largest.
+    pub const fn restart_as_full_scan(&mut self) {
         self.at_least = None;
         self.next = self.start;
     }
 
-    /// Examines the records that were read. `is_late` tells whether the shard has no time for any decompression.
-    pub fn look(&mut self, data: ReadData, is_late: impl Fn() -> bool) -> Looked {
+    /// Examines the records of one read. `is_shard_busy` tells whether even small batches must be decompressed on
+    /// another thread.
+    pub fn examine(&mut self, data: ReadData, is_shard_busy: impl Fn() -> bool) -> ScanStep {
         let is_slow = |batch: &AnyBatch| match batch {
-            AnyBatch::Now(now) if is_compressed(batch) => is_late() || now.expanded_bound() > QUICK_BYTES,
+            AnyBatch::Now(now) if is_compressed(batch) => {
+                is_shard_busy() || now.expanded_bound() > MAX_INLINE_DECOMPRESSED_BYTES
+            }
             _ => is_compressed(batch),
         };
+
         let empty = data.records.is_empty();
         for batch in AnyBatches::new(data.records) {
-            let Ok(batch) = batch else { return Looked::Done(Err(ErrorCode::CorruptMessage)) };
-            let may_have_it = self.at_least.is_some_and(|at_least| batch.max_timestamp() >= at_least);
-            if (may_have_it || self.is_partly_deleted(&batch)) && is_slow(&batch) {
+            let Ok(batch) = batch else { return ScanStep::Done(Err(ErrorCode::CorruptMessage)) };
+            let may_match = self.at_least.is_some_and(|at_least| batch.max_timestamp() >= at_least);
+            if (may_match || self.is_partly_deleted(&batch)) && is_slow(&batch) {
                 self.next = self.next.max(batch.last_offset().plus(1));
-                return Looked::Slow(Some(alone(batch)));
+                return ScanStep::Offload(Some(alone(batch)));
             }
-            if let Progress::Done(response) = self.take(batch) {
-                return Looked::Done(response);
+            if let Progress::Done(response) = self.examine_batch(batch) {
+                return ScanStep::Done(response);
             }
         }
+
         self.next = if empty { self.end } else { self.next.max(data.end) };
         if self.has_more() {
-            return Looked::More;
+            return ScanStep::More;
         }
         match &self.largest {
-            Some((_, largest)) if is_slow(largest) => Looked::Slow(None),
-            _ => Looked::Done(self.conclude()),
+            Some((_, largest)) if is_slow(largest) => ScanStep::Offload(None),
+            _ => ScanStep::Done(self.final_response()),
         }
     }
 
-    /// Does what [`Scan::look`] has left.
-    pub fn look_slowly(&mut self, batch: Option<AnyBatch>) -> Progress {
+    /// Does the work that [`Scan::examine`] has offloaded.
+    pub fn examine_in_background(&mut self, batch: Option<AnyBatch>) -> Progress {
         if let Some(batch) = batch
-            && let Progress::Done(response) = self.take(batch)
+            && let Progress::Done(response) = self.examine_batch(batch)
         {
             return Progress::Done(response);
         }
-        if self.has_more() { Progress::Unfinished } else { Progress::Done(self.conclude()) }
+        if self.has_more() { Progress::Unfinished } else { Progress::Done(self.final_response()) }
     }
 
     fn has_more(&mut self) -> bool {
-        if self.next >= self.end && self.wants_newest && self.at_least.is_some() {
-            self.search_all();
+        if self.next >= self.end && self.wants_max_timestamp && self.at_least.is_some() {
+            self.restart_as_full_scan();
         }
         self.next < self.end
     }
 
-    /// Whether the largest timestamp is wanted, and the one in the batch's header may be that of a deleted record.
+    /// Whether the client asks for the largest timestamp, and the one in the batch header may belong to a record below
+    /// the log start offset.
     fn is_partly_deleted(&self, batch: &AnyBatch) -> bool {
-        self.wants_newest && batch.base_offset() < self.start
+        self.wants_max_timestamp && batch.base_offset() < self.start
     }
 
-    /// Examines a batch. Returns the response if the batch has it.
-    fn take(&mut self, batch: AnyBatch) -> Progress {
+    /// Examines a batch, and returns the response if the batch contains the wanted record.
+    fn examine_batch(&mut self, batch: AnyBatch) -> Progress {
         let mut time = batch.max_timestamp();
         if self.is_partly_deleted(&batch) {
-            let Ok(newest) = newest_from(&batch, self.start) else {
+            let Ok(newest) = max_timestamp_from(&batch, self.start) else {
                 return Progress::Done(Err(ErrorCode::CorruptMessage));
             };
-            // The newest record of the log may be a deleted one. Then only the whole log says which is next.
+            // If the log's largest timestamp belongs to a deleted record, only a scan of the whole log can find the
+            // next largest.
             self.at_least.take_if(|at_least| *at_least == time && newest < time);
             time = newest;
         }
+
         match self.at_least {
             Some(at_least) if time >= at_least => match first_at_least(&batch, at_least, self.start) {
                 Ok(Some(found)) => return Progress::Done(self.plan.found(Some(found))),
@@ -141,8 +150,8 @@ impl Scan {
         Progress::Unfinished
     }
 
-    /// The response when all batches are examined.
-    fn conclude(&self) -> Result<ListedOffset, ErrorCode> {
+    /// The response once all batches have been examined.
+    fn final_response(&self) -> Result<ListedOffset, ErrorCode> {
         let Some((newest, largest)) = &self.largest else { return self.plan.found(None) };
         self.plan.found(first_at_least(largest, *newest, self.start)?)
     }
@@ -156,7 +165,7 @@ fn is_compressed(batch: &AnyBatch) -> bool {
     attributes.codec() != Ok(Codec::None)
 }
 
-/// The batch in memory of its own, so that it does not keep all that was read with it while it waits.
+/// Copies a batch to its own buffer, so that it does not keep the whole read buffer alive while it waits.
 fn alone(mut batch: AnyBatch) -> AnyBatch {
     let bytes = match &mut batch {
         AnyBatch::Now(batch) => &mut batch.bytes,
@@ -182,7 +191,7 @@ fn walk(batch: &AnyBatch, mut each: impl FnMut(Offset, Timestamp)) -> Result<(),
 }
 
 /// The largest timestamp in a batch at or above the offset `start`.
-fn newest_from(batch: &AnyBatch, start: Offset) -> Result<Timestamp, BatchError> {
+fn max_timestamp_from(batch: &AnyBatch, start: Offset) -> Result<Timestamp, BatchError> {
     let mut newest = Timestamp::NONE;
     walk(batch, |offset, timestamp| newest = if offset < start { newest } else { newest.max(timestamp) })?;
     Ok(newest)
@@ -192,6 +201,7 @@ fn newest_from(batch: &AnyBatch, start: Offset) -> Result<Timestamp, BatchError>
 fn first_at_least(batch: &AnyBatch, mut time: Timestamp, mut start: Offset) -> Result<Option<ListedOffset>, ErrorCode> {
     inject!(lookup_below_start, start = Offset::ZERO);
     inject!(lookup_names_batch, time = Timestamp::NONE);
+
     let mut found = None;
     let walked = walk(batch, |offset, timestamp| {
         found = found.or_else(|| (timestamp >= time && offset >= start).then_some((offset, timestamp)));
@@ -199,6 +209,7 @@ fn first_at_least(batch: &AnyBatch, mut time: Timestamp, mut start: Offset) -> R
     if found.is_none() && walked.is_err() {
         return Err(ErrorCode::CorruptMessage);
     }
+
     let Some((mut offset, timestamp)) = found else { return Ok(None) };
     inject!(newest_is_last_of_batch if is_compressed(batch), offset = batch.last_offset());
     Ok(Some(ListedOffset { offset, timestamp, leader_epoch: batch.leader_epoch() }))

@@ -1,8 +1,8 @@
-//! Takes events through the machine of a partition.
+//! Passes events to the state machine of a partition, and executes its effects.
 //!
-//! [`HostedPartition::run`] gives an event to the machine and carries out its effects in order. Events of the log that
-//! result go back to the machine at once. After each step observers learn the difference between the old view of the
-//! machine and the new one, so that no change can be forgotten.
+//! [`HostedPartition::run`] executes the effects of an event in order, and immediately handles the log events that
+//! result. After each step, the state machine's old and new views are compared and every difference is reported to
+//! observers, so that no change can go unreported.
 
 use instrument::inject;
 use protocol::{ErrorCode, NodeId, Offset};
@@ -19,17 +19,18 @@ use crate::shard::requests::produce::charge_validation;
 use crate::variant::Variant;
 
 impl HostedPartition {
-    /// Gives an event to the machine, and then all events that result from it.
+    /// Passes an event to the state machine, followed by all events that result from it.
     pub fn run(&mut self, ctx: &mut Context, event: Event) {
-        self.take(ctx, event, &mut None);
+        self.run_in_order(ctx, event, &mut None);
     }
 
-    /// Like [`run`](Self::run), for an event that brings the records of an append.
-    pub fn run_with(&mut self, ctx: &mut Context, event: Event, records: Incoming) {
-        self.take(ctx, event, &mut Some(records));
+    /// Like [`run`](Self::run), for an event that comes with records to append.
+    pub fn run_with_records(&mut self, ctx: &mut Context, event: Event, records: Incoming) {
+        self.run_in_order(ctx, event, &mut Some(records));
     }
 
-    fn take(&mut self, ctx: &mut Context, event: Event, incoming: &mut Option<Incoming>) {
+    /// Handles an event after those that are already queued.
+    fn run_in_order(&mut self, ctx: &mut Context, event: Event, incoming: &mut Option<Incoming>) {
         if self.events.is_empty() {
             self.step(ctx, event, incoming);
         } else {
@@ -38,33 +39,38 @@ impl HostedPartition {
         self.settle(ctx);
     }
 
-    /// Adds an event to the queue. The present run takes it.
-    pub fn later(&mut self, event: Event) {
+    /// Queues an event. The running or next call of [`settle`](Self::settle) handles it.
+    pub fn enqueue(&mut self, event: Event) {
         self.events.push_back((event, None));
     }
 
-    /// Processes the queued events and the events of the log until none is left.
+    /// Handles queued events and log events until none is left. Also marks the partition as touched, so that the shard
+    /// updates its timer, fetcher and coordinator afterwards.
     pub fn settle(&mut self, ctx: &mut Context) {
         if !self.touched {
             self.touched = true;
             ctx.touched.push(self.id);
         }
+
         loop {
             if let Some((event, incoming)) = self.events.pop_front() {
                 self.step(ctx, event, &mut incoming.map(|records| *records));
             } else if let Some(event) = self.log.next_event() {
-                self.log_event(ctx, event);
+                self.handle_log_event(ctx, event);
             } else {
                 self.report_producer_count(ctx);
-                return self.report_written();
+                return self.start_timeouts_of_written();
             }
         }
     }
 
-    /// `incoming` are the records of the append that the event leads to, if it does.
+    /// Runs one step of the state machine. `incoming` holds the records if the event leads to an append.
     fn step(&mut self, ctx: &mut Context, event: Event, incoming: &mut Option<Incoming>) {
         let _span = tracing::trace_span!("replica", partition = %self.name, event = %Variant(&event)).entered();
         let mut effects = std::mem::take(&mut ctx.effects);
+
+        // A follower whose fetch session is idle was caught up at its last Fetch. The state machine must learn the time
+        // of that Fetch before this event puts the follower behind the log end.
         let mut leaves_follower_behind = match &event {
             Event::Appended { .. } => true,
             Event::FollowerFetch(fetch) => Some(fetch.offset) < self.machine.follower_end(fetch.replica),
@@ -72,41 +78,47 @@ impl HostedPartition {
         };
         inject!(late_fetch_starts_lag if leaves_follower_behind && matches!(event, Event::FollowerFetch(_)), leaves_follower_behind = false);
         if leaves_follower_behind {
-            self.recall_fetches(ctx, &mut effects);
+            self.report_idle_fetches(ctx, &mut effects);
         }
-        let of_brokers = matches!(event, Event::Brokers(_));
+
+        let is_broker_update = matches!(event, Event::Brokers(_));
         let is_isr_check = self.is_isr_check(ctx, &event);
         self.report_refused_shrink(&event);
         self.machine.step(ctx.now, event, &mut effects);
         if ctx.env.observed() {
             self.machine.check_invariants();
         }
+
         let view = self.machine.view();
         if is_isr_check {
             self.report_isr_check(&view);
         }
+
         if effects.iter().any(|effect| matches!(effect, Effect::Restart { .. })) {
-            // The log loses all its records, durable or not. Observers learn it before the new ends, which the old log
-            // could not explain.
+            // The log is about to lose all its records, flushed or not. Observers must learn this before they see the
+            // new offsets, which would be impossible for the old log.
             ctx.env.observe(Observation::Truncating { partition: self.name.clone(), to: Offset::ZERO });
         }
+
         if view != self.view {
             self.assess_truncation(&view);
             let before = std::mem::replace(&mut self.view, view);
             if before.leader_epoch != self.view.leader_epoch {
-                self.mistrusted = false;
+                self.is_leader_mistrusted = false;
             } else if before.partition_epoch != self.view.partition_epoch && self.view.role == Role::Leader {
                 ctx.isr_shrinks += u64::from(self.view.isr.len() < before.isr.len());
                 ctx.isr_expands += u64::from(self.view.isr.len() > before.isr.len());
                 if before.isr != self.view.isr {
                     let partition = &self.name;
-                    let from = Ids(&before.isr);
-                    let to = Ids(&self.view.isr);
+                    let from = NodeList(&before.isr);
+                    let to = NodeList(&self.view.isr);
                     tracing::info!(%partition, %from, %to, "in-sync replicas changed");
                 }
             }
+
             self.observe(ctx, &before);
             self.notify_sessions(ctx, &before);
+
             let mut has_lost_leadership = before.role == Role::Leader && self.view.role != Role::Leader;
             inject!(load_unload_reorder, has_lost_leadership = false);
             inject!(hw_after_leadership_loss, has_lost_leadership = false);
@@ -114,15 +126,18 @@ impl HostedPartition {
                 self.dismiss_coordinator(ctx);
             }
         }
-        if of_brokers {
-            // A follower that joined the ISR with an older registration has to be examined again.
-            for parked_sessions in &self.parked_sessions {
-                ctx.sessions.changed(parked_sessions.place, false);
+
+        if is_broker_update {
+            // A follower may have joined the ISR with an older broker epoch, so its next Fetch must not skip this
+            // partition.
+            for parked in &self.parked_sessions {
+                ctx.sessions.changed(parked.place, false);
             }
         }
+
         if !effects.is_empty() {
             for effect in effects.drain(..) {
-                self.carry_out(ctx, effect, incoming);
+                self.execute_effect(ctx, effect, incoming);
             }
         }
         ctx.effects = effects;
@@ -140,42 +155,45 @@ impl HostedPartition {
         if to < high_watermark {
             tracing::warn!(partition = %self.name, %from, %to, %high_watermark, "truncating below the high watermark");
         } else if to < from {
-            // After a crash the high watermark is that of the last checkpoint, so these may be committed records too.
+            // After a crash the high watermark comes from the last checkpoint, so these records may be committed too.
             tracing::info!(partition = %self.name, %from, %to, "truncating to match the leader");
         }
     }
 
-    pub fn carry_out(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
+    /// Executes an effect, unless it is an append that has to wait.
+    pub fn execute_effect(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
         if matches!(effect, Effect::Append { .. }) && self.must_hold_appends() {
             self.held_appends.push_back((effect, incoming.take()));
             return;
         }
-        let point = point(&effect);
+        let point = crash_point(&effect);
         ctx.env.before(point);
-        self.carry_out_now(ctx, effect, incoming);
+        self.execute_effect_now(ctx, effect, incoming);
         ctx.env.after(point);
     }
 
-    /// Whether the log is being truncated, or the cleaner's checkpoint would count new records as clean. The first
-    /// dirty offset may fall after a Fetch was sent, or because of its response.
+    /// Whether appends must wait, because the log is being truncated or the cleaner's checkpoint would count new
+    /// records as clean. Pausing the fetcher is not enough: the first dirty offset may be lowered while a Fetch is in
+    /// flight, or by its response.
     fn must_hold_appends(&self) -> bool {
-        self.is_cutting() || self.cleaning.waits_for_checkpoint()
+        self.is_truncating() || self.cleaning.waits_for_checkpoint()
     }
 
-    /// Carries out the appends that were held, if they need not wait any longer.
+    /// Executes the held appends. Those that must still wait are held again.
     pub fn release_appends(&mut self, ctx: &mut Context) {
         for (effect, mut incoming) in std::mem::take(&mut self.held_appends) {
-            self.carry_out(ctx, effect, &mut incoming);
+            self.execute_effect(ctx, effect, &mut incoming);
         }
     }
 
-    /// Tells simulated thread pools that Kafka would hold the lock of this log for the work that follows.
+    /// Tells the simulator's model of Kafka's thread pools that Kafka would hold this log's lock during the work that
+    /// follows.
     pub fn enter_log(&self, ctx: &Context) {
         let waits_for_fsync = self.log.config().flush_messages.is_some();
         ctx.env.work_at(WorkPlace::InsideLog { partition: self.id, waits_for_fsync });
     }
 
-    fn carry_out_now(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
+    fn execute_effect_now(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
         match effect {
             Effect::Append { base, next, stamp, .. } => {
                 let records = usize::try_from(next.0 - base.0).unwrap_or(0);
@@ -200,6 +218,7 @@ impl HostedPartition {
                     _ => unreachable!("an append is ordered in the step that brought its batches"),
                 };
                 ctx.env.work_at(WorkPlace::OutsideLog);
+
                 match assigned {
                     Ok(assigned) => {
                         assert_eq!(
@@ -217,11 +236,11 @@ impl HostedPartition {
                         if let Some(repair) = &mut self.repair {
                             repair.machine.note_refused_append(self.view.leader_epoch);
                         }
-                        self.later(Event::AppendFailed { from: base });
+                        self.enqueue(Event::AppendFailed { from: base });
                     }
                 }
             }
-            Effect::Refuse { token, error } => self.complete_produce(token, error),
+            Effect::Refuse { token, error } => self.reject_request(token, error),
             Effect::AssignEpoch { epoch, .. } => {
                 let ticket = self.log.assign_epoch(epoch);
                 self.tickets.insert(ticket, Purpose::Epoch(epoch));
@@ -230,11 +249,11 @@ impl HostedPartition {
                 ctx.env.observe(Observation::Truncating { partition: self.name.clone(), to });
                 let ticket =
                     if self.may_truncate_committed { self.log.truncate_with_backup(to) } else { self.log.truncate(to) };
-                self.cuts.insert(ticket);
+                self.truncations.insert(ticket);
             }
             Effect::Restart { at } => {
                 let ticket = self.log.reset(at);
-                self.cuts.insert(ticket);
+                self.truncations.insert(ticket);
             }
             Effect::RaiseLogStart { to } => {
                 self.log.raise_log_start(to);
@@ -244,11 +263,12 @@ impl HostedPartition {
             Effect::Fire { token, why } => self.fire(ctx, token, why),
             Effect::Mistrust { why } => {
                 tracing::error!(partition = %self.name, why, "the leader's response is contradictory");
-                self.mistrusted = true;
+                self.is_leader_mistrusted = true;
             }
         }
     }
 
+    /// Asks the controller to change the ISR. The response arrives as [`ShardMessage::Altered`].
     pub fn alter_partition(&self, ctx: &Context, change: AlterPartition) {
         let isr = change.isr.iter().map(|(member, _)| *member).collect();
         ctx.env.report(Fact::IsrProposed { partition: self.name.clone(), isr });
@@ -256,6 +276,7 @@ impl HostedPartition {
         let post = ctx.post.clone();
         let leader_epoch = change.leader_epoch;
         let partition_epoch = change.partition_epoch;
+
         ctx.lifecycle.alter_partition(IsrChange {
             partition,
             change,
@@ -266,7 +287,7 @@ impl HostedPartition {
         });
     }
 
-    /// Begins to flush and close the log. `closed` is set when it is done.
+    /// Starts to flush and close the log. `closed` is set when that has finished.
     pub fn close(&mut self, ctx: &mut Context) {
         let ticket = self.log.close();
         self.tickets.insert(ticket, Purpose::Close);
@@ -275,9 +296,9 @@ impl HostedPartition {
 }
 
 /// Formats node ids for a log line: `1,2,3`.
-struct Ids<'a>(&'a [NodeId]);
+struct NodeList<'a>(&'a [NodeId]);
 
-impl std::fmt::Display for Ids<'_> {
+impl std::fmt::Display for NodeList<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         for (index, node) in self.0.iter().enumerate() {
             write!(f, "{}{node}", if index == 0 { "" } else { "," })?;
@@ -286,8 +307,8 @@ impl std::fmt::Display for Ids<'_> {
     }
 }
 
-/// The name that `crash_at` uses for an effect.
-fn point(effect: &Effect) -> EffectPoint {
+/// The name by which a scenario's `crash_at` refers to an effect.
+fn crash_point(effect: &Effect) -> EffectPoint {
     match effect {
         Effect::Append { .. } => effect!("partition.append"),
         Effect::Refuse { .. } => effect!("partition.refuse"),

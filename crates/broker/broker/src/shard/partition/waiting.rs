@@ -1,4 +1,5 @@
-//! What waits at a partition: requests for a watch, operations for the disk, and fetch sessions for changes.
+//! The state of everything that waits at a partition: delayed requests, pending log operations, and parked fetch
+//! sessions.
 
 use collections::SortedMap;
 use protocol::batch::Batch;
@@ -13,7 +14,7 @@ use crate::shard::requests::deletions::DeletionReply;
 use crate::shard::requests::fetch::{PartData, ReplyTo};
 use crate::shard::requests::produce::{ProducePart, ProduceReply};
 
-/// The request that waits for a watch with some token.
+/// A delayed request. It waits for the state machine's watch with the same token.
 pub enum Waiter {
     Produce(ProduceWait),
     Fetch(FetchWait),
@@ -43,7 +44,7 @@ pub struct FetchWait {
     pub reply: ReplyTo,
 }
 
-/// One partition of a DeleteRecords request that waits.
+/// One partition of a delayed DeleteRecords request.
 pub struct DeletionWait {
     pub request: RequestId,
     pub part: usize,
@@ -62,24 +63,25 @@ pub struct ParkedSession {
     /// [`NodeId::NONE`] for a consumer.
     pub replica: NodeId,
     pub broker_epoch: BrokerEpoch,
-    /// Up to which offset the session may read.
+    /// The offset that limits the session's reads.
     pub kind: WatchKind,
 }
 
-/// Why an operation of the log was started.
+/// Why a pending log operation was started.
 pub enum Purpose {
     /// An append, with its first offset.
     Append(Offset),
+    /// A write of a new leader's epoch to the leader epoch checkpoint.
     Epoch(LeaderEpoch),
-    /// The leader epoch checkpoint takes this log start. The checkpoint of log starts follows.
+    /// A write of this log start offset to the leader epoch checkpoint. `log-start-offset-checkpoint` is written next.
     LogStart(Offset),
     Read(Box<ReadWait>),
     Scan(Box<Scan>),
-    /// A read for the coordinator, which loads the log.
+    /// A read for a coordinator that is loading its state.
     Load,
-    /// A read for a coordinator that was dismissed.
+    /// A read for a coordinator that has since been unloaded.
     Abandoned,
-    /// A cleaned segment takes its place. The cleaner waits for the response.
+    /// A swap of a cleaned or repaired segment into the log. The sender gets whether it succeeded.
     Replace(oneshot::Sender<bool>),
     Close,
 }
@@ -88,29 +90,29 @@ pub enum Purpose {
 pub struct ReadWait {
     pub data: PartData,
     pub from: FetchFrom,
-    /// Set if the request waits for its fetch session.
+    /// The partition's entry in the fetch session, if the request waits through its session.
     pub place: Option<SessionEntry>,
     pub kind: WatchKind,
-    /// The offset that was asked for, if the consumer needs the aborted transactions.
+    /// The fetch offset, if the consumer is `read_committed` and so needs the aborted transactions.
     pub committed_from: Option<Offset>,
     pub limit: Offset,
     pub max_bytes: usize,
     pub reply: ReplyTo,
 }
 
-/// What waits until the coordinator of a transaction has confirmed it.
+/// The writes that wait for verification by a transaction coordinator.
 #[derive(Default)]
 pub struct Verifications {
-    /// Batches by the ids of their producers.
+    /// The waiting batches, by producer id.
     pub waiting: SortedMap<i64, Verification>,
-    /// Offsets of groups, by the numbers of the requests.
+    /// The waiting offset commits, by the number of their verification request.
     pub commits: SortedMap<u64, UnverifiedCommit>,
-    /// The epoch and the lowest sequence number that producers have sent of which the log knows nothing yet. A later
-    /// batch must not overtake one whose request has failed.
-    pub first: SortedMap<i64, (i16, i32)>,
-    /// The number of the last request.
-    pub number: u64,
-    /// The id and epoch of a producer whose batches are being appended after their wait.
+    /// For each producer that the log does not know yet: its epoch and the lowest sequence number that it has sent.
+    /// This keeps a later batch from overtaking one whose verification has failed.
+    pub first_sequences: SortedMap<i64, (i16, i32)>,
+    /// The number of the last verification request.
+    pub last_request_number: u64,
+    /// The id and epoch of the producer whose batches have just been verified and are being appended.
     pub confirmed: Option<(i64, i16)>,
 }
 
@@ -118,21 +120,22 @@ pub struct Verifications {
 pub struct UnverifiedCommit {
     /// The producer's id and epoch.
     pub producer: (i64, i16),
-    /// Whether its producer has an epoch for each transaction.
+    /// Whether the producer gets a new epoch for each transaction (KIP-890).
     pub epoch_each: bool,
-    /// The epoch in which it arrived.
+    /// The leader epoch in which the request arrived.
     pub leader_epoch: LeaderEpoch,
     pub request: Box<coordinator::Request>,
     pub reply: oneshot::Sender<coordinator::Response>,
 }
 
-/// The batches of one producer that wait.
+/// The batches of one producer that wait for the same verification request.
 pub struct Verification {
     pub number: u64,
+    /// The producer epoch.
     pub epoch: i16,
-    /// Whether their producer has an epoch for each transaction.
+    /// Whether the producer gets a new epoch for each transaction (KIP-890).
     pub epoch_each: bool,
-    /// The epoch in which they arrived.
+    /// The leader epoch in which the batches arrived.
     pub leader_epoch: LeaderEpoch,
     pub batches: Vec<UnverifiedBatch>,
 }
@@ -148,19 +151,19 @@ pub struct UnverifiedBatch {
 pub enum Incoming {
     /// The batch of a producer.
     Produced(Batch),
-    /// Batches from the leader. The last one may be incomplete. The epoch is that of the Fetch, which may be over
-    /// when a held append is carried out.
+    /// Batches fetched from the leader, of which the last may be incomplete. The epoch is that of the Fetch request; it
+    /// may have ended by the time a held append is executed.
     Copied(Chunks, LeaderEpoch),
 }
 
-/// How far the start of the log is durable.
+/// The progress of making the log start offset durable.
 #[derive(Clone, Debug)]
 pub struct StoredStart {
-    /// The start that the checkpoint has, or that the first segment implies.
+    /// The durable log start offset: the one in the checkpoint, or the one that the first segment implies.
     pub stored: Offset,
-    /// The start that was reported to the checkpoint; equal to `stored` if no report is on its way.
+    /// The offset that is being written; equal to `stored` if no write is pending.
     pub requested: Offset,
-    /// Deletions that are complete once the start is durable up to this offset, which is their low watermark.
+    /// DeleteRecords requests that complete once `stored` reaches the given offset, which is their low watermark.
     pub waiting: Vec<(Offset, Token)>,
 }
 

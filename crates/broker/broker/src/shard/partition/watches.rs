@@ -1,4 +1,5 @@
-//! Responds to requests whose watch has ended: the condition is reached, or cannot be reached any more.
+//! Completes delayed requests. Each has a watch in the state machine, which fires when the awaited offset is reached or
+//! can no longer be reached.
 
 use protocol::{ErrorCode, Offset};
 use replication::{Fired, Token};
@@ -10,14 +11,15 @@ use crate::shard::requests::fetch::FetchReply;
 use crate::shard::requests::produce::ProduceReply;
 
 impl HostedPartition {
+    /// Responds to the request whose watch has fired.
     pub fn fire(&mut self, ctx: &mut Context, token: Token, why: Fired) {
         match self.waiters.remove(&token) {
             Some(Waiter::Produce(wait)) => {
                 let (error, base, end) = match why {
                     Fired::Reached => (ErrorCode::None, wait.base, wait.end),
                     Fired::NotEnoughReplicas => (ErrorCode::NotEnoughReplicasAfterAppend, wait.base, wait.end),
-                    // The append is under way, and its records may stay. With acks=1 Kafka's NOT_LEADER_OR_FOLLOWER
-                    // says that nothing was written.
+                    // The append is in progress, so its records may stay in the log. NOT_LEADER_OR_FOLLOWER would be
+                    // wrong, because with acks=1 it means in Kafka that nothing was written.
                     Fired::NotLeader if wait.acks == 1 => {
                         instrument::sometimes!("acks_one_append_lost_leadership");
                         (ErrorCode::RequestTimedOut, Offset::NONE, Offset::NONE)
@@ -36,11 +38,11 @@ impl HostedPartition {
                     repeated: wait.repeated,
                 });
             }
-            Some(Waiter::Fetch(wait)) if why == Fired::Reached => self.moved(ctx, wait),
+            Some(Waiter::Fetch(wait)) if why == Fired::Reached => self.wake_fetch(ctx, wait),
             Some(Waiter::Fetch(wait)) => ctx.reply(&wait.reply, FetchReply::Changed),
             Some(wait @ Waiter::Deletion(_)) if why == Fired::Reached => {
                 self.waiters.insert(token, wait);
-                self.deleted(token);
+                self.complete_deletion_when_durable(token);
             }
             Some(Waiter::Deletion(wait)) => wait.respond(match why {
                 Fired::Reached | Fired::NotLeader | Fired::Changed | Fired::NotEnoughReplicas => {

@@ -1,4 +1,4 @@
-//! Carries out the decisions about a corrupt log, and serves the requests of an attempt.
+//! Executes the decisions about a corrupt log, and serves the requests of a repair attempt.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ impl Shard {
         for index in 0..self.ctx.touched.len() {
             let id = self.ctx.touched[index];
             while let Some(action) = self.decide_repair(id) {
-                self.carry_out_repair(id, action);
+                self.execute_repair_action(id, action);
             }
         }
     }
@@ -38,6 +38,7 @@ impl Shard {
         }
         hosted.advise_operator(&self.ctx);
         hosted.repair.as_ref()?;
+
         let is_moving = self.placement.moves.contains_key(&id);
         let can_close = hosted.can_close_for_repair() && !is_moving;
         let repair = hosted.repair.as_mut()?;
@@ -47,7 +48,8 @@ impl Shard {
             let _ = reply.send(());
         }
 
-        // A fenced member of the ISR may still respond, and the partition's next state would not remove the last one.
+        // Ask fenced members of the ISR too. They may still respond, and the controller never removes the last member
+        // from the ISR.
         let image = self.image.as_ref()?;
         let may_respond = |node: &NodeId| hosted.view.isr.contains(node) || image.live_broker(*node).is_some();
         let replicas = image.partition(id).into_iter().flat_map(|partition| &partition.replicas).copied();
@@ -67,7 +69,7 @@ impl Shard {
         repair.machine.decide(self.ctx.now.mono, &facts)
     }
 
-    fn carry_out_repair(&mut self, id: TopicIdPartition, action: RepairAction) {
+    fn execute_repair_action(&mut self, id: TopicIdPartition, action: RepairAction) {
         let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) else { return };
         match action {
             RepairAction::DeclareOverdue => hosted.declare_overdue(),
@@ -132,15 +134,15 @@ impl Shard {
                 hosted.tickets.insert(ticket, Purpose::Replace(reply));
             }
             RepairRequest::SwapAll(copied, reply) => {
-                let is_at_rest = !self.placement.moves.contains_key(&id) && self.stopping.is_none();
-                let is_taken = is_at_rest && hosted.can_close_for_repair() && hosted.log.has_sources_of(&copied);
-                if is_taken {
+                let is_stable = !self.placement.moves.contains_key(&id) && self.stopping.is_none();
+                let is_accepted = is_stable && hosted.can_close_for_repair() && hosted.log.has_sources_of(&copied);
+                if is_accepted {
                     hosted.log.swap_when_reopened(&copied);
                     hosted.report_repaired(&self.ctx, copied);
                     hosted.end_attempt(&self.ctx, AttemptOutcome::Closing);
                     hosted.close_for_repair(&mut self.ctx);
                 }
-                let _ = reply.send(is_taken);
+                let _ = reply.send(is_accepted);
             }
             RepairRequest::End { repaired: Some(copied) } => {
                 hosted.report_repaired(&self.ctx, copied);
@@ -180,7 +182,7 @@ impl HostedPartition {
         ctx.env.report(Fact::ReplicaCorrupt { partition: self.name.clone(), is_corrupt: true });
     }
 
-    /// Goes on with a repair of which the controller knows.
+    /// Creates the state of a repair that has already been reported to the controller.
     pub fn resume_repair(&mut self, ctx: &Context) {
         let timeout = match self.log.redundancy() {
             Redundancy::OtherReplicas => Config::ms(ctx.config.numbers.replica_lag_time_max_ms),
@@ -194,7 +196,8 @@ impl HostedPartition {
         self.repair.as_mut().expect("a repair is under way").advised = Some(0);
     }
 
-    /// Logs the ways out of an overdue repair, and logs them again when a further segment turns out to be corrupt.
+    /// Logs how the operator can resolve an overdue repair. The advice is repeated whenever another segment turns out
+    /// to be corrupt.
     fn advise_operator(&mut self, ctx: &Context) {
         let Some(advised) = self.repair.as_mut().and_then(|repair| repair.advised.as_mut()) else { return };
         let count = self.log.corrupt_segments();
@@ -223,7 +226,7 @@ impl HostedPartition {
         ctx.env.report(Fact::SegmentsRepaired { partition: self.name.clone(), offsets: copied.offsets });
     }
 
-    /// Whether a new opening would find everything that this process knows about the log.
+    /// Whether the log can be closed and reopened without losing state that is only in memory.
     fn can_close_for_repair(&self) -> bool {
         let is_checkpointed = self.start.stored == self.log.log_start_offset() && !self.cleaning.waits_for_checkpoint();
         self.view.role == Role::Follower && is_checkpointed && self.log.available().is_ok()
@@ -234,7 +237,7 @@ impl HostedPartition {
         self.close(ctx);
     }
 
-    /// The log is whole, or the replica is gone.
+    /// Ends the repair, because the log is intact again or the replica has been removed.
     pub fn end_repair(&mut self, ctx: &Context) {
         if self.repair.take().is_some() {
             self.log.set_repair_overdue(false);
@@ -244,15 +247,16 @@ impl HostedPartition {
     }
 
     fn prepare_for_copy(&mut self, ctx: &Context, copied: &Copied, reply: oneshot::Sender<()>) {
-        // A leader could not open its log again.
+        // A copy that was compacted differently requires reopening the log, which a leader cannot do.
         if copied.is_compacted_differently && self.view.role != Role::Follower {
             return;
         }
+
         self.log.expect_copy(copied);
         if copied.is_compacted_differently {
             instrument::sometimes!("compacted_log_copied");
             // The source may have old values that this replica had removed, so the whole log is dirty again.
-            self.cleaning.cut(self.log.log_start_offset());
+            self.cleaning.truncate_to(self.log.log_start_offset());
             self.machine.note_dropped_below(copied.offsets.end);
             ctx.env.observe(Observation::LogCleaned { partition: self.name.clone(), end: copied.offsets.end });
         }

@@ -1,15 +1,15 @@
-//! Finds and repairs corrupt logs. [`replication::Repair`] makes the decisions, and this module carries them out.
+//! Finds and repairs corrupt logs. [`replication::Repair`] makes the decisions, and this module executes them.
 //!
-//! The broker names a corrupt replica in its heartbeats. The controller then makes another in-sync replica the leader,
-//! if it knows one that is not corrupt. The replica stays in the ISR, so no write is refused.
+//! The broker reports a corrupt replica in its heartbeats. If the controller knows an in-sync replica that is not
+//! corrupt, it makes that one the leader. The corrupt replica stays in the ISR, so no write is rejected.
 //!
-//! | file | has |
+//! | file | purpose |
 //! |---|---|
-//! | `driver` | what a shard does for each decision, and for the requests of an attempt |
-//! | `task` | one attempt |
+//! | `driver` | executes the decisions in the shard, and serves the requests of a repair attempt |
+//! | `task` | the task of one repair attempt |
 //! | `source` | the Fetch requests to another replica |
 //! | `scrubber` | the search for corruption in batches that nobody reads |
-//! | `state`, `request` | what a partition remembers, and what an attempt asks its shard |
+//! | `state`, `request` | the state of a repair, and the requests of an attempt to its shard |
 
 mod driver;
 pub mod request;

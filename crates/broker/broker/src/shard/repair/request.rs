@@ -1,4 +1,4 @@
-//! What other tasks tell a shard about a corrupt log.
+//! The requests about a corrupt log that the cleaner and a repair attempt send to a shard.
 
 use storage::{CleanedSegment, Copied, DiskError};
 use tokio::sync::oneshot;
@@ -6,12 +6,12 @@ use tokio::sync::oneshot;
 pub enum RepairRequest {
     /// The cleaner could not read the log.
     ReadFailed(DiskError),
-    /// The new segments are written. The response says that the log may take them.
+    /// The new segments are written. The shard responds once they may be swapped in.
     Prepare(Copied, oneshot::Sender<()>),
-    /// Puts a new segment in its place. The response is whether the log has taken it.
+    /// Swaps one new segment into the log. The response is whether that succeeded.
     Replace(Box<CleanedSegment>, oneshot::Sender<bool>),
-    /// Closes the log, so that it takes all new segments when it is opened again. The response is whether it will. If
-    /// so, the attempt is over.
+    /// Closes the log, so that all new segments are swapped in together when it is reopened. The response is whether
+    /// the shard has agreed, which ends the attempt.
     SwapAll(Copied, oneshot::Sender<bool>),
     /// The attempt is over. `repaired` is `None` if it has failed.
     End { repaired: Option<Copied> },

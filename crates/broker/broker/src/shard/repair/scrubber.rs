@@ -1,5 +1,5 @@
-//! The scrubber: verifies the logs of a shard in slow, endless passes. A follower's log is otherwise never read, so its
-//! corruption would stay unnoticed until the other copies are lost.
+//! The scrubber slowly and continuously verifies the logs of a shard. Nothing else reads a follower's log, so its
+//! corruption would go unnoticed until the other copies are lost.
 
 use std::time::Duration;
 
@@ -60,8 +60,8 @@ impl Shard {
         self.schedule_scrub_pass();
     }
 
-    /// A broker that restarts more often than it completes a pass would never reach its last logs. So the first pass
-    /// begins at a random log if the logs are too large for an hour.
+    /// Chooses where the first pass begins. If a pass takes an hour or more, that is a random log, because a broker
+    /// that always restarts before the end of a pass would otherwise never reach its last logs.
     fn draw_first_partition(&mut self) -> TopicIdPartition {
         let sizes =
             self.slots.values().map(|slot| if let Slot::Open(hosted, _) = slot { hosted.log.size() } else { 0 });
@@ -72,7 +72,7 @@ impl Shard {
         *self.slots.keys().nth(index).expect("the index is in range")
     }
 
-    /// The time that this shard's part of the broker's rate allows for so many bytes.
+    /// How long scrubbing `bytes` takes at this shard's share of the broker's scrub rate.
     fn scrub_time(&self, bytes: u64) -> Duration {
         let rate = self.ctx.config.numbers.log_scrub_bytes_per_second as f64 / self.count as f64;
         Duration::from_secs_f64(bytes as f64 / rate)

@@ -1,7 +1,7 @@
 //! Fetches committed batches from a replica.
 //!
-//! The requests have Kafka's replica id for debugging. Followers respond to them too, and a leader does not take them
-//! for this replica's progress.
+//! The requests use Kafka's debugging replica id, so followers respond to them too, and a leader does not count them as
+//! this replica's progress.
 
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use transport::client::Channel;
 
 use crate::shard::requests::fetch::DEBUGGING_REPLICA;
 
-/// The most bytes of a response, unless its first batch is larger.
-const FETCH_BYTES: i32 = 1 << 20;
+/// The maximum size of a response, unless its first batch is larger.
+const MAX_FETCH_BYTES: i32 = 1 << 20;
 
 #[derive(Debug, thiserror::Error)]
 #[error("{}", .0.name())]
@@ -29,7 +29,7 @@ pub struct Peer {
     pub fetch_version: i16,
     pub partition: TopicIdPartition,
     pub topic: Str,
-    /// The epoch in which the attempt has begun. In another one the peer refuses.
+    /// The leader epoch in which the attempt began. The peer rejects the requests once its epoch differs.
     pub leader_epoch: LeaderEpoch,
 }
 
@@ -39,7 +39,7 @@ impl Peer {
             partition: self.partition.partition,
             current_leader_epoch: self.leader_epoch.0,
             fetch_offset: from.0,
-            partition_max_bytes: FETCH_BYTES,
+            partition_max_bytes: MAX_FETCH_BYTES,
             ..Default::default()
         };
         let topic = FetchTopic {
@@ -50,7 +50,7 @@ impl Peer {
         };
 
         let mut request = FetchRequest {
-            max_bytes: FETCH_BYTES,
+            max_bytes: MAX_FETCH_BYTES,
             session_epoch: FINAL_EPOCH,
             topics: vec![topic],
             ..Default::default()

@@ -1,4 +1,4 @@
-//! What a shard remembers about its search for corruption, and about a corrupt log until it is whole again.
+//! The state of a shard's scrubber, and of the repair of a corrupt log.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ pub struct RepairState {
     pub machine: Repair,
     /// The task of the running attempt ends when this is dropped.
     pub cancel: Option<oneshot::Sender<()>>,
-    /// Set while that task waits for the cleaner's checkpoint.
+    /// Resumes that task once the cleaner's checkpoint is durable.
     pub preparing: Option<oneshot::Sender<()>>,
-    /// The number of corrupt segments for which the operator has got advice; `None` until the repair is overdue.
+    /// The number of corrupt segments for which recovery instructions were logged; `None` until the repair is overdue.
     pub advised: Option<usize>,
 }
 
@@ -23,7 +23,7 @@ impl RepairState {
     }
 }
 
-/// How far the scrubber of a shard has come.
+/// The progress of a shard's scrubber.
 pub struct ScrubState {
     /// When the next step begins; [`Monotonic::NEVER`] while one is running, or if the scrubber is off.
     pub next_at: Monotonic,
@@ -31,8 +31,8 @@ pub struct ScrubState {
     pub position: Option<(TopicIdPartition, Offset)>,
 }
 
-/// What the next opening of a repaired log takes from the closed one, instead of from the checkpoints of the last
-/// process.
+/// The state that a repaired log keeps when it is closed and reopened. It replaces the values from the checkpoints that
+/// were read at startup.
 #[derive(Clone)]
 pub struct Reopening {
     pub opening: Opening,

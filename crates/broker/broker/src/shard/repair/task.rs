@@ -1,4 +1,4 @@
-//! One attempt to repair a corrupt segment. It tries each other replica.
+//! One attempt to repair a corrupt segment, by fetching its batches from each of the other replicas in turn.
 
 use std::pin::pin;
 
@@ -26,14 +26,14 @@ pub struct Attempt {
 /// The replicas that an attempt can fetch from.
 pub struct Sources {
     pub peers: Vec<Peer>,
-    /// Whether the partition has no further replica.
+    /// Whether `peers` contains all other replicas of the partition.
     pub are_all_replicas: bool,
     /// The corrupt replica itself, if its log is compacted.
     pub own: Option<Peer>,
 }
 
-/// New segments that the log has not taken yet.
-struct Written {
+/// New segments that are written but not yet swapped into the log.
+struct NewSegments {
     repair: Repair,
     copied: Copied,
     source: NodeId,
@@ -53,7 +53,7 @@ fn describe(failures: &[(NodeId, RepairError)]) -> String {
 }
 
 impl Attempt {
-    /// A cancelled attempt leaves its files. They are removed with the log, or when it is opened.
+    /// Starts the attempt's task. If it is cancelled, its files remain until the log is deleted or next opened.
     pub fn start(self, disk: Disk, plan: RepairPlan, sources: Sources, cancelled: oneshot::Receiver<()>) {
         self.env.clone().spawn_detached("repair-log", async move {
             select(cancelled, pin!(self.run(disk, plan, sources))).await;
@@ -72,7 +72,8 @@ impl Attempt {
     }
 
     async fn repair(&self, disk: Disk, plan: RepairPlan, sources: Sources) -> Result<(), Failure> {
-        let Written { mut repair, copied, source } = self.env.in_background(copy(disk, plan, sources)).await?;
+        let NewSegments { mut repair, copied, source } =
+            self.env.in_background(write_new_segments(disk, plan, sources)).await?;
 
         if let Err(error) = self.replace(&mut repair, &copied).await {
             repair.abandon().await;
@@ -85,7 +86,7 @@ impl Attempt {
         Ok(())
     }
 
-    /// Gives the new segments to the log, and ends the attempt if it takes them.
+    /// Asks the shard to swap in the new segments, and ends the attempt if that succeeds.
     async fn replace(&self, repair: &mut Repair, copied: &Copied) -> Result<(), RepairError> {
         let (reply, is_prepared) = oneshot::channel();
         self.submit(RepairRequest::Prepare(copied.clone(), reply));
@@ -94,15 +95,15 @@ impl Attempt {
         let mut swaps_all = copied.is_compacted_differently;
         inject!(copy_swapped_by_segment, swaps_all = false);
         if swaps_all {
-            let (reply, is_taken) = oneshot::channel();
+            let (reply, is_swapped) = oneshot::channel();
             self.submit(RepairRequest::SwapAll(copied.clone(), reply));
-            return if is_taken.await.unwrap_or(false) { Ok(()) } else { Err(RepairError::Changed) };
+            return if is_swapped.await.unwrap_or(false) { Ok(()) } else { Err(RepairError::Changed) };
         }
 
         while let Some(segment) = repair.next_segment().await? {
-            let (reply, is_taken) = oneshot::channel();
+            let (reply, is_swapped) = oneshot::channel();
             self.submit(RepairRequest::Replace(segment, reply));
-            if !is_taken.await.unwrap_or(false) {
+            if !is_swapped.await.unwrap_or(false) {
                 return Err(RepairError::Changed);
             }
         }
@@ -116,16 +117,17 @@ impl Attempt {
 }
 
 /// Writes the new segments with the help of the first peer that can provide the batches.
-async fn copy(disk: Disk, plan: RepairPlan, sources: Sources) -> Result<Written, Failure> {
+async fn write_new_segments(disk: Disk, plan: RepairPlan, sources: Sources) -> Result<NewSegments, Failure> {
     let mut repair = Repair::survey(disk, plan).await?;
 
-    // A whole copy may lack what an operator has given up on that peer, so it is the second choice.
+    // First try to replace only the corrupt bytes. Copying whole segments is the second choice, because the peer's
+    // segments may lack records that an operator has discarded there.
     let mut failures = Vec::new();
     for leniency in [Leniency::SameSize, Leniency::WholeSegments] {
         failures.clear();
         for peer in &sources.peers {
             match copy_from(&mut repair, peer, peer.is_in_sync, leniency).await {
-                Ok(copied) => return Ok(Written { repair, copied, source: peer.node }),
+                Ok(copied) => return Ok(NewSegments { repair, copied, source: peer.node }),
                 Err(error) => failures.push((peer.node, error)),
             }
         }
@@ -134,26 +136,30 @@ async fn copy(disk: Disk, plan: RepairPlan, sources: Sources) -> Result<Written,
         }
     }
 
-    // No replica is whole, so the best that they have together must do.
-    let lack_all = sources.are_all_replicas && failures.iter().all(|(_, error)| matches!(error, RepairError::Lacks(_)));
+    // No replica has an intact copy. As a last resort, merge a corrupt peer's compacted log with this one, or accept
+    // missing offsets if every replica lacks them.
+    let all_replicas_lack_offsets =
+        sources.are_all_replicas && failures.iter().all(|(_, error)| matches!(error, RepairError::Lacks(_)));
     for (peer, (_, error)) in sources.peers.iter().zip(&mut failures) {
         let result = match (&*error, &sources.own) {
             (RepairError::Unavailable { why: SourceError::Corrupt, .. }, Some(own)) => {
                 instrument::sometimes!("compacted_logs_merged");
                 copy_from(&mut repair, &MergedSource([own, peer]), peer.is_in_sync, Leniency::WholeSegments).await
             }
-            _ if lack_all => copy_from(&mut repair, peer, peer.is_in_sync, Leniency::MissingOffsets).await,
+            _ if all_replicas_lack_offsets => {
+                copy_from(&mut repair, peer, peer.is_in_sync, Leniency::MissingOffsets).await
+            }
             _ => continue,
         };
         match result {
-            Ok(copied) => return Ok(Written { repair, copied, source: peer.node }),
+            Ok(copied) => return Ok(NewSegments { repair, copied, source: peer.node }),
             Err(second_error) => *error = second_error,
         }
     }
     Err(Failure::Sources(failures))
 }
 
-/// Leaves no file behind if it fails.
+/// Copies from one source, and removes the new files if that fails.
 async fn copy_from(
     repair: &mut Repair,
     source: &dyn RepairSource,

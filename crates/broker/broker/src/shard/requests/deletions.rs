@@ -1,15 +1,15 @@
-//! DeleteRecords of one partition.
+//! DeleteRecords.
 
 use protocol::{ErrorCode, Offset, TopicIdPartition};
 
-/// A DeleteRecords of one partition.
+/// One partition of a DeleteRecords request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Deletion {
     pub part: usize,
     pub partition: TopicIdPartition,
-    /// Delete the records below this offset; `None`: all committed records.
+    /// The records below this offset are deleted. `None` stands for the high watermark.
     pub before: Option<Offset>,
 }
 
-/// The place in the request, and the low watermark that was reached; or the error and the present low watermark.
+/// The partition's index in the request, and the low watermark. An error also comes with the current low watermark.
 pub type DeletionReply = (usize, Result<Offset, (ErrorCode, Offset)>);

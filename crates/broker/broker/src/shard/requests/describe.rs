@@ -3,7 +3,7 @@
 use protocol::messages::describe_producers_response::ProducerState;
 use protocol::{ErrorCode, TopicPartition};
 
-/// The place in the request, and the producers that have written to the partition, by id.
+/// The partition's index in the request, and the producers that have written to the partition, ordered by id.
 pub type ProducersReply = (usize, Result<Vec<ProducerState>, ErrorCode>);
 
 /// The size of a partition's log.
@@ -12,6 +12,6 @@ pub struct LogSize {
     pub name: TopicPartition,
     /// The size of its segments in bytes.
     pub bytes: u64,
-    /// How far the log end is behind the high watermark; -1 while the log is not open.
+    /// How far the log end offset is behind the high watermark; -1 while the log is not open.
     pub lag: i64,
 }

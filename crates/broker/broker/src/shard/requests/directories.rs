@@ -1,4 +1,4 @@
-//! Requests about the log directories of replicas, and the steps of a move between two.
+//! DescribeLogDirs and AlterReplicaLogDirs, and the steps of moving a replica between log directories.
 
 use protocol::{ErrorCode, TopicIdPartition};
 use runtime::Post;
@@ -7,31 +7,33 @@ use tokio::sync::oneshot;
 use super::describe::LogSize;
 
 pub enum DirectoryRequest {
-    /// Asks for all logs, in one response.
+    /// Asks for all logs of the shard, in one response.
     Describe(Post<Vec<PlacedLog>>),
     Move {
         wishes: Vec<Wish>,
         reply: Post<Vec<(Wish, ErrorCode)>>,
     },
-    /// From the task of a move.
+    /// The task that moves a replica reports its progress.
     Step(TopicIdPartition, MoveStep),
 }
 
-/// A client wants a replica in a directory, now or when the broker gets it.
+/// One partition of an AlterReplicaLogDirs request. If the broker does not host the replica yet, the request applies
+/// when it does.
 #[derive(Clone, Copy)]
 pub struct Wish {
-    /// The index of its topic in the response, and its own index there.
+    /// The index of the topic in the response. `part` is the index of the partition within that topic.
     pub topic: usize,
     pub part: usize,
     pub partition: TopicIdPartition,
+    /// The index of the destination directory.
     pub to: usize,
 }
 
 pub enum MoveStep {
-    /// The shard responds when the metadata name the new directory.
+    /// The copy has caught up with the log. The shard responds once the metadata names the new directory.
     CaughtUp(oneshot::Sender<()>),
-    /// The log is held, and its copy is complete. The response comes when the checkpoints of the new directory have the
-    /// log's offsets.
+    /// Writes to the log are paused, and the copy is complete. The shard responds once the checkpoints of the new
+    /// directory have the log's offsets.
     Complete(oneshot::Sender<()>),
     Ended(MoveEnd),
 }
@@ -39,14 +41,16 @@ pub enum MoveStep {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MoveEnd {
     Moved,
-    /// The log stays where it is.
+    /// The log stays in its old directory.
     Abandoned,
-    /// A disk has failed during the renames. The next start finds out which copy serves.
+    /// A disk has failed during the renames. The next startup determines which copy to use.
     InDoubt {
+        /// Whether the old copy had already been renamed for deletion.
         is_retired: bool,
     },
 }
 
+/// One log in a DescribeLogDirs response.
 pub struct PlacedLog {
     pub directory: usize,
     pub is_future: bool,

@@ -1,4 +1,4 @@
-//! Fetch: what one shard is asked to read, and its responses.
+//! Fetch: the partitions that one shard is asked to read, and its responses.
 
 use std::sync::Arc;
 
@@ -17,14 +17,14 @@ pub(crate) const DEBUGGING_REPLICA: i32 = -2;
 pub struct FetchPart {
     pub part: usize,
     pub partition: TopicIdPartition,
-    /// The offset to read from, and who asks.
+    /// The fetch offset, and who is fetching.
     pub from: FetchFrom,
-    /// The log start of the follower that asks.
+    /// The log start offset of the fetching follower.
     pub log_start_offset: Offset,
-    /// The largest number of bytes from this partition.
+    /// The maximum number of bytes from this partition.
     pub max_bytes: usize,
-    /// Set if the request waits for its fetch session. If there are no records, the session learns of changes, and no
-    /// watch is placed.
+    /// The partition's entry in the fetch session, if the request waits through its session. If there are no records,
+    /// the session is then notified of changes, and no watch is placed.
     pub place: Option<SessionEntry>,
 }
 
@@ -33,21 +33,23 @@ pub struct FetchPart {
 pub struct Fetch<R = Post<FetchReply>> {
     pub request: RequestId,
     pub parts: Vec<FetchPart>,
-    /// The largest number of bytes from all partitions together. The first batch may be larger.
+    /// The maximum number of bytes from all partitions together. The first batch may exceed it.
     pub max_bytes: usize,
     /// How many bytes the request waits for.
     pub min_bytes: usize,
-    /// Brokers in the consumer's rack. A leader names one of them instead of reading (KIP-392).
+    /// The brokers in the consumer's rack. Instead of reading, a leader may name one of them as the preferred read
+    /// replica (KIP-392).
     pub near: Arc<[NodeId]>,
-    /// Whether this is the first read of the request. A follower's position counts then, and partitions with too few
-    /// bytes get a watch. A later read ends the watches of the request.
+    /// Whether this is the first read of the request. Only the first read records a follower's fetch offset, and places
+    /// watches on partitions with too few bytes. A later read removes the request's watches.
     pub arrives: bool,
     /// Whether the request may wait for more records.
     pub may_wait: bool,
     pub reply: R,
 }
 
-/// The name of a fetch at the shard that keeps it. Tickets are ordered by their deadlines.
+/// Identifies a delayed fetch at its keeper: the shard that holds the whole request until it is answered. Tickets are
+/// ordered by deadline.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct FetchTicket {
     pub deadline: Monotonic,
@@ -55,17 +57,18 @@ pub(crate) struct FetchTicket {
     pub shard: usize,
 }
 
-/// Where the replies of partitions go.
+/// Where a partition sends its reply.
 #[derive(Clone, Debug)]
 pub(crate) enum ReplyTo {
+    /// To the shard that holds the whole request.
     Keeper(FetchTicket),
-    /// That of a program which posts [`Fetch`] itself.
+    /// To the inbox of a caller that has sent a [`Fetch`] directly.
     Inbox(Post<FetchReply>),
-    /// It looks at the headers of the batches, so these are read into memory.
+    /// To a share-partition. It inspects the batch headers, so the batches are read into memory.
     SharePartition(ReplyCallback),
 }
 
-/// Called in the shard's task. It must not wait.
+/// A callback that runs in the shard's task, and so must not block.
 #[derive(Clone)]
 pub(crate) struct ReplyCallback(pub Arc<dyn Fn(FetchReply) + Send + Sync>);
 
@@ -82,22 +85,23 @@ impl Fetch {
     }
 }
 
-/// What to read, each with the index of its shard.
+/// The reads to start, each with the index of the shard that owns its partitions.
 pub(crate) type Reads = Vec<(usize, Fetch<ReplyTo>)>;
 
-/// What happens to a kept fetch.
+/// An event for a [`KeptFetch`].
 pub(crate) enum FetchEvent {
     Arrived,
     Reply(FetchReply),
     Deadline,
 }
 
-/// A whole fetch request in the hands of a shard.
+/// A whole fetch request, which one shard holds until it can be answered, like Kafka's `DelayedFetch`.
 pub(crate) trait KeptFetch: Send {
-    /// Returns whether the response is due.
+    /// Handles an event, and adds the reads that it requires to `reads`. Returns whether it is time to respond.
     fn step(&mut self, now: Now, event: FetchEvent, reads: &mut Reads) -> bool;
 
-    /// Hands the records to the connection. The keeper has ended its own watches for the request.
+    /// Passes the response to the connection. The shard that held the request has already removed its own watches for
+    /// it.
     fn respond(self: Box<Self>);
 }
 
@@ -117,19 +121,18 @@ pub enum FetchReply {
 #[derive(Clone, Debug)]
 pub struct PartData {
     pub part: usize,
-    /// How the response counts for the request's wait.
+    /// How many bytes count toward the request's `min_bytes`, and whether the request may keep waiting.
     pub read: PartRead,
-    /// If this is not [`ErrorCode::None`], the fields below do not count.
+    /// If this is not [`ErrorCode::None`], the fields below are meaningless.
     pub error: ErrorCode,
     pub high_watermark: Offset,
     pub last_stable_offset: Offset,
     pub log_start_offset: Offset,
-    /// The aborted transactions that a consumer of committed records must skip; `None` if the reader does not need
-    /// them.
+    /// The aborted transactions that a `read_committed` consumer must skip; `None` for other readers.
     pub aborted: Option<Vec<AbortedTransaction>>,
     /// Where the follower's log diverges from the leader's.
     pub diverging: Option<Diverging>,
-    /// The replica that the consumer should ask instead, or [`NodeId::NONE`].
+    /// The preferred read replica (KIP-392), or [`NodeId::NONE`].
     pub preferred: NodeId,
     pub records: Chunks,
     /// Whether the partition placed a watch. The request must then end with [`ShardMessage::Unwatch`].

@@ -1,4 +1,4 @@
-//! A request about a group on its way to the coordinator, and where its response goes.
+//! Requests to the group coordinator, and the channels for their responses.
 
 use coordinator::{Principal, Request, Response, share_groups};
 use tokio::sync::oneshot;
@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 pub enum GroupRequest {
     Common {
         request: Box<Request>,
-        /// Who sent it; `None` if the response does not depend on the sender's rights.
+        /// The sender; `None` if the response does not depend on the sender's permissions.
         principal: Option<Principal>,
     },
     Share(Box<share_groups::Request>),
@@ -18,7 +18,7 @@ impl From<Box<Request>> for GroupRequest {
     }
 }
 
-/// Takes the response to the [`GroupRequest`] of the same name.
+/// The channel for the response to the [`GroupRequest`] variant of the same name.
 pub enum GroupReplyTo {
     Common(oneshot::Sender<Response>),
     Share(oneshot::Sender<share_groups::Response>),

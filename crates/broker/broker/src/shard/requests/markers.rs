@@ -1,21 +1,22 @@
-//! Markers of transactions: those that a coordinator sends, and those that a partition gets.
+//! WriteTxnMarkers: the transaction markers that a coordinator sends, and those that a partition receives.
 
 use coordinator::TransactionEnd;
 use coordinator::transactions::Flight;
 use protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::{NodeId, TopicIdPartition};
 
-/// Markers of one coordinator for a broker.
+/// A request from a transaction coordinator to one broker.
 #[derive(Debug)]
 pub struct Markers {
-    /// The partition of `__transaction_state` that has the coordinator's records.
+    /// The coordinator's partition of `__transaction_state`.
     pub partition: TopicIdPartition,
+    /// Lets the coordinator match the response to this request.
     pub flight: Flight,
     pub broker: NodeId,
     pub request: WriteTxnMarkersRequest,
 }
 
-/// The response to [`Markers`]; `None` if there is none.
+/// The outcome of sending [`Markers`]. `response` is `None` if the request failed.
 #[derive(Debug)]
 pub struct Marked {
     pub partition: TopicIdPartition,
@@ -23,10 +24,10 @@ pub struct Marked {
     pub response: Option<WriteTxnMarkersResponse>,
 }
 
-/// The marker at the end of a producer's transaction, for one partition.
+/// A commit or abort marker that one partition must append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Mark {
-    /// The place in the request.
+    /// The partition's index in the request.
     pub part: usize,
     pub partition: TopicIdPartition,
     pub end: TransactionEnd,

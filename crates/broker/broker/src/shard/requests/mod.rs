@@ -1,7 +1,7 @@
-//! The requests of handlers to a shard, and its responses: one file for each kind of request.
+//! The requests that handlers send to a shard, and the shard's responses, with one file for each kind of request.
 //!
-//! Each request names its place in the client's request, and the response repeats it. `shard::partition` has a file of
-//! the same name, which carries the request out.
+//! A client's request is split by partition. Each piece has a `part`, its index in the client's request, which the
+//! response repeats. Most requests are served by the file of the same name in `shard::partition`.
 
 pub mod deletions;
 pub mod describe;
@@ -14,6 +14,6 @@ pub mod offsets;
 pub mod produce;
 pub mod verification;
 
-/// The number of a request that may wait, unique within a broker.
+/// Identifies a request that may be delayed. It is unique within a broker.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct RequestId(pub u64);

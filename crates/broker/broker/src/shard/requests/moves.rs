@@ -1,11 +1,10 @@
-//! The order to look for groups that belong to another coordinator.
+//! The migration of groups that are stored in the wrong partition of `__consumer_offsets`.
 
 use protocol::TopicIdPartition;
 
-/// The partition of a coordinator whose groups must be looked through.
+/// Asks the shard to find and migrate the misplaced groups of one coordinator.
 #[derive(Clone, Copy, Debug)]
 pub struct Move {
     pub partition: TopicIdPartition,
-    /// How often it was tried.
-    pub tries: u32,
+    pub failed_attempts: u32,
 }

@@ -3,7 +3,7 @@
 use protocol::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 use replication::{ListedOffset, ReadLimit};
 
-/// A ListOffsets of one partition.
+/// One partition of a ListOffsets request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ListOffset {
     pub part: usize,
@@ -17,19 +17,19 @@ pub struct ListOffset {
     pub what: replication::ListOffsets,
 }
 
-/// The place in the request, and the offset that was found.
+/// The partition's index in the request, and the offset that was found.
 pub type OffsetReply = (usize, Result<ListedOffset, ErrorCode>);
 
-/// An OffsetForLeaderEpoch of one partition.
+/// One partition of an OffsetForLeaderEpoch request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EpochEnd {
     pub part: usize,
     pub partition: TopicIdPartition,
     /// The leader epoch that the client knows.
     pub current_leader_epoch: LeaderEpoch,
-    /// The epoch whose end is asked for.
+    /// The epoch whose end offset is requested.
     pub leader_epoch: LeaderEpoch,
 }
 
-/// The place in the request, and the epoch that was found with its end offset.
+/// The partition's index in the request, and the epoch that was found with its end offset.
 pub type EpochEndReply = (usize, Result<(LeaderEpoch, Offset), ErrorCode>);

@@ -6,7 +6,7 @@ use runtime::{Env, Post, Work};
 
 use super::verification::Transactional;
 
-/// A compressed batch that expands further is charged as if it had this size.
+/// The simulator charges CPU time for at most this many decompressed bytes of a batch.
 const MAX_CHARGED_BYTES: usize = 16 << 20;
 
 /// One partition of a produce request.
@@ -14,7 +14,8 @@ const MAX_CHARGED_BYTES: usize = 16 << 20;
 pub struct ProducePart {
     pub part: usize,
     pub partition: TopicIdPartition,
-    /// The validated batch, or the error. The response to an error contains the log start, which the shard knows.
+    /// The validated batch, or the validation error. An error also goes to the shard, because the response must contain
+    /// the log start offset.
     pub batch: Result<Batch, ErrorCode>,
     /// The transaction of the batch, if it has one.
     pub transaction: Option<Transactional>,
@@ -32,18 +33,18 @@ pub struct Produce {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ProduceReply {
     pub part: usize,
-    /// `None`: the batch was appended and waits for replication.
+    /// `None` in a preliminary reply: the batch was appended and waits for replication. A final reply follows.
     pub error: Option<ErrorCode>,
     /// The offset of the first record, or [`Offset::NONE`] if nothing was appended.
     pub base: Offset,
     /// The offset after the last record; equal to `base` if nothing was appended.
     pub end: Offset,
-    /// The log start, or [`Offset::NONE`] if the error did not come from the log.
+    /// The log start offset, or [`Offset::NONE`] if the error did not come from the log.
     pub log_start_offset: Offset,
     /// The epoch in which the batch was appended.
     pub leader_epoch: LeaderEpoch,
-    /// Set if the log already had the batch (KIP-98): the largest timestamp of the batch in the log. Nothing was
-    /// appended, and `base` and `end` are those of the batch in the log.
+    /// If the batch is a duplicate (KIP-98): the maximum timestamp of the original batch. Nothing was appended, and
+    /// `base` and `end` are those of the original.
     pub repeated: Option<Timestamp>,
 }
 
@@ -55,19 +56,19 @@ pub(crate) fn charge_validation(env: &Env, batch: &Batch) {
         env.charge_for(Work::Decompress, records, batch.bytes.len());
     }
     if let Ok(codec) = batch.header.codec() {
-        env.charge_for_codec(Work::Decompress, codec, batch.bytes.len(), &|| plain_size(batch));
+        env.charge_for_codec(Work::Decompress, codec, batch.bytes.len(), &|| uncompressed_size(batch));
     }
 }
 
-/// Charges the simulated CPU time of compressing a batch again, if its topic demands another codec.
-pub(crate) fn charge_recompression(env: &Env, batch: &Batch, of_topic: Option<Codec>) {
-    if let Some(codec) = of_topic.filter(|codec| batch.header.codec() != Ok(*codec)) {
-        env.charge_for_codec(Work::Compress, codec, 0, &|| plain_size(batch));
+/// Charges the simulated CPU time of recompressing a batch, if its topic requires another codec.
+pub(crate) fn charge_recompression(env: &Env, batch: &Batch, topic_codec: Option<Codec>) {
+    if let Some(codec) = topic_codec.filter(|codec| batch.header.codec() != Ok(*codec)) {
+        env.charge_for_codec(Work::Compress, codec, 0, &|| uncompressed_size(batch));
     }
 }
 
-/// The size of a batch without compression. No header has it, so the records are decompressed.
-fn plain_size(batch: &Batch) -> usize {
+/// The uncompressed size of a batch. The header does not contain it, so the records are decompressed.
+fn uncompressed_size(batch: &Batch) -> usize {
     let Ok(codec) = batch.header.codec() else { return 0 };
     if codec == Codec::None {
         return batch.bytes.len();

@@ -1,4 +1,5 @@
-//! Requests of partitions to the coordinators of transactions: has this partition joined?
+//! Transaction verification (KIP-890): a partition leader asks the transaction coordinator whether the partition is
+//! part of a transaction, or asks it to add the partition.
 
 use collections::SortedMap;
 use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -9,19 +10,20 @@ use protocol::{ErrorCode, Str, TopicIdPartition, TopicPartition};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Transactional {
     pub id: Str,
-    /// Whether the partition joins with the data, so that the producer need not ask for it before (KIP-890).
+    /// Whether the leader adds the partition to the transaction, as in transaction version 2. Otherwise the producer
+    /// has sent AddPartitionsToTxn itself, and the leader only verifies that.
     pub joins: bool,
 }
 
-/// A request to a coordinator.
+/// One partition's request to a transaction coordinator.
 #[derive(Debug)]
 pub struct Verify {
     pub partition: TopicIdPartition,
-    /// The number of the request at its partition.
+    /// Identifies the request among those of its partition.
     pub number: u64,
     pub name: TopicPartition,
     /// The transaction, and its producer's id and epoch.
-    pub asker: (Transactional, (i64, i16)),
+    pub transaction: (Transactional, (i64, i16)),
 }
 
 /// The response to [`Verify`].
@@ -32,14 +34,15 @@ pub struct Verified {
     pub error: ErrorCode,
 }
 
-/// The request for requests that have one requester. There is at least one.
-pub fn request(requests: &[Verify]) -> AddPartitionsToTxnRequest {
+/// Builds one AddPartitionsToTxn request from `requests`, which must not be empty and must belong to one transaction.
+pub fn build_request(requests: &[Verify]) -> AddPartitionsToTxnRequest {
     let topics = requests.chunk_by(|a, b| a.name.topic == b.name.topic).map(|of_topic| AddPartitionsToTxnTopic {
         name: of_topic[0].name.topic.clone(),
         partitions: of_topic.iter().map(|request| request.name.partition).collect(),
         ..Default::default()
     });
-    let (Transactional { id, joins }, (producer_id, producer_epoch)) = requests[0].asker.clone();
+
+    let (Transactional { id, joins }, (producer_id, producer_epoch)) = requests[0].transaction.clone();
     let transaction = AddPartitionsToTxnTransaction {
         transactional_id: id,
         producer_id,
@@ -51,25 +54,28 @@ pub fn request(requests: &[Verify]) -> AddPartitionsToTxnRequest {
     AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() }
 }
 
-/// The response to each request of a [`request`].
-pub fn answers(requests: &[Verify], response: Option<AddPartitionsToTxnResponse>) -> impl Iterator<Item = Verified> {
+/// Splits the response to [`build_request`] into one result for each partition.
+pub fn split_response(
+    requests: &[Verify],
+    response: Option<AddPartitionsToTxnResponse>,
+) -> impl Iterator<Item = Verified> {
     let mut codes = SortedMap::new();
     for topic in response.into_iter().flat_map(|it| it.results_by_transaction).flat_map(|it| it.topic_results) {
         for result in topic.results_by_partition {
             codes.insert(TopicPartition::new(topic.name.clone(), result.partition_index), result.partition_error_code);
         }
     }
+
     requests.iter().map(move |it| Verified {
         partition: it.partition,
         number: it.number,
-        error: outcome(codes.get(&it.name).copied(), it.asker.0.joins),
+        error: to_produce_error(codes.get(&it.name).copied(), it.transaction.0.joins),
     })
 }
 
-/// What the response of a coordinator says about a partition, in the words of a Produce response. Producers repeat a
-/// request that got NOT_ENOUGH_REPLICAS. Those whose partitions join with the data know CONCURRENT_TRANSACTIONS as
-/// well.
-fn outcome(code: Option<i16>, joins: bool) -> ErrorCode {
+/// Translates a coordinator's error into one for the Produce response. Transient errors become NOT_ENOUGH_REPLICAS,
+/// which all producers retry. Only producers that use transaction version 2 also retry CONCURRENT_TRANSACTIONS.
+fn to_produce_error(code: Option<i16>, joins: bool) -> ErrorCode {
     match code.map(ErrorCode::from_code) {
         None
         | Some(
