@@ -87,12 +87,12 @@ impl Cluster {
         &self.0.config
     }
 
-    /// The present metadata.
+    /// The current metadata.
     pub fn metadata(&self) -> Arc<Metadata> {
         self.with(|state| Arc::clone(&state.metadata))
     }
 
-    /// Lets the channels to brokers that are made from now on send no newer version of an API.
+    /// Sets the highest version of an API for the broker channels that are created from now on.
     pub(crate) fn limit_version(&self, api: ApiKey, newest: i16) {
         self.with(|state| state.options.connection.speaks.set(api.code(), (api.min_version(), newest)));
     }
@@ -112,17 +112,18 @@ impl Cluster {
         Some(channel.clone())
     }
 
-    /// The nodes to ask for anything that every broker knows: first connected brokers, then other brokers, then
-    /// bootstrap servers. Each group begins at a random place. A broker whose last connection attempt timed out comes
-    /// after the other brokers, because asking it is likely to cost another timeout.
+    /// The nodes to try for a request that any broker can answer: first connected brokers, then other brokers, then
+    /// bootstrap servers. Each group is rotated randomly. A broker whose last connection attempt timed out comes after
+    /// the other brokers, because trying it is likely to cost another timeout.
     pub fn anybody(&self) -> Vec<Channel> {
         self.with(|state| {
             let nodes: Vec<NodeId> = state.metadata.brokers.keys().copied().collect();
             let mut brokers: Vec<Channel> = nodes.into_iter().filter_map(|node| self.channel_in(state, node)).collect();
-            rotate(&mut brokers, &mut state.random);
+            rotate_randomly(&mut brokers, &mut state.random);
             brokers.stable_sort_by_key(|channel| (!channel.connected(), channel.timed_out_at()));
+
             let mut bootstrap = state.bootstrap.clone();
-            rotate(&mut bootstrap, &mut state.random);
+            rotate_randomly(&mut bootstrap, &mut state.random);
             bootstrap.retain(|server| brokers.iter().all(|broker| broker.address() != server.address()));
             brokers.extend(bootstrap);
             brokers
@@ -134,7 +135,7 @@ impl Cluster {
         self.ask_first(self.anybody(), request, Translation::NONE).await
     }
 
-    /// The same for these nodes.
+    /// Sends a request to each of these nodes in turn until one responds.
     pub(crate) async fn ask_first<R: Request + Clone>(
         &self,
         channels: Vec<Channel>,
@@ -151,7 +152,7 @@ impl Cluster {
         Err(last)
     }
 
-    /// The coordinator of a group or of a transactional id, as the first of these nodes that responds knows it.
+    /// Sends FindCoordinator to each of these nodes in turn until one responds.
     pub(crate) async fn find_coordinator(
         &self,
         channels: Vec<Channel>,
@@ -181,7 +182,8 @@ impl Cluster {
         Ok(Channel::new(self.env(), address(&found.host, found.port), self.config().channel_options()))
     }
 
-    /// Fetches the metadata of the cluster and these topics, and shares them. Each node is asked at most once.
+    /// Fetches the metadata of the cluster and these topics, and updates the shared copy. Each node is tried at most
+    /// once.
     pub async fn refresh(&self, topics: &[Str]) -> Result<Arc<Metadata>, ClusterError> {
         let topic = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..MetadataRequestTopic::default() };
         let request = MetadataRequest {
@@ -189,11 +191,13 @@ impl Cluster {
             allow_auto_topic_creation: false,
             ..MetadataRequest::default()
         };
+
         let response = self.ask_anybody(&request).await?;
         let error = ErrorCode::from_code(response.error_code);
         if !error.is_ok() {
             return Err(ClusterError::Code(error));
         }
+
         Ok(self.with(|state| {
             let next = Arc::new(state.metadata.updated(&response));
             state.channels.retain(|node, _| next.brokers.contains_key(node));
@@ -202,7 +206,7 @@ impl Cluster {
         }))
     }
 
-    /// Takes over a leader that a response names, if it is newer than the known one. Returns whether it was.
+    /// Stores the leader that a response names, if it is newer than the known one. Returns whether it was stored.
     pub fn learn_leader(
         &self,
         topic: &str,
@@ -212,17 +216,17 @@ impl Cluster {
         endpoint: Option<Address>,
     ) -> bool {
         self.with(|state| {
-            let news = state.metadata.is_newer_leader(topic, partition, leader, epoch, endpoint.as_ref());
-            if news {
-                // The metadata are copied only if another part holds them.
+            let is_newer = state.metadata.is_newer_leader(topic, partition, leader, epoch, endpoint.as_ref());
+            if is_newer {
+                // This copies the metadata only if someone else holds a reference to it.
                 Arc::make_mut(&mut state.metadata).set_leader(topic, partition, leader, epoch, endpoint);
             }
-            news
+            is_newer
         })
     }
 }
 
-fn rotate(list: &mut [Channel], random: &mut ChaCha8Rng) {
+fn rotate_randomly(list: &mut [Channel], random: &mut ChaCha8Rng) {
     if list.len() > 1 {
         let by = random.random_range(0..list.len());
         list.rotate_left(by);

@@ -9,10 +9,10 @@ use transport::client::{ChannelOptions, ClientOptions};
 
 use crate::backoff::Backoff;
 
-/// When a record counts as sent.
+/// When a record counts as acknowledged.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Acks {
-    /// When the connection has it. What becomes of it then is unknown.
+    /// When it has been written to the connection. The producer never learns whether it was appended.
     None,
     /// When the leader has written it.
     Leader,
@@ -31,7 +31,7 @@ impl Acks {
     }
 }
 
-/// Where a consumer continues if the leader does not have its offset.
+/// Where a consumer continues if its offset is out of range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AutoOffsetReset {
     /// At the first offset.
@@ -73,9 +73,9 @@ pub enum GroupProtocol {
 /// How the leader of a classic group assigns partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Assignor {
-    /// Each member gets a range of each topic's partitions. Everybody gives up all partitions in a rebalance.
+    /// Each member gets a range of each topic's partitions. All members revoke all partitions in a rebalance.
     Range,
-    /// Members keep what they have as far as that is fair, and only give up what another one gets (KIP-429).
+    /// Members keep their partitions as far as the balance allows, and revoke only those that move (KIP-429).
     CooperativeSticky,
 }
 
@@ -92,9 +92,9 @@ impl Assignor {
 /// Which partition records without a key go to. Records with a key always go to the partition of their key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Partitioner {
-    /// One partition until a batch is full, then a random one, which is likelier the shorter its queue is (KIP-794).
+    /// One partition until a batch is full, then a random one, favouring short queues (KIP-794).
     Sticky,
-    /// One partition after the other.
+    /// Each partition in turn.
     RoundRobin,
 }
 
@@ -124,7 +124,7 @@ pub struct ClientConfig {
     pub bootstrap_servers: Vec<Address>,
     /// `client.id`.
     pub client_id: Str,
-    /// `request.timeout.ms`: a request without a response after this time ends its connection.
+    /// `request.timeout.ms`: the client closes the connection if a request has no response after this time.
     pub request_timeout: Duration,
     /// `socket.connection.setup.timeout.ms`.
     pub connection_setup_timeout: Duration,
@@ -138,7 +138,7 @@ pub struct ClientConfig {
     pub retry_backoff_max: Duration,
     /// `metadata.max.age.ms`.
     pub metadata_max_age: Duration,
-    /// `default.api.timeout.ms`: how long an admin call is repeated.
+    /// `default.api.timeout.ms`: how long an admin call is retried.
     pub default_api_timeout: Duration,
 
     /// `acks`.
@@ -147,7 +147,8 @@ pub struct ClientConfig {
     pub linger: Duration,
     /// `batch.size` in bytes before compression. With 0 each record has a batch of its own.
     pub batch_size: usize,
-    /// `buffer.memory`: the most bytes of records without an outcome. A send beyond that fails at once.
+    /// `buffer.memory`: the maximum size of all incomplete records. By default a send to a full buffer fails
+    /// immediately.
     pub buffer_memory: usize,
     /// `max.request.size` in bytes, which also limits a record.
     pub max_request_size: usize,
@@ -155,8 +156,8 @@ pub struct ClientConfig {
     pub enable_idempotence: bool,
     /// `max.in.flight.requests.per.connection`. With 1, the records of a partition always keep their order.
     pub max_in_flight_requests_per_connection: usize,
-    /// `delivery.timeout.ms`: the time from a send to its outcome. A request that is in flight at its end is waited
-    /// for.
+    /// `delivery.timeout.ms`: the longest time from a send to its outcome. By default the producer still waits for a
+    /// request that is in flight when it expires.
     pub delivery_timeout: Duration,
     /// `compression.type`.
     pub compression: Codec,
@@ -166,7 +167,8 @@ pub struct ClientConfig {
     pub transactional_id: Option<Str>,
     /// `transaction.timeout.ms`.
     pub transaction_timeout: Duration,
-    /// Whether each transaction gets an epoch if the cluster allows that: version 2 of the protocol (KIP-890).
+    /// Whether to use transaction version 2 (KIP-890), which bumps the epoch after each transaction, if the cluster
+    /// supports it.
     pub epoch_per_transaction: bool,
 
     /// `fetch.min.bytes`.
@@ -188,7 +190,8 @@ pub struct ClientConfig {
 
     /// `group.id`.
     pub group_id: Str,
-    /// `group.instance.id`: the name of a static member, which may be away for a session without a rebalance (KIP-345).
+    /// `group.instance.id`: makes the member static, so that it can be absent for up to the session timeout without a
+    /// rebalance (KIP-345).
     pub group_instance_id: Option<Str>,
     /// `group.protocol`.
     pub group_protocol: GroupProtocol,
@@ -384,7 +387,7 @@ impl ClientConfig {
     }
 
     pub(crate) fn backoff(&self) -> Backoff {
-        Backoff { first: self.retry_backoff, most: self.retry_backoff_max.max(self.retry_backoff) }
+        Backoff { initial: self.retry_backoff, max: self.retry_backoff_max.max(self.retry_backoff) }
     }
 
     pub(crate) fn channel_options(&self) -> ChannelOptions {
@@ -392,7 +395,7 @@ impl ClientConfig {
         connection.connect_timeout = self.connection_setup_timeout;
         connection.request_timeout = self.request_timeout;
         if !self.epoch_per_transaction {
-            // The versions of these requests tell a broker which protocol of transactions the client speaks.
+            // A broker infers the client's transaction version from the versions of these requests.
             for (key, newest) in [
                 (ApiKey::Produce, 11),
                 (ApiKey::EndTxn, 4),

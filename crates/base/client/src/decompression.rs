@@ -5,17 +5,17 @@ use protocol::batch::{Batch, HEADER_SIZE, Record};
 use runtime::{Env, Work};
 
 /// The typical size of a record's lengths, attributes and deltas.
-const RECORD_OVERHEAD: usize = 9;
+const RECORD_OVERHEAD_BYTES: usize = 9;
 
-/// Charges the time that it took to get these records out of their batch.
+/// Charges the simulated CPU time for decompressing these records of a batch.
 pub(crate) fn charge_decompression(env: &Env, batch: &Batch, records: &[Record]) {
     let Ok(codec) = batch.header.codec() else { return };
-    let plain = || HEADER_SIZE + records.iter().map(plain_size).sum::<usize>();
-    env.charge_for_codec(Work::Decompress, codec, batch.bytes.len(), &plain);
+    let uncompressed = || HEADER_SIZE + records.iter().map(uncompressed_size).sum::<usize>();
+    env.charge_for_codec(Work::Decompress, codec, batch.bytes.len(), &uncompressed);
 }
 
-fn plain_size(record: &Record) -> usize {
+fn uncompressed_size(record: &Record) -> usize {
     let size = |field: Option<&Bytes>| field.map_or(0, Bytes::len);
     let headers: usize = record.headers.iter().map(|header| header.key.len() + size(header.value.as_ref())).sum();
-    RECORD_OVERHEAD + size(record.key.as_ref()) + size(record.value.as_ref()) + headers
+    RECORD_OVERHEAD_BYTES + size(record.key.as_ref()) + size(record.value.as_ref()) + headers
 }

@@ -1,7 +1,7 @@
 //! What a client knows of its cluster: brokers, topics and leaders.
 //!
-//! The leader epoch of a partition only rises as long as its topic has the same id. So the response of a broker that
-//! lags behind does not replace a newer leader.
+//! The cached leader epoch of a partition never decreases while its topic keeps its id, so a broker with stale metadata
+//! cannot replace a newer leader.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use protocol::messages::metadata_response::MetadataResponseTopic;
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Str, Uuid};
 use runtime::Address;
 
-/// The metadata of a cluster at one moment. They are shared and not changed.
+/// An immutable, shared snapshot of a cluster's metadata.
 #[derive(Clone, Default, Debug)]
 pub struct Metadata {
     /// The cluster's id, if known.
@@ -131,13 +131,14 @@ fn merge(known: Option<&TopicMetadata>, topic: &MetadataResponseTopic) -> TopicM
     let error = ErrorCode::from_code(topic.error_code);
     let same = known.filter(|known| known.id == topic.topic_id || topic.topic_id.is_zero());
     if !error.is_ok() && topic.partitions.is_empty() {
-        // The partitions that are known stay, since the broker may only lag behind. If the topic is deleted, its
+        // Keep the known partitions, because the broker's metadata may just be stale. If the topic was deleted, its
         // leaders will respond with errors.
         return match same {
             Some(known) => TopicMetadata { error, ..known.clone() },
             None => TopicMetadata { id: topic.topic_id, error, partitions: BTreeMap::new() },
         };
     }
+
     let partitions = topic.partitions.iter().map(|partition| {
         let index = partition.partition_index;
         let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect();

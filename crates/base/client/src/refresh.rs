@@ -1,4 +1,4 @@
-//! Decides when to ask for metadata again.
+//! Schedules metadata refreshes.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::wake::Wake;
 
 pub(crate) const METADATA_AGE: Timer = Timer::of(TimerKind::Repeat, "metadata.max.age.ms", "the next Metadata request");
 
-/// Decides when to ask again: when a response is wanted, or when the last one is old. There is at most one request at a
-/// time, and a rest after each response.
+/// Schedules a request when one is wanted or the last response is too old. At most one request is in flight, and a
+/// back-off follows each response.
 #[derive(Default, Debug)]
 pub(crate) struct Refresh {
-    /// Whether a response is wanted.
+    /// Whether to send a request as soon as the back-off allows.
     pub(crate) wanted: bool,
     running: bool,
     failures: u32,
@@ -24,12 +24,12 @@ pub(crate) struct Refresh {
 }
 
 impl Refresh {
-    /// A value for which a response is wanted from the start.
+    /// A schedule whose first request is due immediately.
     pub(crate) fn wanted() -> Self {
         Self { wanted: true, ..Self::default() }
     }
 
-    /// When to ask next, as far as is known.
+    /// When the next request is due; never while one is in flight.
     pub(crate) fn due(&self, max_age: Duration) -> Wake {
         match (self.running, self.wanted) {
             (true, _) => Wake::NEVER,
@@ -38,18 +38,19 @@ impl Refresh {
         }
     }
 
-    /// Notes that a request has been sent.
+    /// Records that a request has been sent.
     pub(crate) fn begin(&mut self) {
         self.running = true;
         self.wanted = false;
     }
 
-    /// Notes that the request has an outcome. `failed` if something that is wanted is still unknown.
+    /// Records that the request has finished. `failed` means that the needed information is still missing.
     pub(crate) fn done(&mut self, failed: bool, now: Monotonic, backoff: Backoff, random: &mut ChaCha8Rng) {
         self.running = false;
         self.last = now;
         self.failures = if failed { self.failures + 1 } else { 0 };
-        // There is a rest after a success too, because brokers that lag behind would otherwise be asked without pause.
+
+        // Back off after a success too. Otherwise a broker with stale metadata would be polled in a tight loop.
         self.not_before = backoff.wake(now, self.failures.max(1), random);
     }
 }

@@ -1,4 +1,4 @@
-//! When a part of a client wants to look again, and which timer ends then.
+//! The next wake-up time of a client, together with the timer that causes it.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use protocol::Monotonic;
 pub(crate) const POLL: Timer =
     Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a member to exceed its maximum poll interval");
 
-/// The end of a wait. A task sleeps until the first of these, and reports its timer if nothing else has woken it.
+/// A wake-up time. A task sleeps until the earliest one, and reports its timer if no event has woken it first.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct Wake {
     pub(crate) at: Monotonic,
@@ -24,7 +24,7 @@ impl Wake {
         Self { at: since + length, since, timer: Some(timer) }
     }
 
-    /// An instant at which no timer of the client ends.
+    /// A wake-up time that is not reported as a timer.
     pub(crate) const fn unnamed(at: Monotonic) -> Self {
         Self { at, since: at, timer: None }
     }
@@ -37,7 +37,7 @@ impl Wake {
         if other.at > self.at { other } else { self }
     }
 
-    /// Reports that the wait is over.
+    /// Reports the expired timer, with how long it ran, to the instrumentation.
     pub(crate) fn report(self, now: Monotonic) {
         if let Some(timer) = self.timer {
             timer.ran_out(now.since(self.since));

@@ -1,4 +1,4 @@
-//! The attempts at one request until `default.api.timeout.ms` is over.
+//! The retries of one admin request, until `default.api.timeout.ms` expires.
 
 use std::sync::Mutex;
 
@@ -15,7 +15,7 @@ pub(super) struct Attempts<'a> {
     random: &'a Mutex<ChaCha8Rng>,
     deadline: Monotonic,
     failures: u32,
-    last: String,
+    last_error: String,
     /// Whether a broker has responded NOT_CONTROLLER. With ZooKeeper, brokers do not forward requests.
     needs_controller: bool,
 }
@@ -23,20 +23,20 @@ pub(super) struct Attempts<'a> {
 impl<'a> Attempts<'a> {
     pub fn new(cluster: &'a Cluster, random: &'a Mutex<ChaCha8Rng>) -> Self {
         let deadline = cluster.env().mono() + cluster.config().default_api_timeout;
-        Self { cluster, random, deadline, failures: 0, last: "no node responded".into(), needs_controller: false }
+        Self { cluster, random, deadline, failures: 0, last_error: "no node responded".into(), needs_controller: false }
     }
 
     fn timed_out(&self) -> AdminError {
-        AdminError::TimedOut(self.last.clone())
+        AdminError::TimedOut(self.last_error.clone())
     }
 
-    /// The result of an attempt, if it comes in time.
-    pub async fn within<F: Future>(&self, attempt: F) -> Result<F::Output, AdminError> {
+    /// Runs an attempt, and fails if the deadline passes first.
+    pub async fn with_deadline<F: Future>(&self, attempt: F) -> Result<F::Output, AdminError> {
         let result = self.cluster.env().timeout_at(self.deadline, attempt).await;
         result.map_err(|_| self.timed_out())
     }
 
-    /// One attempt at a request that the controller decides.
+    /// Sends a request for the controller once: through any broker, or directly after a NOT_CONTROLLER error.
     pub async fn ask_controller<R: Request + Clone>(
         &self,
         request: &R,
@@ -51,35 +51,35 @@ impl<'a> Attempts<'a> {
             let channels = controller.map_or_else(|| cluster.anybody(), |channel| vec![channel]);
             cluster.ask_first(channels, request, translation).await
         };
-        self.within(attempt).await
+        self.with_deadline(attempt).await
     }
 
-    /// Takes note of an error in a response.
-    pub fn saw(&mut self, code: i16) {
+    /// Records an error code from a response.
+    pub fn record_error(&mut self, code: i16) {
         self.needs_controller |= code == ErrorCode::NotController.code();
     }
 
-    /// Waits before the next attempt, if there is time for one.
-    pub async fn again(&mut self, why: String) -> Result<(), AdminError> {
-        self.last = why;
+    /// Waits before the next attempt. Fails with `reason` if the back-off would pass the deadline.
+    pub async fn back_off(&mut self, reason: String) -> Result<(), AdminError> {
+        self.last_error = reason;
         self.failures += 1;
         let env = self.cluster.env();
         let config = self.cluster.config();
-        let rest = {
+        let backoff = {
             let mut random = lock(self.random);
             config.backoff().wake(env.mono(), self.failures, &mut random)
         };
-        if rest.at >= self.deadline {
+        if backoff.at >= self.deadline {
             return Err(self.timed_out());
         }
-        env.sleep_until(rest.at).await;
-        rest.report(env.mono());
+        env.sleep_until(backoff.at).await;
+        backoff.report(env.mono());
         Ok(())
     }
 }
 
-/// Why an attempt has no response. A request for which the brokers have no version is not worth another.
-pub(super) fn passing(error: impl Into<ClusterError>) -> Result<String, AdminError> {
+/// Describes a retriable transport error. An unsupported version or an encoding error is returned as a final error.
+pub(super) fn retry_reason(error: impl Into<ClusterError>) -> Result<String, AdminError> {
     match error.into() {
         ClusterError::Rpc(error @ (RpcError::UnsupportedVersion { .. } | RpcError::Encode(_))) => {
             Err(AdminError::Code { code: ErrorCode::UnsupportedVersion, message: error.to_string() })

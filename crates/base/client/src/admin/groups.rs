@@ -12,12 +12,12 @@ use protocol::messages::{
 use protocol::{ErrorCode, LeaderEpoch, Offset, Request, TopicPartition};
 use transport::client::Translation;
 
-use super::{Admin, AdminError, passing, refusal, worth_another};
+use super::{Admin, AdminError, error_from_code, is_retriable, retry_reason};
 use crate::cluster::{ClusterError, Coordinated};
 use crate::older;
 
-/// The last version of OffsetFetch and OffsetCommit in which topics have names.
-const NAMES_TOPICS: i16 = 9;
+/// The last version of OffsetFetch and OffsetCommit that identifies topics by name.
+const TOPIC_NAMES_MAX_VERSION: i16 = 9;
 
 impl Admin {
     /// The committed offsets of a group, with the epochs of the records before them.
@@ -25,15 +25,15 @@ impl Admin {
         &self,
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, (Offset, LeaderEpoch)>, AdminError> {
-        self.stable_offsets(group, None).await
+        self.fetch_stable_offsets(group, None).await
     }
 
-    /// The committed offset of one partition, once no open transaction has one for it.
+    /// The committed offset of one partition. Waits while an open transaction has a pending offset for it.
     pub async fn group_offset(&self, group: &str, partition: &TopicPartition) -> Result<Option<Offset>, AdminError> {
         let name = partition.topic.clone();
         let partition_indexes = vec![partition.partition];
         let topic = OffsetFetchRequestTopics { name, partition_indexes, ..Default::default() };
-        let found = self.stable_offsets(group, Some(vec![topic])).await?;
+        let found = self.fetch_stable_offsets(group, Some(vec![topic])).await?;
         Ok(found.get(partition).map(|(offset, _)| *offset).filter(|offset| !offset.is_none()))
     }
 
@@ -52,10 +52,10 @@ impl Admin {
         let code = |response: &protocol::messages::OffsetCommitResponse| {
             response.topics.iter().flat_map(|topic| &topic.partitions).next().map_or(-1, |it| it.error_code)
         };
-        self.call_coordinator(group, &request, NAMES_TOPICS, code).await.map(drop)
+        self.call_coordinator(group, &request, TOPIC_NAMES_MAX_VERSION, code).await.map(drop)
     }
 
-    async fn stable_offsets(
+    async fn fetch_stable_offsets(
         &self,
         group: &str,
         topics: Option<Vec<OffsetFetchRequestTopics>>,
@@ -63,7 +63,7 @@ impl Admin {
         let requested = OffsetFetchRequestGroup { group_id: group.into(), topics, ..Default::default() };
         let request = OffsetFetchRequest { groups: vec![requested], require_stable: true, ..Default::default() };
         let response = self
-            .call_translated(group, &request, older::OFFSET_FETCH, NAMES_TOPICS, |response| {
+            .call_translated(group, &request, older::OFFSET_FETCH, TOPIC_NAMES_MAX_VERSION, |response| {
                 let group = response.groups.first();
                 let parts = group.iter().flat_map(|group| &group.topics).flat_map(|topic| &topic.partitions);
                 let codes = parts.map(|partition| partition.error_code).find(|code| *code != 0);
@@ -101,16 +101,16 @@ impl Admin {
         Ok(response.groups.into_iter().next().unwrap_or_default())
     }
 
-    /// Sends a request to the coordinator of a group, in `newest` or an older version, until it has a response without
-    /// a passing error. `code` finds the error in a response.
+    /// Sends a request to the group coordinator in at most `max_version`, and retries it after retriable errors. `code`
+    /// extracts the error code from a response.
     pub(super) async fn call_coordinator<R: Request + Clone>(
         &self,
         group: &str,
         request: &R,
-        newest: i16,
+        max_version: i16,
         code: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, AdminError> {
-        self.call_translated(group, request, Translation::NONE, newest, code).await
+        self.call_translated(group, request, Translation::NONE, max_version, code).await
     }
 
     pub(super) async fn call_translated<R: Request + Clone>(
@@ -118,7 +118,7 @@ impl Admin {
         group: &str,
         request: &R,
         translation: Translation<R>,
-        newest: i16,
+        max_version: i16,
         code: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, AdminError> {
         let mut attempts = self.attempts();
@@ -126,19 +126,19 @@ impl Admin {
             let attempt = async {
                 let channel = self.cluster.coordinator(Coordinated::Group, group).await?;
                 let connection = channel.connection().await?;
-                let version = connection.version(R::KEY)?.min(newest);
+                let version = connection.version(R::KEY)?.min(max_version);
                 let response = connection.send_version(&(translation.request)(request.clone(), version), version);
                 Ok::<_, ClusterError>((translation.response)(response.await?, version))
             };
-            let why = match attempts.within(attempt).await? {
+            let reason = match attempts.with_deadline(attempt).await? {
                 Ok(response) => match ErrorCode::from_code(code(&response)) {
                     ErrorCode::None => return Ok(response),
-                    error if worth_another(error) => error.to_string(),
-                    _ => return Err(refusal(code(&response), None)),
+                    error if is_retriable(error) => error.to_string(),
+                    _ => return Err(error_from_code(code(&response), None)),
                 },
-                Err(error) => passing(error)?,
+                Err(error) => retry_reason(error)?,
             };
-            attempts.again(why).await?;
+            attempts.back_off(reason).await?;
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Administrative requests, which are repeated until they have a response.
+//! An admin client, which retries each request until the response is final.
 
 mod attempts;
 mod error;
@@ -27,7 +27,7 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::config::ClientConfig;
 use crate::consumer::{EARLIEST, LATEST, MAX_TIMESTAMP};
 use crate::metadata::{Metadata, address};
-use attempts::{Attempts, passing};
+use attempts::{Attempts, retry_reason};
 pub use error::AdminError;
 
 /// A topic to create.
@@ -89,7 +89,7 @@ pub struct ListedOffset {
     pub leader_epoch: LeaderEpoch,
 }
 
-/// How far a share group has come in a partition.
+/// The progress of a share group in a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct ShareOffset {
@@ -97,9 +97,10 @@ pub struct ShareOffset {
     pub partition: TopicPartition,
     /// The id of its topic.
     pub topic_id: Uuid,
-    /// No record below it is delivered again. [`Offset::NONE`] before the first acknowledgement.
+    /// The share-partition start offset, below which no record is delivered again. [`Offset::NONE`] before the first
+    /// acknowledgement.
     pub start: Offset,
-    /// The offsets that are still to be delivered or acknowledged; -1 if that is unknown.
+    /// The number of offsets that are still to be delivered or acknowledged; -1 if unknown.
     pub lag: i64,
 }
 
@@ -114,7 +115,7 @@ pub struct ClusterDescription {
     pub brokers: BTreeMap<NodeId, Address>,
 }
 
-/// Sends administrative requests, and repeats each for up to `default.api.timeout.ms`.
+/// Sends administrative requests, and retries each for up to `default.api.timeout.ms`.
 #[derive(Debug)]
 pub struct Admin {
     cluster: Cluster,
@@ -137,38 +138,42 @@ impl Admin {
         &self.cluster
     }
 
-    /// Creates topics, and returns their ids. Each creation is repeated until the topic exists or is refused for good.
-    /// If a topic exists already after an attempt without a response, it counts as created by that attempt.
+    /// Creates topics, and returns their ids. Each creation is retried until it succeeds or has a final error.
+    /// TOPIC_ALREADY_EXISTS counts as success if an earlier attempt got no response, since that attempt may have
+    /// created the topic.
     pub async fn create_topics(&self, topics: &[NewTopic]) -> BTreeMap<Str, Result<Uuid, AdminError>> {
         let mut results = BTreeMap::new();
-        let mut left: Vec<&NewTopic> = topics.iter().collect();
-        let mut maybe_made = false;
+        let mut pending: Vec<&NewTopic> = topics.iter().collect();
+        let mut maybe_created = false;
         let mut attempts = self.attempts();
+
         let error = loop {
-            let why = match attempts.ask_controller(&self.creation(&left), Translation::NONE).await {
+            let reason = match attempts.ask_controller(&self.create_topics_request(&pending), Translation::NONE).await {
                 Ok(Ok(response)) => {
                     for topic in &response.topics {
-                        attempts.saw(topic.error_code);
+                        attempts.record_error(topic.error_code);
                     }
-                    settle(&response, &mut left, &mut results, maybe_made)
+                    collect_final_results(&response, &mut pending, &mut results, maybe_created)
                 }
                 Ok(Err(error)) => {
-                    maybe_made |= !matches!(&error, ClusterError::Rpc(error) if !error.may_have_been_sent());
-                    match passing(error) {
-                        Ok(why) => why,
+                    maybe_created |= !matches!(&error, ClusterError::Rpc(error) if !error.may_have_been_sent());
+                    match retry_reason(error) {
+                        Ok(reason) => reason,
                         Err(error) => break error,
                     }
                 }
                 Err(error) => break error,
             };
-            if left.is_empty() {
+
+            if pending.is_empty() {
                 return results;
             }
-            if let Err(error) = attempts.again(why).await {
+            if let Err(error) = attempts.back_off(reason).await {
                 break error;
             }
         };
-        results.extend(left.iter().map(|topic| (topic.name.clone(), Err(error.clone()))));
+
+        results.extend(pending.iter().map(|topic| (topic.name.clone(), Err(error.clone()))));
         results
     }
 
@@ -176,7 +181,7 @@ impl Admin {
     /// has the numbers and the settings that the topic would get.
     #[doc(hidden)]
     pub async fn validate_topic(&self, topic: &NewTopic) -> Result<CreatableTopicResult, AdminError> {
-        let request = CreateTopicsRequest { validate_only: true, ..self.creation(&[topic]) };
+        let request = CreateTopicsRequest { validate_only: true, ..self.create_topics_request(&[topic]) };
         let result = |response: &CreateTopicsResponse| {
             response.topics.first().map(|result| (result.error_code, result.error_message.clone()))
         };
@@ -184,9 +189,9 @@ impl Admin {
         Ok(response.topics.into_iter().next().unwrap_or_default())
     }
 
-    fn creation(&self, topics: &[&NewTopic]) -> CreateTopicsRequest {
+    fn create_topics_request(&self, topics: &[&NewTopic]) -> CreateTopicsRequest {
         CreateTopicsRequest {
-            topics: topics.iter().map(|topic| creatable(topic)).collect(),
+            topics: topics.iter().map(|topic| to_creatable_topic(topic)).collect(),
             timeout_ms: self.cluster.config().request_timeout.as_millis() as i32,
             ..CreateTopicsRequest::default()
         }
@@ -196,22 +201,23 @@ impl Admin {
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, AdminError> {
         let mut attempts = self.attempts();
         loop {
-            let why = match attempts.within(self.cluster.ask_anybody(&DescribeClusterRequest::default())).await? {
-                Ok(response) => match ErrorCode::from_code(response.error_code) {
-                    ErrorCode::None => {
-                        let brokers = response.brokers.iter();
-                        return Ok(ClusterDescription {
-                            cluster_id: response.cluster_id.detached(),
-                            controller: NodeId(response.controller_id),
-                            brokers: brokers.map(|it| (NodeId(it.broker_id), address(&it.host, it.port))).collect(),
-                        });
-                    }
-                    code if worth_another(code) => code.to_string(),
-                    _ => return Err(refusal(response.error_code, response.error_message.as_deref())),
-                },
-                Err(error) => passing(error)?,
-            };
-            attempts.again(why).await?;
+            let reason =
+                match attempts.with_deadline(self.cluster.ask_anybody(&DescribeClusterRequest::default())).await? {
+                    Ok(response) => match ErrorCode::from_code(response.error_code) {
+                        ErrorCode::None => {
+                            let brokers = response.brokers.iter();
+                            return Ok(ClusterDescription {
+                                cluster_id: response.cluster_id.detached(),
+                                controller: NodeId(response.controller_id),
+                                brokers: brokers.map(|it| (NodeId(it.broker_id), address(&it.host, it.port))).collect(),
+                            });
+                        }
+                        code if is_retriable(code) => code.to_string(),
+                        _ => return Err(error_from_code(response.error_code, response.error_message.as_deref())),
+                    },
+                    Err(error) => retry_reason(error)?,
+                };
+            attempts.back_off(reason).await?;
         }
     }
 
@@ -220,9 +226,9 @@ impl Admin {
     pub async fn metadata(&self, topics: &[Str]) -> Result<Arc<Metadata>, AdminError> {
         let mut attempts = self.attempts();
         loop {
-            match attempts.within(self.cluster.refresh(topics)).await? {
+            match attempts.with_deadline(self.cluster.refresh(topics)).await? {
                 Ok(metadata) => return Ok(metadata),
-                Err(error) => attempts.again(error.to_string()).await?,
+                Err(error) => attempts.back_off(error.to_string()).await?,
             }
         }
     }
@@ -231,33 +237,35 @@ impl Admin {
     pub async fn wait_for_leaders(&self, topics: &[Str]) -> Result<Arc<Metadata>, AdminError> {
         let mut attempts = self.attempts();
         loop {
-            let why = match attempts.within(self.cluster.refresh(topics)).await? {
-                Ok(metadata) => match topics.iter().find(|topic| !is_led(&metadata, topic)) {
+            let reason = match attempts.with_deadline(self.cluster.refresh(topics)).await? {
+                Ok(metadata) => match topics.iter().find(|topic| !has_all_leaders(&metadata, topic)) {
                     None => return Ok(metadata),
                     Some(topic) => format!("{topic} has no leaders yet"),
                 },
                 Err(error) => error.to_string(),
             };
-            attempts.again(why).await?;
+            attempts.back_off(reason).await?;
         }
     }
 
-    /// Asks the leaders of partitions, each for its own ones, until all have responded or one refuses for good.
+    /// Sends each leader a request for its partitions, and retries until every partition has a result or one has a
+    /// final error.
     async fn call_leaders<A: Clone, Q: Request, R>(
         &self,
         partitions: &[(TopicPartition, A)],
         request: impl Fn(&[(TopicPartition, A)]) -> Q,
-        answers: impl Fn(&Q::Response) -> Vec<PartitionAnswer<R>>,
+        answers: impl Fn(&Q::Response) -> Vec<PartitionResult<R>>,
     ) -> Result<BTreeMap<TopicPartition, R>, AdminError> {
         let mut topics: Vec<Str> = partitions.iter().map(|(partition, _)| partition.topic.clone()).collect();
         topics.stable_sort();
         topics.dedup();
+
         let mut found = BTreeMap::new();
         let is_missing = |found: &BTreeMap<TopicPartition, R>| partitions.iter().any(|(it, _)| !found.contains_key(it));
         let mut attempts = self.attempts();
         while is_missing(&found) {
-            let mut why = String::from("a partition has no leader");
-            match attempts.within(self.cluster.refresh(&topics)).await? {
+            let mut reason = String::from("a partition has no leader");
+            match attempts.with_deadline(self.cluster.refresh(&topics)).await? {
                 Ok(metadata) => {
                     let mut by_leader: SortedMap<NodeId, Vec<(TopicPartition, A)>> = SortedMap::new();
                     for requested in partitions.iter().filter(|(partition, _)| !found.contains_key(partition)) {
@@ -267,24 +275,25 @@ impl Admin {
                     }
                     for (leader, requested) in by_leader {
                         let Some(channel) = self.cluster.channel(leader) else { continue };
-                        match attempts.within(channel.send(request(&requested))).await? {
+                        match attempts.with_deadline(channel.send(request(&requested))).await? {
                             Ok(response) => {
-                                for PartitionAnswer { partition, code, result } in answers(&response) {
+                                for PartitionResult { partition, code, result } in answers(&response) {
                                     match ErrorCode::from_code(code) {
                                         ErrorCode::None => drop(found.insert(partition, result)),
-                                        code if worth_another(code) => why = code.to_string(),
-                                        _ => return Err(refusal(code, None)),
+                                        code if is_retriable(code) => reason = code.to_string(),
+                                        _ => return Err(error_from_code(code, None)),
                                     }
                                 }
                             }
-                            Err(error) => why = passing(error)?,
+                            Err(error) => reason = retry_reason(error)?,
                         }
                     }
                 }
-                Err(error) => why = error.to_string(),
+                Err(error) => reason = error.to_string(),
             }
+
             if is_missing(&found) {
-                attempts.again(why).await?;
+                attempts.back_off(reason).await?;
             }
         }
         Ok(found)
@@ -305,6 +314,7 @@ impl Admin {
             },
             ..ListOffsetsPartition::default()
         };
+
         let request = |requested: &[(TopicPartition, OffsetSpec)]| ListOffsetsRequest {
             isolation_level: self.cluster.config().isolation_level.code(),
             replica_id: NodeId::NONE.0,
@@ -317,6 +327,7 @@ impl Admin {
                 .collect(),
             ..ListOffsetsRequest::default()
         };
+
         let responses = |response: &ListOffsetsResponse| {
             let parts = response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
             let result = |(topic, result): (&ListOffsetsTopicResponse, &ListOffsetsPartitionResponse)| {
@@ -326,7 +337,7 @@ impl Admin {
                     timestamp: Timestamp(result.timestamp),
                     leader_epoch: LeaderEpoch(result.leader_epoch),
                 };
-                PartitionAnswer { partition, code: result.error_code, result: found }
+                PartitionResult { partition, code: result.error_code, result: found }
             };
             parts.map(result).collect()
         };
@@ -335,7 +346,7 @@ impl Admin {
 }
 
 /// What a leader's response says about one partition.
-struct PartitionAnswer<R> {
+struct PartitionResult<R> {
     partition: TopicPartition,
     code: i16,
     result: R,
@@ -348,7 +359,7 @@ fn by_topic<A>(requested: &[(TopicPartition, A)]) -> impl Iterator<Item = (Str, 
 }
 
 /// Whether every partition of a topic has a leader.
-fn is_led(metadata: &Metadata, topic: &str) -> bool {
+fn has_all_leaders(metadata: &Metadata, topic: &str) -> bool {
     metadata.topics.get(topic).is_some_and(|topic| {
         topic.error.is_ok()
             && !topic.partitions.is_empty()
@@ -356,7 +367,7 @@ fn is_led(metadata: &Metadata, topic: &str) -> bool {
     })
 }
 
-fn creatable(topic: &NewTopic) -> CreatableTopic {
+fn to_creatable_topic(topic: &NewTopic) -> CreatableTopic {
     let assignment = |(partition, nodes): (&i32, &Vec<NodeId>)| CreatableReplicaAssignment {
         partition_index: *partition,
         broker_ids: nodes.iter().map(|node| node.0).collect(),
@@ -377,35 +388,35 @@ fn creatable(topic: &NewTopic) -> CreatableTopic {
     }
 }
 
-/// Moves the topics for which a response has a final response from `left` to `results`. Returns why the others have
-/// none.
-fn settle(
+/// Moves the topics that have a final result from `pending` to `results`. Returns why the others must be retried.
+fn collect_final_results(
     response: &CreateTopicsResponse,
-    left: &mut Vec<&NewTopic>,
+    pending: &mut Vec<&NewTopic>,
     results: &mut BTreeMap<Str, Result<Uuid, AdminError>>,
-    maybe_made: bool,
+    maybe_created: bool,
 ) -> String {
-    let mut why = String::from("the response omits a topic");
-    left.retain(|topic| {
+    let mut reason = String::from("the response omits a topic");
+    pending.retain(|topic| {
         let Some(outcome) = response.topics.iter().find(|outcome| outcome.name == topic.name) else { return true };
         let code = ErrorCode::from_code(outcome.error_code);
         let result = match code {
             ErrorCode::None => Ok(outcome.topic_id),
-            ErrorCode::TopicAlreadyExists if maybe_made => Ok(outcome.topic_id),
-            code if worth_another(code) => {
-                why = code.to_string();
+            ErrorCode::TopicAlreadyExists if maybe_created => Ok(outcome.topic_id),
+            code if is_retriable(code) => {
+                reason = code.to_string();
                 return true;
             }
-            _ => Err(refusal(outcome.error_code, outcome.error_message.as_deref())),
+            _ => Err(error_from_code(outcome.error_code, outcome.error_message.as_deref())),
         };
         results.insert(topic.name.clone(), result);
         false
     });
-    why
+    reason
 }
 
-/// An [`ErrorCode`] cannot hold a number that this build does not know, so the message begins with it.
-fn refusal(number: i16, message: Option<&str>) -> AdminError {
+/// Builds the error for a response. An [`ErrorCode`] cannot hold an unknown number, so such a number is put into the
+/// message.
+fn error_from_code(number: i16, message: Option<&str>) -> AdminError {
     let code = ErrorCode::from_code(number);
     let mut message = message.unwrap_or_default().to_owned();
     if code.code() != number {
@@ -414,7 +425,7 @@ fn refusal(number: i16, message: Option<&str>) -> AdminError {
     AdminError::Code { code, message }
 }
 
-/// Whether a later attempt may succeed, also because brokers may still be starting.
-fn worth_another(code: ErrorCode) -> bool {
+/// Whether to retry after an error. This includes the errors of a cluster that is still starting.
+fn is_retriable(code: ErrorCode) -> bool {
     code.is_retriable() || matches!(code, ErrorCode::NotController | ErrorCode::BrokerNotAvailable)
 }

@@ -1,4 +1,4 @@
-//! Finds groups, and deletes one although it has members.
+//! Lists groups, and deletes a group even if it has members.
 
 use std::collections::BTreeSet;
 
@@ -9,12 +9,12 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, Str};
 
-use super::{Admin, AdminError, passing, worth_another};
+use super::{Admin, AdminError, is_retriable, retry_reason};
 use crate::cluster::ClusterError;
 use crate::older;
 
 /// The member epoch with which a member of a KIP-848 group leaves for good.
-const LEAVES: i32 = -1;
+const LEAVE_EPOCH: i32 = -1;
 
 impl Admin {
     /// The names of all groups. Every live broker has to answer.
@@ -33,17 +33,17 @@ impl Admin {
                 }
                 Ok(groups)
             };
-            match attempts.within(attempt).await? {
+            match attempts.with_deadline(attempt).await? {
                 Ok(groups) => return Ok(groups),
-                Err(ClusterError::Code(code)) if !worth_another(code) => {
+                Err(ClusterError::Code(code)) if !is_retriable(code) => {
                     return Err(AdminError::Code { code, message: String::new() });
                 }
-                Err(error) => attempts.again(passing(error)?).await?,
+                Err(error) => attempts.back_off(retry_reason(error)?).await?,
             }
         }
     }
 
-    /// Deletes a group with its offsets. Members that have ended without leaving it are removed first.
+    /// Deletes a group and its offsets. Members that stopped without leaving the group are removed first.
     pub async fn remove_group(&self, group: &Str) -> Result<(), AdminError> {
         let delete = DeleteGroupsRequest { groups_names: vec![group.clone()], ..Default::default() };
         let code = |response: &DeleteGroupsResponse| response.results.first().map_or(-1, |it| it.error_code);
@@ -54,19 +54,21 @@ impl Admin {
                 Err(AdminError::Code { code: ErrorCode::NonEmptyGroup, .. }) => self.remove_members(group).await,
                 Err(error) => return Err(error),
             }
-            attempts.again("the group has members".to_owned()).await?;
+            attempts.back_off("the group has members".to_owned()).await?;
         }
     }
 
-    /// The next attempt to delete the group shows whether this has succeeded.
+    /// Sends a leave request on behalf of each member. Errors are ignored, because the next attempt to delete the group
+    /// shows whether members remain.
     async fn remove_members(&self, group: &Str) {
         for member in self.describe_consumer_group(group).await.map(|it| it.members).unwrap_or_default() {
             let group_id = group.clone();
             let member_id = member.member_id;
             let leave =
-                ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: LEAVES, ..Default::default() };
+                ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: LEAVE_EPOCH, ..Default::default() };
             drop(self.call_coordinator(group, &leave, i16::MAX, |response| response.error_code).await);
         }
+
         for member in self.describe_classic_group(group).await.map(|it| it.members).unwrap_or_default() {
             let member_id = member.member_id;
             let member =
@@ -74,10 +76,12 @@ impl Admin {
             let leave = LeaveGroupRequest { group_id: group.clone(), members: vec![member], ..Default::default() };
             drop(self.call_translated(group, &leave, older::LEAVE_GROUP, i16::MAX, |it| it.error_code).await);
         }
+
         for member in self.describe_share_group(group).await.map(|it| it.members).unwrap_or_default() {
             let group_id = group.clone();
             let member_id = member.member_id;
-            let leave = ShareGroupHeartbeatRequest { group_id, member_id, member_epoch: LEAVES, ..Default::default() };
+            let leave =
+                ShareGroupHeartbeatRequest { group_id, member_id, member_epoch: LEAVE_EPOCH, ..Default::default() };
             drop(self.call_coordinator(group, &leave, i16::MAX, |response| response.error_code).await);
         }
     }

@@ -17,7 +17,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, NodeId, Offset, Request, Str, TopicPartition, Uuid};
 use transport::client::Translation;
 
-use super::{Admin, AdminError, PartitionAnswer, by_topic, passing, refusal, worth_another};
+use super::{Admin, AdminError, PartitionResult, by_topic, error_from_code, is_retriable, retry_reason};
 use crate::older;
 
 /// `ConfigResource.Type.TOPIC`.
@@ -36,7 +36,7 @@ impl Admin {
         self.delete(DeleteTopicState { topic_id: id, ..DeleteTopicState::default() }, ErrorCode::UnknownTopicId).await
     }
 
-    /// The same by its name, for a cluster that has no ids or cannot delete by them.
+    /// Like [`Self::delete_topic`], for a cluster that cannot delete topics by id.
     #[doc(hidden)]
     pub async fn delete_topic_named(&self, name: &Str) -> Result<(), AdminError> {
         let topic = DeleteTopicState { name: Some(name.clone()), ..DeleteTopicState::default() };
@@ -44,7 +44,8 @@ impl Admin {
     }
 
     async fn delete(&self, topic: DeleteTopicState, if_gone: ErrorCode) -> Result<(), AdminError> {
-        let request = DeleteTopicsRequest { topics: vec![topic], timeout_ms: self.patience(), ..Default::default() };
+        let request =
+            DeleteTopicsRequest { topics: vec![topic], timeout_ms: self.request_timeout_ms(), ..Default::default() };
         let result = |response: &<DeleteTopicsRequest as Request>::Response| {
             response.responses.first().map(|result| (result.error_code, result.error_message.clone()))
         };
@@ -56,7 +57,7 @@ impl Admin {
         self.alter(TOPIC, name, changes).await
     }
 
-    /// The same for a group, which need not exist.
+    /// Like [`Self::alter_topic`], for a group. The group need not exist.
     pub async fn alter_group(&self, name: &Str, changes: &BTreeMap<String, Option<String>>) -> Result<(), AdminError> {
         self.alter(GROUP, name, changes).await
     }
@@ -92,7 +93,7 @@ impl Admin {
         self.elect_leaders(0, topic, partitions).await
     }
 
-    /// Makes any live replica the leader of those of these partitions that have none. It may lack committed records.
+    /// Elects any live replica as leader for those of these partitions that have none. It may lack committed records.
     pub async fn elect_unclean_leaders(&self, topic: &Str, partitions: Vec<i32>) -> Result<(), AdminError> {
         self.elect_leaders(1, topic, partitions).await
     }
@@ -102,7 +103,7 @@ impl Admin {
         let request = ElectLeadersRequest {
             election_type,
             topic_partitions: Some(vec![partitions]),
-            timeout_ms: self.patience(),
+            timeout_ms: self.request_timeout_ms(),
             ..ElectLeadersRequest::default()
         };
         let outcome = |response: &<ElectLeadersRequest as Request>::Response| {
@@ -147,8 +148,11 @@ impl Admin {
     /// Adds partitions to a topic until it has `count`. A topic that has as many already stays as it is.
     pub async fn grow_topic(&self, topic: &Str, count: i32) -> Result<(), AdminError> {
         let topic = CreatePartitionsTopic { name: topic.clone(), count, assignments: None, ..Default::default() };
-        let request =
-            CreatePartitionsRequest { topics: vec![topic], timeout_ms: self.patience(), ..Default::default() };
+        let request = CreatePartitionsRequest {
+            topics: vec![topic],
+            timeout_ms: self.request_timeout_ms(),
+            ..Default::default()
+        };
         let result = |response: &<CreatePartitionsRequest as Request>::Response| {
             response.results.first().map(|result| (result.error_code, result.error_message.clone()))
         };
@@ -158,15 +162,18 @@ impl Admin {
     /// Raises the level of a feature of the cluster (KIP-584).
     pub async fn upgrade_feature(&self, feature: &Str, level: i16) -> Result<(), AdminError> {
         let update = FeatureUpdateKey { feature: feature.clone(), max_version_level: level, ..Default::default() };
-        let request =
-            UpdateFeaturesRequest { feature_updates: vec![update], timeout_ms: self.patience(), ..Default::default() };
-        self.until_done(&request, result_of_upgrade, &[]).await
+        let request = UpdateFeaturesRequest {
+            feature_updates: vec![update],
+            timeout_ms: self.request_timeout_ms(),
+            ..Default::default()
+        };
+        self.until_done(&request, upgrade_result, &[]).await
     }
 
     async fn alter_reassignments(&self, topic: &Str, partitions: Vec<ReassignablePartition>) -> Result<(), AdminError> {
         let topic = ReassignableTopic { name: topic.clone(), partitions, ..ReassignableTopic::default() };
         let request = AlterPartitionReassignmentsRequest {
-            timeout_ms: self.patience(),
+            timeout_ms: self.request_timeout_ms(),
             topics: vec![topic],
             ..AlterPartitionReassignmentsRequest::default()
         };
@@ -199,26 +206,26 @@ impl Admin {
                     ..DeleteRecordsTopic::default()
                 })
                 .collect(),
-            timeout_ms: self.patience(),
+            timeout_ms: self.request_timeout_ms(),
             ..DeleteRecordsRequest::default()
         };
         let responses = |response: &DeleteRecordsResponse| {
             let parts = response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
             let result = |(topic, result): (&DeleteRecordsTopicResult, &DeleteRecordsPartitionResult)| {
                 let partition = TopicPartition::new(topic.name.detached(), result.partition_index);
-                PartitionAnswer { partition, code: result.error_code, result: Offset(result.low_watermark) }
+                PartitionResult { partition, code: result.error_code, result: Offset(result.low_watermark) }
             };
             parts.map(result).collect()
         };
         self.call_leaders(below, request, responses).await
     }
 
-    fn patience(&self) -> i32 {
+    fn request_timeout_ms(&self) -> i32 {
         self.cluster.config().request_timeout.as_millis() as i32
     }
 
-    /// Repeats a request until its response is success or a final error. `done` lists the codes that mean that an
-    /// earlier attempt has succeeded.
+    /// Retries a controller request until it succeeds or has a final error. The codes in `done` count as success,
+    /// because they mean that an earlier attempt took effect.
     #[doc(hidden)]
     pub async fn until_done<R: Request + Clone>(
         &self,
@@ -229,7 +236,7 @@ impl Admin {
         self.call_controller(request, Translation::NONE, result_of, done).await.map(drop)
     }
 
-    /// The same with a translation. Returns the last response.
+    /// Like [`Self::until_done`], but translates for older versions and returns the last response.
     pub(super) async fn call_controller<R: Request + Clone>(
         &self,
         request: &R,
@@ -239,27 +246,27 @@ impl Admin {
     ) -> Result<R::Response, AdminError> {
         let mut attempts = self.attempts();
         loop {
-            let why = match attempts.ask_controller(request, translation).await? {
+            let reason = match attempts.ask_controller(request, translation).await? {
                 Ok(response) => match result_of(&response) {
                     None => "the response omits it".to_owned(),
                     Some((number, message)) => match ErrorCode::from_code(number) {
                         code if code.is_ok() || done.contains(&code) => return Ok(response),
-                        code if worth_another(code) => {
-                            attempts.saw(number);
+                        code if is_retriable(code) => {
+                            attempts.record_error(number);
                             code.to_string()
                         }
-                        _ => return Err(refusal(number, message.as_deref())),
+                        _ => return Err(error_from_code(number, message.as_deref())),
                     },
                 },
-                Err(error) => passing(error)?,
+                Err(error) => retry_reason(error)?,
             };
-            attempts.again(why).await?;
+            attempts.back_off(reason).await?;
         }
     }
 }
 
-/// Before version 2, a controller reports its refusal only for the feature.
-fn result_of_upgrade(response: &<UpdateFeaturesRequest as Request>::Response) -> Option<(i16, Option<Str>)> {
+/// The error of an UpdateFeatures response. Before version 2, the controller reports it only per feature.
+fn upgrade_result(response: &<UpdateFeaturesRequest as Request>::Response) -> Option<(i16, Option<Str>)> {
     match response.results.iter().find(|result| result.error_code != 0) {
         Some(refused) => Some((refused.error_code, refused.error_message.clone())),
         None => Some((response.error_code, response.error_message.clone())),
@@ -274,11 +281,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_refusal_of_one_feature_fails_an_upgrade() {
+    fn feature_level_error_fails_the_upgrade() {
         for error_code in [0, ErrorCode::InvalidUpdateVersion.code()] {
             let results = vec![UpdatableFeatureResult { error_code, ..Default::default() }];
             let response = UpdateFeaturesResponse { results, ..Default::default() };
-            assert_eq!(result_of_upgrade(&response).map(|(code, _)| code), Some(error_code));
+            assert_eq!(upgrade_result(&response).map(|(code, _)| code), Some(error_code));
         }
     }
 }

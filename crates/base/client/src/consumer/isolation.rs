@@ -5,41 +5,42 @@ use collections::{SortedSet, StableSort};
 use protocol::batch::{Batch, ControlRecord, ControlType};
 use protocol::messages::fetch_response::AbortedTransaction;
 
-/// The aborted transactions in the response for one partition, as they stand at a position in it.
+/// Tracks the aborted transactions while the batches of one partition's response are read in order.
 #[derive(Debug, Default)]
-pub(super) struct Aborted {
-    /// Producers and first offsets of the transactions that begin further on, with the nearest last.
-    ahead: Vec<(i64, i64)>,
-    /// The producers with an aborted transaction that has begun and has not ended.
-    within: SortedSet<i64>,
+pub(super) struct AbortedTransactions {
+    /// The producer id and first offset of each aborted transaction that is not reached yet, in descending offset
+    /// order.
+    upcoming: Vec<(i64, i64)>,
+    /// The producers whose aborted transaction has started and whose abort marker has not been read yet.
+    open_producers: SortedSet<i64>,
 }
 
-impl Aborted {
-    /// The state at the beginning of a response with this list.
+impl AbortedTransactions {
     pub(super) fn new(listed: &[AbortedTransaction]) -> Self {
-        let mut ahead: Vec<_> = listed.iter().map(|aborted| (aborted.producer_id, aborted.first_offset)).collect();
-        ahead.stable_sort_by_key(|(_, first)| std::cmp::Reverse(*first));
-        Self { ahead, within: SortedSet::new() }
+        let mut upcoming: Vec<_> = listed.iter().map(|aborted| (aborted.producer_id, aborted.first_offset)).collect();
+        upcoming.stable_sort_by_key(|(_, first)| std::cmp::Reverse(*first));
+        Self { upcoming, open_producers: SortedSet::new() }
     }
 
-    /// Whether the next batch holds aborted records.
-    pub(super) fn has(&mut self, batch: &Batch) -> bool {
+    /// Advances to the next batch, and returns whether its records belong to an aborted transaction.
+    pub(super) fn is_aborted(&mut self, batch: &Batch) -> bool {
         let last = batch.header.last_offset().0;
         let id = batch.header.producer_id;
-        while let Some((producer, _)) = self.ahead.pop_if(|(_, first)| *first <= last) {
-            self.within.insert(producer);
+        while let Some((producer, _)) = self.upcoming.pop_if(|(_, first)| *first <= last) {
+            self.open_producers.insert(producer);
         }
+
         if batch.header.is_control() {
-            if !self.within.is_empty() && aborts(batch) {
-                self.within.remove(&id);
+            if !self.open_producers.is_empty() && is_abort_marker(batch) {
+                self.open_producers.remove(&id);
             }
             return false;
         }
-        batch.header.is_transactional() && self.within.contains(&id)
+        batch.header.is_transactional() && self.open_producers.contains(&id)
     }
 }
 
-fn aborts(batch: &Batch) -> bool {
+fn is_abort_marker(batch: &Batch) -> bool {
     let record = batch.records().ok().and_then(|mut records| records.next()?.ok());
     record.and_then(|record| ControlRecord::kind_of(&record)) == Some(ControlType::Abort)
 }
@@ -68,7 +69,11 @@ mod tests {
     #[test]
     fn records_of_aborted_transactions_are_skipped() {
         let listed = |producer_id, first_offset| AbortedTransaction { producer_id, first_offset, ..Default::default() };
-        let mut aborted = Aborted::new(&[listed(5, 7), listed(6, 1), listed(5, 0)]);
+        let mut aborted = AbortedTransactions::new(&[
+            on_list_offsets_response(5, 7),
+            on_list_offsets_response(6, 1),
+            on_list_offsets_response(5, 0),
+        ]);
         let log = [
             (data(0, 5), true),
             (data(1, 6), true),
@@ -83,7 +88,7 @@ mod tests {
             (data(10, 6), false),
         ];
         for (batch, expected) in log {
-            assert_eq!(aborted.has(&batch), expected, "at {}", batch.header.base_offset);
+            assert_eq!(aborted.is_aborted(&batch), expected, "at {}", batch.header.base_offset);
         }
     }
 }

@@ -1,10 +1,11 @@
-//! A consumer of assigned partitions.
+//! A consumer of manually assigned partitions.
 //!
-//! The consumer has no task of its own: [`Consumer::next`] does all the work and returns one [`ConsumerEvent`] after
-//! the other. Each leader has at most one request in flight. A partition is fetched again when its last event has been
-//! taken, so that a slow reader holds at most one response for each partition. A position includes the epoch of the
-//! batch before it. If the leader's log diverges from what was read, the leader reports that, and the consumer returns
-//! [`ConsumerEvent::Truncated`] (KIP-320, KIP-595).
+//! The consumer has no background task: [`Consumer::next`] does all the work and returns one [`ConsumerEvent`] at a
+//! time. Each broker has at most one request in flight. A partition is fetched again only after the caller has taken
+//! all of its events, so a slow reader buffers at most one response per partition.
+//!
+//! A position includes the leader epoch of the preceding batch. With it the leader can detect that its log diverges
+//! from what was read, which the consumer reports as [`ConsumerEvent::Truncated`] (KIP-320, KIP-595).
 //!
 //! Control records are skipped. With `isolation.level=read_committed`, records of aborted transactions are skipped too.
 
@@ -32,10 +33,10 @@ use crate::metadata::Metadata;
 use crate::refresh::Refresh;
 use crate::wake::Wake;
 pub use position::Start;
-use position::{Assigned, Position};
 pub(crate) use position::{EARLIEST, LATEST, MAX_TIMESTAMP};
+use position::{PartitionState, Position};
 use scan::Scan;
-use session::Session;
+use session::FetchSession;
 
 /// An event of a consumer.
 #[derive(Clone, PartialEq, Debug)]
@@ -44,7 +45,7 @@ pub enum ConsumerEvent {
     Records {
         /// The partition.
         partition: TopicPartition,
-        /// The id of the topic, since another topic may have its name now.
+        /// The topic id, which tells a re-created topic from its predecessor.
         topic_id: Uuid,
         /// The records. There is at least one.
         records: Vec<Record>,
@@ -53,14 +54,14 @@ pub enum ConsumerEvent {
         /// The high watermark of the same response.
         high_watermark: Offset,
     },
-    /// The leader was asked for a position, at the start or because an offset did not exist.
+    /// The position was set by ListOffsets, either at the start or after an out-of-range error.
     Positioned {
         /// The partition.
         partition: TopicPartition,
         /// The new position.
         offset: Offset,
     },
-    /// The leader's log diverges from what was read: the records behind `to` are no longer valid. Reading continues at
+    /// The leader's log diverges from what was read, so the records from `to` on are invalid. Reading continues at
     /// `to`.
     Truncated {
         /// The partition.
@@ -72,8 +73,8 @@ pub enum ConsumerEvent {
         /// The last epoch that the log and the consumer have in common.
         epoch: LeaderEpoch,
     },
-    /// The leader does not have the position. With `auto.offset.reset` a [`ConsumerEvent::Positioned`] follows. Without
-    /// it the partition is not read any more.
+    /// The position is outside the leader's log. Unless `auto.offset.reset` is `none`, [`ConsumerEvent::Positioned`]
+    /// follows. Otherwise the consumer stops reading the partition.
     OutOfRange {
         /// The partition.
         partition: TopicPartition,
@@ -89,8 +90,8 @@ pub enum ConsumerEvent {
         /// What is wrong.
         problem: String,
     },
-    /// The leader responded with an error that may or may not pass. Reading is tried again. Changes of leadership are
-    /// not reported.
+    /// The leader responded with an error, which may be permanent. The consumer retries. Leader changes are not
+    /// reported.
     Failed {
         /// The partition.
         partition: TopicPartition,
@@ -134,13 +135,12 @@ pub struct ConsumerCounters {
 }
 
 enum Event {
-    Fetched(InFlight, Result<FetchResponse, RpcError>),
-    Listed(InFlight, Result<ListOffsetsResponse, RpcError>),
+    Fetched(InFlightRequest, Result<FetchResponse, RpcError>),
+    Listed(InFlightRequest, Result<ListOffsetsResponse, RpcError>),
     Refreshed(Result<Arc<Metadata>, ClusterError>),
 }
 
-/// A request in flight.
-struct InFlight {
+struct InFlightRequest {
     id: u64,
     node: NodeId,
     partitions: Vec<TopicPartition>,
@@ -152,22 +152,23 @@ pub struct Consumer {
     events: Post<Event>,
     inbox: Inbox<Event>,
     alarm: Alarm,
-    partitions: SortedMap<TopicPartition, Assigned>,
+    partitions: SortedMap<TopicPartition, PartitionState>,
     /// Nodes with a request in flight.
-    busy: SortedSet<NodeId>,
+    busy_nodes: SortedSet<NodeId>,
     /// See [`Consumer::like_java`].
     is_like_java: bool,
     /// See [`Consumer::with_fetch_version`].
     fetch_version: i16,
-    sessions: SortedMap<NodeId, Session>,
+    sessions: SortedMap<NodeId, FetchSession>,
     next_request: u64,
-    /// A buffer for the partitions of the next requests, in order: whether they have a position, and their node.
-    wanted: Vec<((bool, NodeId), Vec<TopicPartition>)>,
+    /// A reusable buffer that groups partitions by `(has a position, node)`. Each group becomes one request: Fetch if
+    /// it has a position, and otherwise ListOffsets.
+    request_buffer: Vec<((bool, NodeId), Vec<TopicPartition>)>,
     scan: Option<Scan>,
     ready: VecDeque<ConsumerEvent>,
-    /// `max.poll.records`: the most records of an event.
-    pub(crate) records_max: usize,
-    /// Whether events stay where they are.
+    /// `max.poll.records`: the maximum number of records per event.
+    pub(crate) max_poll_records: usize,
+    /// If set, buffered events are not returned to the caller.
     pub(crate) is_stopped: bool,
     refresh: Refresh,
     random: ChaCha8Rng,
@@ -186,22 +187,23 @@ impl Consumer {
         // The inbox has no bound, because each leader has at most one request in flight.
         let (events, inbox) = inbox(usize::MAX);
         let random = env.rng(&format!("consumer {}", config.client_id));
-        let partitions = partitions.into_iter().map(|(partition, start)| (partition, Assigned::new(start))).collect();
+        let partitions =
+            partitions.into_iter().map(|(partition, start)| (partition, PartitionState::new(start))).collect();
         Self {
             cluster: Cluster::new(env, config),
             events,
             inbox,
             alarm: Alarm::new(env),
             partitions,
-            busy: SortedSet::new(),
+            busy_nodes: SortedSet::new(),
             is_like_java: false,
             fetch_version: ApiKey::Fetch.max_version(),
             sessions: SortedMap::new(),
             next_request: 0,
-            wanted: Vec::new(),
+            request_buffer: Vec::new(),
             scan: None,
             ready: VecDeque::new(),
-            records_max: usize::MAX,
+            max_poll_records: usize::MAX,
             is_stopped: false,
             refresh: Refresh::wanted(),
             random,
@@ -209,16 +211,16 @@ impl Consumer {
         }
     }
 
-    /// With `true`, the same consumer with the fetches of Java's: it has a fetch session with each broker (KIP-227),
-    /// and asks a broker again only when all records of the last response have been taken.
+    /// Enables Java-compatible mode: the consumer uses a fetch session with each broker (KIP-227), and fetches from a
+    /// broker again only after all records of its last response have been taken.
     #[must_use]
     pub const fn like_java(mut self, is_like_java: bool) -> Self {
         self.is_like_java = is_like_java;
         self
     }
 
-    /// With a version, the same consumer with no newer one of Fetch. Below 12 it does not notice that a log diverges,
-    /// and below 13 it cannot tell topics of one name apart.
+    /// Sets the highest Fetch version to use. Below version 12 the consumer cannot detect log divergence, and below 13
+    /// it cannot tell a re-created topic from its predecessor.
     #[must_use]
     pub fn with_fetch_version(mut self, version: Option<i16>) -> Self {
         self.fetch_version = version.unwrap_or(self.fetch_version);
@@ -230,14 +232,14 @@ impl Consumer {
     pub async fn next(&mut self) -> ConsumerEvent {
         loop {
             while let Some(event) = self.inbox.try_recv() {
-                self.event(event);
+                self.handle_event(event);
             }
             let event = self.take_if(|_| true);
-            let wake_at = self.pump();
+            let wake_at = self.send_requests();
             match event {
                 Some(event) => return event,
                 None => match self.alarm.timeout_at(wake_at.at, self.inbox.recv()).await {
-                    Ok(Some(event)) => self.event(event),
+                    Ok(Some(event)) => self.handle_event(event),
                     Ok(None) => {}
                     Err(_) => wake_at.report(self.now()),
                 },
@@ -245,21 +247,21 @@ impl Consumer {
         }
     }
 
-    /// The next event if it has arrived and has at most so many records, but one or more.
-    pub(crate) fn next_records(&mut self, most: usize) -> Option<ConsumerEvent> {
-        let event = self.take_if(|it| (1..=most).contains(&it.records().len()))?;
-        self.pump();
+    /// Takes the next buffered event if it has between 1 and `max_records` records.
+    pub(crate) fn try_next_records(&mut self, max_records: usize) -> Option<ConsumerEvent> {
+        let event = self.take_if(|it| (1..=max_records).contains(&it.records().len()))?;
+        self.send_requests();
         Some(event)
     }
 
     fn take_if(&mut self, is_wanted: impl FnOnce(&ConsumerEvent) -> bool) -> Option<ConsumerEvent> {
         self.ready.front().filter(|event| !self.is_stopped && is_wanted(event))?;
         let event = self.ready.pop_front()?;
-        if let Some(assigned) = self.partitions.get_mut(event.partition()) {
-            assigned.buffered -= 1;
-            if assigned.buffered == 0
+        if let Some(state) = self.partitions.get_mut(event.partition()) {
+            state.buffered_events -= 1;
+            if state.buffered_events == 0
                 && let Some(scan) = &mut self.scan
-                && !scan.release(event.partition(), assigned, &self.busy, self.cluster.env().mono())
+                && !scan.on_partition_drained(event.partition(), state, &self.busy_nodes, self.cluster.env().mono())
             {
                 self.scan = None;
             }
@@ -267,8 +269,7 @@ impl Consumer {
         Some(event)
     }
 
-    /// The offset at which a partition is read next. `None` if the leader is being asked for it, or if the partition is
-    /// not assigned.
+    /// The offset of the next fetch. `None` if it is not known yet, or if the partition is not assigned.
     pub fn position(&self, partition: &TopicPartition) -> Option<Offset> {
         self.partitions.get(partition)?.offset()
     }
@@ -278,26 +279,26 @@ impl Consumer {
         Some(self.partitions.get(partition)?.high_watermark).filter(|offset| !offset.is_none())
     }
 
-    /// Moves the position of a partition, and assigns the partition if it is not assigned. Records that are on their
-    /// way are dropped.
+    /// Moves the position of a partition, and assigns the partition if necessary. Buffered and in-flight records are
+    /// dropped.
     pub fn seek(&mut self, partition: &TopicPartition, start: Start) {
         self.unassign(partition);
         self.scan = None;
-        self.partitions.insert(partition.clone(), Assigned::new(start));
+        self.partitions.insert(partition.clone(), PartitionState::new(start));
         self.refresh.wanted = true;
     }
 
-    /// Reads a partition from this offset on. If the leader's log diverges from the epoch before it, that is reported
-    /// as [`ConsumerEvent::Truncated`].
+    /// Reads a partition from a committed offset. If the leader's log diverges from the committed leader epoch, the
+    /// consumer reports [`ConsumerEvent::Truncated`].
     pub(crate) fn resume(&mut self, partition: &TopicPartition, offset: Offset, epoch: LeaderEpoch) {
         self.seek(partition, Start::At(offset));
-        if let Some(assigned) = self.partitions.get_mut(partition) {
-            assigned.position = Position::At { offset, epoch };
+        if let Some(state) = self.partitions.get_mut(partition) {
+            state.position = Position::At { offset, epoch };
         }
     }
 
-    /// The position behind the last event of a partition, with the epoch of the batch before it.
-    pub(crate) fn place(&self, partition: &TopicPartition) -> Option<(Offset, LeaderEpoch)> {
+    /// The position after the last fetched record of a partition, with the leader epoch of the preceding batch.
+    pub(crate) fn position_and_epoch(&self, partition: &TopicPartition) -> Option<(Offset, LeaderEpoch)> {
         match self.partitions.get(partition)?.position {
             Position::At { offset, epoch } => Some((offset, epoch)),
             _ => None,
@@ -306,11 +307,13 @@ impl Consumer {
 
     /// Stops reading a partition.
     pub fn unassign(&mut self, partition: &TopicPartition) {
-        let Some(assigned) = self.partitions.remove(partition) else { return };
-        if assigned.buffered > 0 {
+        let Some(state) = self.partitions.remove(partition) else { return };
+        if state.buffered_events > 0 {
             self.ready.retain(|event| event.partition() != partition);
         }
-        let is_in_scan = assigned.buffered > 0 || assigned.not_before.at > self.now();
+
+        // Discard the cached scan if this partition may have contributed to it.
+        let is_in_scan = state.buffered_events > 0 || state.not_before.at > self.now();
         self.scan.take_if(|scan| is_in_scan || scan.lacks_leader);
     }
 
@@ -329,24 +332,24 @@ impl Consumer {
     }
 
     fn emit(&mut self, event: ConsumerEvent) {
-        if let Some(assigned) = self.partitions.get_mut(event.partition()) {
-            assigned.buffered += 1;
+        if let Some(state) = self.partitions.get_mut(event.partition()) {
+            state.buffered_events += 1;
             self.ready.push_back(event);
         }
     }
 
-    fn event(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         self.scan = None;
         match event {
-            Event::Fetched(requested, result) => {
-                let session = self.sessions.get_mut(&requested.node);
-                let is_incremental = session.is_some_and(|session| session.ended(result.as_ref().ok()));
-                let partitions = self.ended(requested);
-                self.fetched(partitions, result, is_incremental);
+            Event::Fetched(request, result) => {
+                let session = self.sessions.get_mut(&request.node);
+                let is_incremental = session.is_some_and(|session| session.on_response(result.as_ref().ok()));
+                let partitions = self.finish_request(request);
+                self.on_fetch_response(partitions, result, is_incremental);
             }
-            Event::Listed(requested, result) => {
-                let partitions = self.ended(requested);
-                self.listed(partitions, result);
+            Event::Listed(request, result) => {
+                let partitions = self.finish_request(request);
+                self.on_list_offsets_response(partitions, result);
             }
             Event::Refreshed(result) => {
                 let mut failed = result.is_err();
@@ -361,8 +364,8 @@ impl Consumer {
         }
     }
 
-    /// Sends every request that can be sent. Returns when to look again.
-    fn pump(&mut self) -> Wake {
+    /// Sends every request that can be sent. Returns the next wake-up time.
+    fn send_requests(&mut self) -> Wake {
         let now = self.now();
         let metadata = self.cluster.metadata();
         let wake_at = match &self.scan {
@@ -372,69 +375,75 @@ impl Consumer {
             }
             _ => self.scan_partitions(&metadata, now),
         };
-        wake_at.min(self.send_requests(now))
+        wake_at.min(self.request_metadata(now))
     }
 
     /// Sends every Fetch and ListOffsets request that can be sent. Returns when the first back-off ends.
     fn scan_partitions(&mut self, metadata: &Arc<Metadata>, now: Monotonic) -> Wake {
         let mut scan = Scan::new(Arc::clone(metadata));
-        let mut wanted = std::mem::take(&mut self.wanted);
-        for (partition, assigned) in &mut self.partitions {
-            if self.is_like_java && assigned.buffered > 0 {
+        let mut requests = std::mem::take(&mut self.request_buffer);
+        for (partition, state) in &mut self.partitions {
+            // Java's consumer does not fetch from a node while any records from it are unread.
+            if self.is_like_java && state.buffered_events > 0 {
                 let leader = || metadata.leader(&partition.topic, partition.partition).map(|(leader, _)| leader);
-                if let Some(node) = assigned.follower.map(|(node, _)| node).or_else(leader) {
+                if let Some(node) = state.read_replica.map(|(node, _)| node).or_else(leader) {
                     *scan.unread.entry(node).or_default() += 1;
                 }
             }
-            if assigned.requested.is_some() || assigned.buffered > 0 || assigned.position == Position::Nowhere {
+
+            if state.request_id.is_some() || state.buffered_events > 0 || state.position == Position::Stopped {
                 continue;
             }
-            if assigned.not_before.at > now {
-                scan.wake_at = scan.wake_at.min(assigned.not_before);
+            if state.not_before.at > now {
+                scan.wake_at = scan.wake_at.min(state.not_before);
                 continue;
             }
+
             let Some((leader, _)) = metadata.leader(&partition.topic, partition.partition) else {
                 self.refresh.wanted = true;
                 scan.lacks_leader = true;
                 continue;
             };
-            assigned.follower.take_if(|(node, until)| *until <= now || !metadata.brokers.contains_key(node));
-            if let Some((_, until)) = assigned.follower {
-                scan.follower_expiry = scan.follower_expiry.min(until);
+
+            // Return to the leader if the preferred read replica has expired or left the cluster.
+            state.read_replica.take_if(|(node, until)| *until <= now || !metadata.brokers.contains_key(node));
+            if let Some((_, until)) = state.read_replica {
+                scan.read_replica_expiry = scan.read_replica_expiry.min(until);
             }
-            let node = assigned.follower.map_or(leader, |(node, _)| node);
-            if self.busy.contains(&node) {
+            let node = state.read_replica.map_or(leader, |(node, _)| node);
+            if self.busy_nodes.contains(&node) {
                 continue;
             }
-            let key = (matches!(assigned.position, Position::At { .. }), node);
-            let place = wanted.binary_search_by_key(&key, |(key, _)| *key).unwrap_or_else(|place| {
-                wanted.insert(place, (key, Vec::new()));
-                place
+
+            let key = (matches!(state.position, Position::At { .. }), node);
+            let index = requests.binary_search_by_key(&key, |(key, _)| *key).unwrap_or_else(|index| {
+                requests.insert(index, (key, Vec::new()));
+                index
             });
-            wanted[place].1.push(partition.clone());
+            requests[index].1.push(partition.clone());
         }
 
-        // A request to a node without an address is not sent, and the next scan tries again.
+        // A request to a node without a known address is not sent. Do not cache the scan then, so that it is retried.
         let mut are_all_sent = true;
-        for ((has_position, node), partitions) in wanted.drain(..) {
+        for ((has_position, node), partitions) in requests.drain(..) {
             if !has_position {
-                self.list(node, partitions, metadata);
-            } else if !self.busy.contains(&node) && !scan.unread.contains_key(&node) {
-                self.fetch(node, partitions, metadata);
+                self.send_list_offsets(node, partitions, metadata);
+            } else if !self.busy_nodes.contains(&node) && !scan.unread.contains_key(&node) {
+                self.send_fetch(node, partitions, metadata);
             } else {
                 continue;
             }
-            are_all_sent &= self.busy.contains(&node);
+            are_all_sent &= self.busy_nodes.contains(&node);
         }
-        self.wanted = wanted;
+        self.request_buffer = requests;
 
         let wake_at = scan.wake_at;
         self.scan = are_all_sent.then_some(scan);
         wake_at
     }
 
-    /// Asks for metadata if it is time. Returns when to look again.
-    fn send_requests(&mut self, now: Monotonic) -> Wake {
+    /// Sends a Metadata request if one is due. Returns the next wake-up time.
+    fn request_metadata(&mut self, now: Monotonic) -> Wake {
         let due = self.refresh.due(self.cluster.config().metadata_max_age);
         if self.partitions.is_empty() {
             return Wake::NEVER;
@@ -442,6 +451,7 @@ impl Consumer {
         if due.at > now {
             return due;
         }
+
         self.refresh.begin();
         self.counters.refreshes += 1;
         let mut topics: Vec<Str> = self.partitions.keys().map(|partition| partition.topic.clone()).collect();
@@ -455,47 +465,47 @@ impl Consumer {
         Wake::NEVER
     }
 
-    /// Notes that a request for these partitions has been sent.
-    fn began(&mut self, node: NodeId, partitions: Vec<TopicPartition>) -> InFlight {
+    /// Marks a node and these partitions as having a request in flight.
+    fn register_request(&mut self, node: NodeId, partitions: Vec<TopicPartition>) -> InFlightRequest {
         let id = self.next_request;
         self.next_request += 1;
-        self.busy.insert(node);
+        self.busy_nodes.insert(node);
         for partition in &partitions {
-            if let Some(assigned) = self.partitions.get_mut(partition) {
-                assigned.requested = Some(id);
+            if let Some(state) = self.partitions.get_mut(partition) {
+                state.request_id = Some(id);
             }
         }
-        InFlight { id, node, partitions }
+        InFlightRequest { id, node, partitions }
     }
 
-    /// Notes that a request has an outcome. Returns its partitions without those whose position has been moved since.
-    fn ended(&mut self, mut requested: InFlight) -> Vec<TopicPartition> {
-        self.busy.remove(&requested.node);
-        requested.partitions.retain(|partition| {
-            let assigned =
-                self.partitions.get_mut(partition).filter(|assigned| assigned.requested == Some(requested.id));
-            assigned.map(|assigned| assigned.requested = None).is_some()
+    /// Clears the in-flight marks of a request. Returns its partitions, except those that were repositioned or
+    /// unassigned in the meantime.
+    fn finish_request(&mut self, mut request: InFlightRequest) -> Vec<TopicPartition> {
+        self.busy_nodes.remove(&request.node);
+        request.partitions.retain(|partition| {
+            let state = self.partitions.get_mut(partition).filter(|state| state.request_id == Some(request.id));
+            state.map(|state| state.request_id = None).is_some()
         });
-        requested.partitions
+        request.partitions
     }
 
-    /// Delays the next request for this partition, which goes to its leader.
-    fn rest(&mut self, partition: &TopicPartition) {
+    /// Delays the next request for a partition after a failure, and sends that request to the leader.
+    fn back_off(&mut self, partition: &TopicPartition) {
         let now = self.now();
         let backoff = self.cluster.config().backoff();
         self.counters.failures += 1;
-        if let Some(assigned) = self.partitions.get_mut(partition) {
-            assigned.failures += 1;
-            assigned.follower = None;
-            assigned.not_before = backoff.wake(now, assigned.failures, &mut self.random);
+        if let Some(state) = self.partitions.get_mut(partition) {
+            state.failures += 1;
+            state.read_replica = None;
+            state.not_before = backoff.wake(now, state.failures, &mut self.random);
         }
     }
 
-    /// Handles the failure of a whole request.
-    fn all_failed(&mut self, partitions: &[TopicPartition]) {
+    /// Backs off these partitions and schedules a metadata refresh.
+    fn back_off_and_refresh(&mut self, partitions: &[TopicPartition]) {
         self.refresh.wanted = true;
         for partition in partitions {
-            self.rest(partition);
+            self.back_off(partition);
         }
     }
 }

@@ -3,11 +3,11 @@
 use crate::wake::Wake;
 use protocol::{LeaderEpoch, Monotonic, NodeId, Offset};
 
-/// The timestamp that stands for the end of the log.
+/// The ListOffsets timestamp that asks for the end of the log.
 pub(crate) const LATEST: i64 = -1;
-/// The timestamp that stands for the first offset.
+/// The ListOffsets timestamp that asks for the log start offset.
 pub(crate) const EARLIEST: i64 = -2;
-/// The timestamp that stands for the first record with the largest timestamp.
+/// The ListOffsets timestamp that asks for the first record with the largest timestamp.
 pub(crate) const MAX_TIMESTAMP: i64 = -3;
 
 /// Where to begin reading a partition.
@@ -30,28 +30,28 @@ pub(super) enum Position {
     Latest,
     /// At this offset. `epoch` is that of the batch before it, if that was read.
     At { offset: Offset, epoch: LeaderEpoch },
-    /// Nowhere: the partition is not read any more.
-    Nowhere,
+    /// The offset was out of range and `auto.offset.reset` is `none`, so the partition is not read.
+    Stopped,
 }
 
 /// An assigned partition.
 #[derive(Debug)]
-pub(super) struct Assigned {
+pub(super) struct PartitionState {
     pub(super) position: Position,
     pub(super) high_watermark: Offset,
     /// The request in flight that includes this partition.
-    pub(super) requested: Option<u64>,
-    /// The follower to which the leader has sent this consumer (KIP-392), and until when that holds.
-    pub(super) follower: Option<(NodeId, Monotonic)>,
-    /// Events that have not been taken.
-    pub(super) buffered: usize,
+    pub(super) request_id: Option<u64>,
+    /// The preferred read replica that the leader has named (KIP-392), and when that preference expires.
+    pub(super) read_replica: Option<(NodeId, Monotonic)>,
+    /// The number of events that the caller has not taken yet.
+    pub(super) buffered_events: usize,
     /// The number of consecutive failures.
     pub(super) failures: u32,
     /// The earliest time of the next request, after a failure.
     pub(super) not_before: Wake,
 }
 
-impl Assigned {
+impl PartitionState {
     pub(super) fn new(start: Start) -> Self {
         let position = match start {
             Start::Earliest => Position::Earliest,
@@ -61,9 +61,9 @@ impl Assigned {
         Self {
             position,
             high_watermark: Offset::NONE,
-            requested: None,
-            follower: None,
-            buffered: 0,
+            request_id: None,
+            read_replica: None,
+            buffered_events: 0,
             failures: 0,
             not_before: Wake::default(),
         }

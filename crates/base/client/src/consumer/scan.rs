@@ -8,20 +8,20 @@ use std::sync::Arc;
 use collections::{SortedMap, SortedSet};
 use protocol::{Monotonic, NodeId, TopicPartition};
 
-use super::position::Assigned;
+use super::position::PartitionState;
 use crate::metadata::Metadata;
 use crate::wake::Wake;
 
-/// While a scan is valid, another one would send nothing. Each response and each new position discards it.
+/// While a scan is valid, another scan would send no request. Every response and every seek discards it.
 pub(super) struct Scan {
     metadata: Arc<Metadata>,
-    /// The first end of a partition's back-off.
+    /// The earliest time at which a partition's back-off ends.
     pub(super) wake_at: Wake,
     /// When the first preferred read replica expires.
-    pub(super) follower_expiry: Monotonic,
+    pub(super) read_replica_expiry: Monotonic,
     /// Whether a partition waits for a leader.
     pub(super) lacks_leader: bool,
-    /// For a consumer like Java's: how many partitions of each node have events that have not been taken.
+    /// In Java-compatible mode: for each node, the number of partitions with events that the caller has not taken.
     pub(super) unread: SortedMap<NodeId, usize>,
 }
 
@@ -30,35 +30,35 @@ impl Scan {
         Self {
             metadata,
             wake_at: Wake::NEVER,
-            follower_expiry: Monotonic::NEVER,
+            read_replica_expiry: Monotonic::NEVER,
             lacks_leader: false,
             unread: SortedMap::new(),
         }
     }
 
     pub(super) fn is_valid(&self, metadata: &Arc<Metadata>, now: Monotonic) -> bool {
-        Arc::ptr_eq(&self.metadata, metadata) && now < self.wake_at.at && now < self.follower_expiry
+        Arc::ptr_eq(&self.metadata, metadata) && now < self.wake_at.at && now < self.read_replica_expiry
     }
 
-    /// Notes that the last event of a partition was taken. Returns whether the scan stays valid, which it does if the
-    /// partition only waits for its node.
-    pub(super) fn release(
+    /// Records that the caller has taken the last event of a partition. Returns whether the scan stays valid, which is
+    /// the case if the partition's node cannot be fetched from yet.
+    pub(super) fn on_partition_drained(
         &mut self,
         partition: &TopicPartition,
-        assigned: &Assigned,
-        busy: &SortedSet<NodeId>,
+        state: &PartitionState,
+        busy_nodes: &SortedSet<NodeId>,
         now: Monotonic,
     ) -> bool {
         let Some((mut node, _)) = self.metadata.leader(&partition.topic, partition.partition) else { return false };
-        if assigned.offset().is_none() || assigned.not_before.at > now {
+        if state.offset().is_none() || state.not_before.at > now {
             return false;
         }
-        if let Some((follower, until)) = assigned.follower {
-            if !self.metadata.brokers.contains_key(&follower) {
+        if let Some((read_replica, until)) = state.read_replica {
+            if !self.metadata.brokers.contains_key(&read_replica) {
                 return false;
             }
-            self.follower_expiry = self.follower_expiry.min(until);
-            node = follower;
+            self.read_replica_expiry = self.read_replica_expiry.min(until);
+            node = read_replica;
         }
 
         if let Some(unread) = self.unread.get_mut(&node) {
@@ -67,6 +67,6 @@ impl Scan {
                 return true;
             }
         }
-        busy.contains(&node)
+        busy_nodes.contains(&node)
     }
 }

@@ -5,13 +5,13 @@ use protocol::messages::fetch_request::{FetchPartition, ForgottenTopic};
 use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::{ErrorCode, Str, Uuid};
 
-/// The default has not begun: its next request is a full one.
+/// The default value has no session yet, so its next request is a full fetch.
 #[derive(Default)]
-pub(super) struct Session {
+pub(super) struct FetchSession {
     id: i32,
     /// The epoch of the next request; 0 for a full one, which also closes the session `id`.
     epoch: i32,
-    /// What the broker knows of each partition.
+    /// The fetch parameters that the broker has cached for each partition.
     known: SortedMap<Key, FetchPartition>,
 }
 
@@ -23,22 +23,24 @@ struct Key {
     partition: i32,
 }
 
-impl Session {
-    /// Turns a full request into the next one of the session.
-    pub(super) fn shorten(&mut self, request: &mut FetchRequest) {
+impl FetchSession {
+    /// Removes the unchanged partitions from a full request, and lists the dropped ones as forgotten.
+    pub(super) fn make_incremental(&mut self, request: &mut FetchRequest) {
         request.session_id = self.id;
         request.session_epoch = self.epoch;
-        let mut before = std::mem::take(&mut self.known);
+
+        let mut previous = std::mem::take(&mut self.known);
         for topic in &mut request.topics {
             topic.partitions.retain(|requested| {
                 let key = Key { topic: topic.topic.clone(), topic_id: topic.topic_id, partition: requested.partition };
-                let has_changed = before.remove(&key).as_ref() != Some(requested);
+                let has_changed = previous.remove(&key).as_ref() != Some(requested);
                 self.known.insert(key, requested.clone());
                 has_changed
             });
         }
         request.topics.retain(|topic| !topic.partitions.is_empty());
-        for Key { topic, topic_id, partition } in before.into_keys() {
+
+        for Key { topic, topic_id, partition } in previous.into_keys() {
             match request.forgotten_topics_data.last_mut() {
                 Some(last) if last.topic == topic && last.topic_id == topic_id => last.partitions.push(partition),
                 _ => {
@@ -50,12 +52,12 @@ impl Session {
         }
     }
 
-    /// Takes the response to the last request, if there is one. Returns whether that request was incremental, so that
-    /// the response leaves out partitions without news.
-    pub(super) fn ended(&mut self, response: Option<&FetchResponse>) -> bool {
+    /// Updates the session after a response, or after a transport error (`None`). Returns whether the request was
+    /// incremental, in which case the response omits unchanged partitions.
+    pub(super) fn on_response(&mut self, response: Option<&FetchResponse>) -> bool {
         let was_incremental = self.epoch > 0;
         match response.map(|response| (ErrorCode::from_code(response.error_code), response.session_id)) {
-            // The broker has no room for a session, or has dropped it.
+            // The broker could not create a session, or has evicted it.
             Some((ErrorCode::None, 0) | (ErrorCode::FetchSessionIdNotFound, _)) => *self = Self::default(),
             Some((ErrorCode::None, id)) => {
                 self.id = id;
@@ -74,13 +76,13 @@ mod tests {
     use super::*;
 
     /// The session's id and epoch, and the listed and the forgotten partitions of a request for these offsets.
-    fn next(session: &mut Session, offsets: &[(i32, i64)]) -> (i32, i32, Vec<i32>, Vec<i32>) {
+    fn next(session: &mut FetchSession, offsets: &[(i32, i64)]) -> (i32, i32, Vec<i32>, Vec<i32>) {
         let requested =
             |&(partition, fetch_offset): &(i32, i64)| FetchPartition { partition, fetch_offset, ..Default::default() };
         let topic =
             FetchTopic { topic: "t".into(), partitions: offsets.iter().map(requested).collect(), ..Default::default() };
         let mut request = FetchRequest { topics: vec![topic], ..Default::default() };
-        session.shorten(&mut request);
+        session.make_incremental(&mut request);
         let listed = request.topics.iter().flat_map(|topic| &topic.partitions).map(|requested| requested.partition);
         let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| topic.partitions.clone());
         (request.session_id, request.session_epoch, listed.collect(), forgotten.collect())
@@ -91,16 +93,16 @@ mod tests {
     }
 
     #[test]
-    fn a_session_lists_what_has_changed_and_starts_over_after_a_failure() {
-        let mut session = Session::default();
+    fn session_sends_only_changed_partitions_and_a_full_fetch_after_a_failure() {
+        let mut session = FetchSession::default();
         assert_eq!(next(&mut session, &[(0, 5), (1, 5), (2, 5)]), (0, 0, vec![0, 1, 2], vec![]));
-        assert!(!session.ended(Some(&response(ErrorCode::None, 7))));
+        assert!(!session.on_response(Some(&response(ErrorCode::None, 7))));
         assert_eq!(next(&mut session, &[(0, 5), (1, 6)]), (7, 1, vec![1], vec![2]));
-        assert!(session.ended(None));
+        assert!(session.on_response(None));
         assert_eq!(next(&mut session, &[(0, 5), (1, 6)]), (7, 0, vec![0, 1], vec![]));
-        assert!(!session.ended(Some(&response(ErrorCode::None, 8))));
+        assert!(!session.on_response(Some(&response(ErrorCode::None, 8))));
         assert_eq!(next(&mut session, &[(0, 5), (1, 6)]), (8, 1, vec![], vec![]));
-        assert!(session.ended(Some(&response(ErrorCode::FetchSessionIdNotFound, 0))));
+        assert!(session.on_response(Some(&response(ErrorCode::FetchSessionIdNotFound, 0))));
         assert_eq!(next(&mut session, &[(0, 5)]), (0, 0, vec![0], vec![]));
     }
 }

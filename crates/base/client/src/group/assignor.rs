@@ -1,7 +1,6 @@
-//! How the leader of a classic group shares out partitions.
+//! The assignors with which the leader of a classic group distributes partitions.
 //!
-//! All assignors depend only on what the members say and on the numbers of partitions, so every leader that knows
-//! these assigns the same.
+//! They depend only on the subscriptions and the partition counts, so every leader computes the same assignment.
 
 use collections::{SortedMap, SortedSet, StableSort};
 use protocol::{Str, TopicPartition};
@@ -16,9 +15,9 @@ pub enum ClassicAssignor {
     Range,
     /// The partitions of all topics are dealt out to the members in turn.
     RoundRobin,
-    /// Members give up everything in a rebalance, and get back what they had as far as that is fair.
+    /// Members revoke everything in a rebalance, and get their partitions back as far as the balance allows.
     Sticky,
-    /// Members keep what they have as far as that is fair, and only give up what another one gets (KIP-429).
+    /// Members keep their partitions as far as the balance allows, and revoke only those that move (KIP-429).
     CooperativeSticky,
 }
 
@@ -43,16 +42,16 @@ impl From<Assignor> for ClassicAssignor {
     }
 }
 
-/// A member, as it describes itself to the leader.
+/// A member's subscription.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Subscriber {
     pub(super) id: Str,
-    /// The name of a static member.
+    /// The `group.instance.id` of a static member.
     pub(super) instance: Option<Str>,
     pub(super) topics: Vec<Str>,
-    /// What it had when it joined.
+    /// The partitions that the member owned when it joined.
     pub(super) owned: Vec<TopicPartition>,
-    /// The generation in which it got that.
+    /// The generation in which those partitions were assigned.
     pub(super) generation: i32,
 }
 
@@ -66,10 +65,10 @@ pub(super) fn assign(assignor: ClassicAssignor, members: &[Subscriber], counts: 
         assignment.insert(member.id.clone(), SortedSet::new());
     }
     let owners = match assignor {
-        ClassicAssignor::Range => range(members, counts),
-        ClassicAssignor::RoundRobin => round_robin(members, counts),
-        ClassicAssignor::Sticky => sticky(members, counts),
-        ClassicAssignor::CooperativeSticky => without_moving(members, sticky(members, counts)),
+        ClassicAssignor::Range => assign_range(members, counts),
+        ClassicAssignor::RoundRobin => assign_round_robin(members, counts),
+        ClassicAssignor::Sticky => assign_sticky(members, counts),
+        ClassicAssignor::CooperativeSticky => withhold_moving_partitions(members, assign_sticky(members, counts)),
     };
     for (partition, owner) in owners {
         assignment.get_mut(&members[owner].id).expect("every member is there").insert(partition);
@@ -80,9 +79,9 @@ pub(super) fn assign(assignor: ClassicAssignor, members: &[Subscriber], counts: 
 /// The index of each partition's owner.
 type Owners = SortedMap<TopicPartition, usize>;
 
-/// The indexes of the members. Static members come first, by their names, so that they get the same partitions again
-/// under another id.
-fn in_order(members: &[Subscriber]) -> Vec<usize> {
+/// The indexes of the members in assignment order. Static members come first, sorted by instance id, so that they get
+/// the same partitions after a restart changes their member id.
+fn sorted_members(members: &[Subscriber]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..members.len()).collect();
     order.stable_sort_by_key(|index| {
         let member = &members[*index];
@@ -92,8 +91,8 @@ fn in_order(members: &[Subscriber]) -> Vec<usize> {
 }
 
 /// Gives each partition to the next member that subscribes to its topic.
-fn round_robin(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
-    let mut turns = in_order(members).into_iter().cycle();
+fn assign_round_robin(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
+    let mut turns = sorted_members(members).into_iter().cycle();
     let mut owners = Owners::new();
     for (topic, count) in counts {
         for index in 0..*count {
@@ -106,64 +105,65 @@ fn round_robin(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
 }
 
 /// Gives the subscribers of a topic ranges of its partitions.
-fn range(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
-    let order = in_order(members);
+fn assign_range(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
+    let order = sorted_members(members);
     let mut owners = Owners::new();
     for (topic, count) in counts {
-        let readers: Vec<usize> =
+        let subscribers: Vec<usize> =
             order.iter().copied().filter(|index| members[*index].topics.contains(topic)).collect();
-        let Ok(number) = i32::try_from(readers.len()) else { continue };
+        let Ok(number) = i32::try_from(subscribers.len()) else { continue };
         let mut next = 0;
-        for (place, reader) in (0..number).zip(readers) {
+        for (place, subscriber) in (0..number).zip(subscribers) {
             let share = count / number + i32::from(place < count % number);
-            owners.extend((next..next + share).map(|index| (TopicPartition::new(topic.clone(), index), reader)));
+            owners.extend((next..next + share).map(|index| (TopicPartition::new(topic.clone(), index), subscriber)));
             next += share;
         }
     }
     owners
 }
 
-/// The numbers of partitions that members have, and for each topic its subscribers in the order of these numbers.
-struct Loads<'a> {
+/// The number of partitions per member, and each topic's subscribers sorted by `(partition count, member index)`.
+struct MemberLoads<'a> {
     members: &'a [Subscriber],
-    of: Vec<usize>,
-    readers: SortedMap<&'a Str, SortedSet<(usize, usize)>>,
+    counts: Vec<usize>,
+    subscribers: SortedMap<&'a Str, SortedSet<(usize, usize)>>,
 }
 
-impl<'a> Loads<'a> {
+impl<'a> MemberLoads<'a> {
     fn new(members: &'a [Subscriber]) -> Self {
-        let mut readers: SortedMap<&Str, SortedSet<(usize, usize)>> = SortedMap::new();
+        let mut subscribers: SortedMap<&Str, SortedSet<(usize, usize)>> = SortedMap::new();
         for (index, member) in members.iter().enumerate() {
             for topic in &member.topics {
-                readers.entry(topic).or_default().insert((0, index));
+                subscribers.entry(topic).or_default().insert((0, index));
             }
         }
-        Self { members, of: vec![0; members.len()], readers }
+        Self { members, counts: vec![0; members.len()], subscribers }
     }
 
-    fn change(&mut self, member: usize, by: isize) {
-        let before = self.of[member];
-        let after = self.of[member].saturating_add_signed(by);
-        self.of[member] = after;
+    fn adjust(&mut self, member: usize, by: isize) {
+        let before = self.counts[member];
+        let after = self.counts[member].saturating_add_signed(by);
+        self.counts[member] = after;
         for topic in &self.members[member].topics {
-            let readers = self.readers.get_mut(topic).expect("made from the same topics");
-            readers.remove(&(before, member));
-            readers.insert((after, member));
+            let subscribers = self.subscribers.get_mut(topic).expect("made from the same topics");
+            subscribers.remove(&(before, member));
+            subscribers.insert((after, member));
         }
     }
 
     /// The subscriber of a topic that has the fewest partitions.
-    fn least(&self, topic: &Str) -> Option<usize> {
-        self.readers.get(topic)?.first().map(|(_, member)| *member)
+    fn least_loaded(&self, topic: &Str) -> Option<usize> {
+        self.subscribers.get(topic)?.first().map(|(_, member)| *member)
     }
 }
 
-/// Members keep what they have unless another subscriber has at least two partitions fewer.
-fn sticky(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
-    let mut loads = Loads::new(members);
+/// Members keep their partitions unless another subscriber has at least two partitions fewer.
+fn assign_sticky(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
+    let mut loads = MemberLoads::new(members);
     let mut owners = Owners::new();
     let exists = |partition: &TopicPartition| counts.get(&partition.topic).is_some_and(|it| partition.partition < *it);
-    // What a member had in an older generation may have another owner since.
+
+    // Keep the existing owners. If two members claim a partition, the claim from the newer generation wins.
     let mut newest_first: Vec<usize> = (0..members.len()).collect();
     newest_first.stable_sort_by_key(|index| std::cmp::Reverse(members[*index].generation));
     for index in newest_first {
@@ -171,27 +171,30 @@ fn sticky(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
         for partition in member.owned.iter().filter(|it| exists(it) && member.topics.contains(&it.topic)) {
             if !owners.contains_key(partition) {
                 owners.insert(partition.clone(), index);
-                loads.change(index, 1);
+                loads.adjust(index, 1);
             }
         }
     }
+
+    // Give each unowned partition to the least loaded subscriber.
     let all =
         counts.iter().flat_map(|(topic, count)| (0..*count).map(|index| TopicPartition::new(topic.clone(), index)));
     let free: Vec<TopicPartition> = all.filter(|partition| !owners.contains_key(partition)).collect();
     for partition in free {
-        if let Some(member) = loads.least(&partition.topic) {
-            loads.change(member, 1);
+        if let Some(member) = loads.least_loaded(&partition.topic) {
+            loads.adjust(member, 1);
             owners.insert(partition, member);
         }
     }
-    // Each move makes the loads more equal, so this ends.
+
+    // Rebalance. The loop terminates because each move makes the loads more equal.
     let mut moved = true;
     while std::mem::take(&mut moved) {
         for (partition, owner) in &mut owners {
-            let least = loads.least(&partition.topic).expect("its owner subscribes to it");
-            if loads.of[*owner] >= loads.of[least] + 2 {
-                loads.change(*owner, -1);
-                loads.change(least, 1);
+            let least = loads.least_loaded(&partition.topic).expect("its owner subscribes to it");
+            if loads.counts[*owner] >= loads.counts[least] + 2 {
+                loads.adjust(*owner, -1);
+                loads.adjust(least, 1);
                 *owner = least;
                 moved = true;
             }
@@ -200,8 +203,8 @@ fn sticky(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
     owners
 }
 
-/// Withholds a partition that moves until its old owner has given it up and joins again.
-fn without_moving(members: &[Subscriber], mut owners: Owners) -> Owners {
+/// Leaves a moving partition unassigned until its previous owner has revoked it and rejoined.
+fn withhold_moving_partitions(members: &[Subscriber], mut owners: Owners) -> Owners {
     let claims: SortedSet<(&TopicPartition, usize)> =
         members.iter().enumerate().flat_map(|(index, member)| member.owned.iter().map(move |it| (it, index))).collect();
     owners.retain(|partition, owner| {
@@ -246,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_that_moves_is_withheld_once() {
+    fn cooperative_sticky_withholds_a_moving_partition_for_one_rebalance() {
         let owned = [("t", 0), ("t", 1), ("t", 2), ("t", 3)];
         let members = [member("a", &["t"], &owned), member("b", &["t"], &[])];
         let counts = counts(&[("t", 4)]);
@@ -258,21 +261,21 @@ mod tests {
     }
 
     #[test]
-    fn round_robin_goes_on_with_the_next_member_in_the_next_topic() {
+    fn round_robin_continues_its_rotation_across_topics() {
         let members = [member("a", &["t"], &[]), member("b", &["t", "u"], &[]), member("c", &["t", "u", "v"], &[])];
         let assignment = assign(ClassicAssignor::RoundRobin, &members, &counts(&[("t", 1), ("u", 2), ("v", 3)]));
         assert_eq!(shown(&assignment), ["a: t/0", "b: u/0", "c: u/1 v/0 v/1 v/2"]);
     }
 
     #[test]
-    fn sticky_moves_a_partition_at_once() {
+    fn eager_sticky_moves_a_partition_in_one_rebalance() {
         let members = [member("a", &["t"], &[("t", 0), ("t", 1), ("t", 2), ("t", 3)]), member("b", &["t"], &[])];
         let assignment = assign(ClassicAssignor::Sticky, &members, &counts(&[("t", 4)]));
         assert_eq!(shown(&assignment), ["a: t/2 t/3", "b: t/0 t/1"]);
     }
 
     #[test]
-    fn the_newer_claim_counts() {
+    fn partition_claimed_by_two_members_is_withheld() {
         let mut members = [member("a", &["t"], &[("t", 0)]), member("b", &["t"], &[("t", 0)])];
         members[1].generation = 2;
         let assignment = assign(ClassicAssignor::CooperativeSticky, &members, &counts(&[("t", 1)]));
@@ -280,18 +283,20 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the members had, a few rounds give each partition one subscriber, and nobody could take one from
-        /// another member that has two more. Two are enough unless the members read different topics.
+        /// From any initial ownership, a few rebalances give each partition one owner, which has at most one partition
+        /// more than any other subscriber. Two rebalances suffice unless the subscriptions differ.
         #[test]
-        fn a_few_rounds_assign_everything_fairly(
+        fn cooperative_rebalances_converge_to_a_complete_balanced_assignment(
             sizes in prop::collection::vec(0..12, 3),
             subscribed in prop::collection::vec(1..8usize, 1..6),
             had in prop::collection::vec((0..3usize, 0..12, 0..6usize), 0..30),
         ) {
             let topics = ["t", "u", "v"];
-            let counts: SortedMap<Str, i32> = topics.iter().zip(&sizes).map(|(topic, size)| (Str::from(*topic), *size)).collect();
+            let counts: SortedMap<Str, i32> =
+                topics.iter().zip(&sizes).map(|(topic, size)| (Str::from(*topic), *size)).collect();
             let mut members: Vec<Subscriber> = subscribed.iter().enumerate().map(|(index, bits)| {
-                let own: Vec<&str> = topics.iter().enumerate().filter(|(at, _)| bits & (1 << at) != 0).map(|(_, it)| *it).collect();
+                let own: Vec<&str> =
+                    topics.iter().enumerate().filter(|(at, _)| bits & (1 << at) != 0).map(|(_, it)| *it).collect();
                 member(&format!("m{index}"), &own, &[])
             }).collect();
             let number = members.len();
@@ -305,12 +310,13 @@ mod tests {
                 }
             }
             for (topic, count) in &counts {
-                let readers: Vec<&Subscriber> = members.iter().filter(|it| it.topics.contains(topic)).collect();
+                let subscribers: Vec<&Subscriber> = members.iter().filter(|it| it.topics.contains(topic)).collect();
                 for index in 0..*count {
                     let partition = TopicPartition::new(topic.clone(), index);
                     let owners: Vec<&Subscriber> = members.iter().filter(|it| it.owned.contains(&partition)).collect();
-                    prop_assert_eq!(owners.len(), usize::from(!readers.is_empty()), "{} of {:?}", partition, members);
-                    let least = readers.iter().map(|it| it.owned.len()).min().unwrap_or(0);
+                    let expected = usize::from(!subscribers.is_empty());
+                    prop_assert_eq!(owners.len(), expected, "{} of {:?}", partition, members);
+                    let least = subscribers.iter().map(|it| it.owned.len()).min().unwrap_or(0);
                     prop_assert!(owners.iter().all(|it| it.topics.contains(topic) && it.owned.len() < least + 2));
                 }
             }

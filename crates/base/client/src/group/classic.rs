@@ -1,5 +1,5 @@
-//! The classic protocol: members join a generation, its leader assigns the partitions, and all get theirs when they
-//! sync.
+//! The classic group protocol. Members send JoinGroup to enter a generation, the group leader assigns the partitions,
+//! and each member receives its share in the SyncGroup response.
 
 use collections::{SortedMap, StableSort};
 use instrument::{Timer, TimerKind};
@@ -14,55 +14,62 @@ use protocol::{ErrorCode, Monotonic, Request, Str};
 use transport::client::RpcError;
 
 use super::assignor::{Assignment, ClassicAssignor, assign};
-use super::subscription::{assigned, assignment, sticky_subscription, subscriber, subscription};
-use super::{Event, GroupConsumer, GroupEvent, NONE, Phase, RpcResult, milliseconds};
+use super::subscription::{
+    decode_assignment, decode_subscription, encode_assignment, encode_sticky_subscription, encode_subscription,
+};
+use super::{Event, GroupConsumer, GroupEvent, NO_EPOCH, Phase, RpcResult, milliseconds};
 use crate::config::GroupProtocol;
 use crate::metadata::Metadata;
 use crate::older::LEAVE_GROUP;
 use crate::refresh::METADATA_AGE;
 use crate::wake::Wake;
 
-const HEARTBEAT: Timer = Timer::of(TimerKind::Repeat, "heartbeat.interval.ms", "a member's next heartbeat");
-const JOIN: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a JoinGroup request to time out");
+const HEARTBEAT_TIMER: Timer = Timer::of(TimerKind::Repeat, "heartbeat.interval.ms", "a member's next heartbeat");
+const JOIN_TIMER: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a JoinGroup request to time out");
 
 /// The protocol type of consumers. Kafka Connect has its own.
-const CONSUMER: &str = "consumer";
+const PROTOCOL_TYPE: &str = "consumer";
 
 impl GroupConsumer {
-    /// Sends the next request about the membership if it is time. Returns when to look again.
-    pub(super) fn take_part_classic(&mut self, now: Monotonic) -> Wake {
-        if self.in_flight {
+    /// Sends JoinGroup, Heartbeat or LeaveGroup if one is due. Returns the next wake-up time.
+    pub(super) fn maintain_classic_membership(&mut self, now: Monotonic) -> Wake {
+        if self.is_membership_request_in_flight {
             return Wake::NEVER;
         }
-        if self.attempts.not_before.at > now {
-            return self.attempts.not_before;
+        if self.membership_retries.not_before.at > now {
+            return self.membership_retries.not_before;
         }
-        let holds = self.giving.is_some() || self.target.is_some() || (self.is_eager() && !self.owned.is_empty());
+
+        let must_revoke_first =
+            self.revocation.is_some() || self.target.is_some() || (self.is_eager() && !self.owned.is_empty());
         match self.phase {
-            Phase::Away | Phase::Member if self.leaving && self.owned.is_empty() => self.leave_classic(now),
-            Phase::Away => self.join(now),
-            Phase::Member if self.rejoins && !holds && self.polled_at.is_none() => self.join(now),
-            Phase::Member if self.heartbeat_at.at > now => self.heartbeat_at.min(self.watch(now)),
-            Phase::Member => self.beat(now),
-            // The leader still needs the numbers of partitions.
+            Phase::Unjoined | Phase::Member if self.leaving && self.owned.is_empty() => self.leave_classic(now),
+            Phase::Unjoined => self.send_join_group(now),
+            Phase::Member if self.needs_rejoin && !must_revoke_first && self.polled_at.is_none() => {
+                self.send_join_group(now)
+            }
+            Phase::Member if self.heartbeat_at.at > now => self.heartbeat_at.min(self.check_partition_counts(now)),
+            Phase::Member => self.send_heartbeat(now),
+            // The group leader cannot assign until it has the partition counts.
             Phase::Syncing => {
-                self.look(self.subscribed());
+                self.request_metadata(self.group_topics());
                 Wake::NEVER
             }
-            Phase::Joining | Phase::Over => Wake::NEVER,
+            Phase::Joining | Phase::Closed => Wake::NEVER,
         }
     }
 
-    fn join(&mut self, now: Monotonic) -> Wake {
-        let channel = match self.channel(now) {
+    fn send_join_group(&mut self, now: Monotonic) -> Wake {
+        let channel = match self.coordinator_channel(now) {
             Ok(channel) => channel,
             Err(wake_at) => return wake_at,
         };
+
         let config = self.config();
         let assignor = self.assignor;
         let metadata = match assignor {
-            ClassicAssignor::Sticky => sticky_subscription(&self.topics, &self.last_assignment, self.epoch),
-            _ => subscription(&self.topics, &self.held(), self.epoch),
+            ClassicAssignor::Sticky => encode_sticky_subscription(&self.topics, &self.last_assignment, self.epoch),
+            _ => encode_subscription(&self.topics, &self.claimed_partitions(), self.epoch),
         };
         let request = JoinGroupRequest {
             group_id: config.group_id.clone(),
@@ -70,7 +77,7 @@ impl GroupConsumer {
             rebalance_timeout_ms: milliseconds(config.max_poll_interval),
             member_id: self.id.clone(),
             group_instance_id: config.group_instance_id.clone(),
-            protocol_type: Str::from_static(CONSUMER),
+            protocol_type: Str::from_static(PROTOCOL_TYPE),
             protocols: vec![JoinGroupRequestProtocol {
                 name: Str::from_static(assignor.name()),
                 metadata,
@@ -78,115 +85,124 @@ impl GroupConsumer {
             }],
             ..Default::default()
         };
-        // The response comes when all members have joined.
-        let patience = config.max_poll_interval + config.request_timeout;
+
+        // The coordinator responds only when all members have joined, which can take the whole rebalance timeout.
+        let timeout = config.max_poll_interval + config.request_timeout;
         let events = self.events.clone();
         self.cluster().env().spawn_detached("group-join", async move {
             let ask = async {
                 let connection = channel.connection().await?;
                 let version = connection.version(JoinGroupRequest::KEY)?;
-                connection.send_timed(&request, version, patience, &JOIN).await
+                connection.send_timed(&request, version, timeout, &JOIN_TIMER).await
             };
             let result: Result<JoinGroupResponse, RpcError> = ask.await;
             events.post(Event::Joined(result));
         });
-        self.in_flight = true;
-        self.rejoins = false;
+
+        self.is_membership_request_in_flight = true;
+        self.needs_rejoin = false;
         self.phase = Phase::Joining;
-        self.led.clear();
+        self.group_members.clear();
         Wake::NEVER
     }
 
-    pub(super) fn joined(&mut self, result: RpcResult<JoinGroupResponse>) {
+    pub(super) fn on_join_response(&mut self, result: RpcResult<JoinGroupResponse>) {
         use ErrorCode as E;
-        self.in_flight = false;
+        self.is_membership_request_in_flight = false;
         if self.phase != Phase::Joining {
             return;
         }
-        self.phase = Phase::Away;
-        let Ok(response) = result else { return self.on_no_response() };
+
+        self.phase = Phase::Unjoined;
+        let Ok(response) = result else { return self.rediscover_coordinator() };
         match E::from_code(response.error_code) {
             E::None => {}
             E::MemberIdRequired => {
                 self.id = response.member_id.detached();
                 return;
             }
-            E::UnknownMemberId => return self.expelled(E::UnknownMemberId),
-            E::NotCoordinator | E::CoordinatorNotAvailable => return self.on_no_response(),
-            E::CoordinatorLoadInProgress | E::RebalanceInProgress => return self.wait_longer(),
-            error if error.is_retriable() => return self.wait_longer(),
+            E::UnknownMemberId => return self.on_fenced(E::UnknownMemberId),
+            E::NotCoordinator | E::CoordinatorNotAvailable => return self.rediscover_coordinator(),
+            E::CoordinatorLoadInProgress | E::RebalanceInProgress => return self.back_off(),
+            error if error.is_retriable() => return self.back_off(),
             error => return self.fail(error),
         }
-        self.attempts.succeeded();
+
+        self.membership_retries.succeeded();
         self.id = response.member_id.detached();
         self.epoch = response.generation_id;
         self.phase = Phase::Syncing;
-        self.assigned_by.clear();
+        self.assigned_partition_counts.clear();
         if response.leader == response.member_id && !response.skip_assignment {
-            self.led = response.members.iter().map(subscriber).collect();
-            self.look(self.subscribed());
+            self.group_members = response.members.iter().map(decode_subscription).collect();
+            self.request_metadata(self.group_topics());
         } else {
-            self.sync(Assignment::new());
+            self.send_sync_group(Assignment::new());
         }
     }
 
-    /// The topics of all members that this one leads.
-    fn subscribed(&self) -> Vec<Str> {
+    /// The topics that this member or, if it is the group leader, any other member subscribes to.
+    fn group_topics(&self) -> Vec<Str> {
         let mut topics: Vec<Str> =
-            self.led.iter().flat_map(|member| &member.topics).chain(&self.topics).cloned().collect();
+            self.group_members.iter().flat_map(|member| &member.topics).chain(&self.topics).cloned().collect();
         topics.stable_sort();
         topics.dedup();
         topics
     }
 
-    /// The leader knows the numbers of partitions: it assigns, or looks whether it must assign again.
-    pub(super) fn assign(&mut self, metadata: &Metadata) {
-        // An assignment without a hidden topic would stay when the right is back.
+    /// Handles new metadata. During a rebalance the group leader computes the assignment. Afterwards it starts a new
+    /// rebalance if a partition count has changed.
+    pub(super) fn on_leader_metadata(&mut self, metadata: &Metadata) {
+        // Fail instead of leaving out an unauthorized topic, because that assignment would persist after access is
+        // restored.
         let denial = ErrorCode::TopicAuthorizationFailed;
-        if self.subscribed().iter().any(|topic| metadata.topics.get(topic).is_some_and(|it| it.error == denial)) {
+        if self.group_topics().iter().any(|topic| metadata.topics.get(topic).is_some_and(|it| it.error == denial)) {
             return self.fail(denial);
         }
+
         let count = |topic: Str| {
             let known = metadata.topics.get(&topic).filter(|known| known.error.is_ok())?;
             Some((topic, i32::try_from(known.partitions.len()).unwrap_or(i32::MAX)))
         };
-        let counts: SortedMap<Str, i32> = self.subscribed().into_iter().filter_map(count).collect();
+        let counts: SortedMap<Str, i32> = self.group_topics().into_iter().filter_map(count).collect();
+
         match self.phase {
-            Phase::Syncing if !self.in_flight && !self.led.is_empty() => {
-                let assignment = assign(self.assignor, &self.led, &counts);
-                self.assigned_by = counts;
-                self.sync(assignment);
+            Phase::Syncing if !self.is_membership_request_in_flight && !self.group_members.is_empty() => {
+                let assignment = assign(self.assignor, &self.group_members, &counts);
+                self.assigned_partition_counts = counts;
+                self.send_sync_group(assignment);
             }
-            Phase::Member if !self.assigned_by.is_empty() && counts != self.assigned_by => {
+            Phase::Member if !self.assigned_partition_counts.is_empty() && counts != self.assigned_partition_counts => {
                 instrument::sometimes!("group_topics_changed");
-                self.join_again();
+                self.request_rejoin();
             }
             _ => {}
         }
     }
 
-    /// The leader looks from time to time whether its topics have changed. Returns when to look again.
-    fn watch(&mut self, now: Monotonic) -> Wake {
-        if self.led.is_empty() || self.looking {
+    /// Makes the group leader refresh its metadata every `metadata.max.age.ms`. Returns the next wake-up time.
+    fn check_partition_counts(&mut self, now: Monotonic) -> Wake {
+        if self.group_members.is_empty() || self.is_fetching_metadata {
             return Wake::NEVER;
         }
-        if self.watch_at.at <= now {
-            self.watch_at = Wake::after(now, self.config().metadata_max_age, &METADATA_AGE);
-            self.look(self.subscribed());
+        if self.metadata_check_at.at <= now {
+            self.metadata_check_at = Wake::after(now, self.config().metadata_max_age, &METADATA_AGE);
+            self.request_metadata(self.group_topics());
         }
-        self.watch_at
+        self.metadata_check_at
     }
 
-    fn sync(&mut self, assigned: Assignment) {
+    fn send_sync_group(&mut self, assigned: Assignment) {
         let now = self.now();
-        self.watch_at = Wake::after(now, self.config().metadata_max_age, &METADATA_AGE);
-        let Ok(channel) = self.channel(now) else {
-            self.phase = Phase::Away;
+        self.metadata_check_at = Wake::after(now, self.config().metadata_max_age, &METADATA_AGE);
+        let Ok(channel) = self.coordinator_channel(now) else {
+            self.phase = Phase::Unjoined;
             return;
         };
+
         let assignments = assigned.into_iter().map(|(member_id, partitions)| SyncGroupRequestAssignment {
             member_id,
-            assignment: assignment(&partitions),
+            assignment: encode_assignment(&partitions),
             ..Default::default()
         });
         let request = SyncGroupRequest {
@@ -194,47 +210,53 @@ impl GroupConsumer {
             generation_id: self.epoch,
             member_id: self.id.clone(),
             group_instance_id: self.config().group_instance_id.clone(),
-            protocol_type: Some(Str::from_static(CONSUMER)),
+            protocol_type: Some(Str::from_static(PROTOCOL_TYPE)),
             protocol_name: Some(Str::from_static(self.assignor.name())),
             assignments: assignments.collect(),
             ..Default::default()
         };
-        self.in_flight = true;
+
+        self.is_membership_request_in_flight = true;
         let events = self.events.clone();
         channel.submit(request, move |result| events.post(Event::Synced(now, result)));
     }
 
-    pub(super) fn synced(&mut self, sent: Monotonic, result: RpcResult<SyncGroupResponse>) {
+    pub(super) fn on_sync_response(&mut self, sent: Monotonic, result: RpcResult<SyncGroupResponse>) {
         use ErrorCode as E;
-        self.in_flight = false;
+        self.is_membership_request_in_flight = false;
         if self.phase != Phase::Syncing {
             return;
         }
-        self.phase = Phase::Away;
-        let Ok(response) = result else { return self.on_no_response() };
+
+        self.phase = Phase::Unjoined;
+        let Ok(response) = result else { return self.rediscover_coordinator() };
         match E::from_code(response.error_code) {
             E::None => {}
-            E::NotCoordinator | E::CoordinatorNotAvailable => return self.on_no_response(),
+            E::NotCoordinator | E::CoordinatorNotAvailable => return self.rediscover_coordinator(),
             E::RebalanceInProgress => return,
-            error @ (E::UnknownMemberId | E::IllegalGeneration) => return self.expelled(error),
-            error if error.is_retriable() => return self.wait_longer(),
+            error @ (E::UnknownMemberId | E::IllegalGeneration) => return self.on_fenced(error),
+            error if error.is_retriable() => return self.back_off(),
             error => return self.fail(error),
         }
-        let Some(target) = assigned(&response.assignment) else { return self.fail(E::InconsistentGroupProtocol) };
+
+        let Some(target) = decode_assignment(&response.assignment) else {
+            return self.fail(E::InconsistentGroupProtocol);
+        };
         self.phase = Phase::Member;
         self.last_assignment.clone_from(&target);
-        self.heard = sent;
-        self.heartbeat_at = Wake::after(self.now(), self.config().heartbeat_interval, &HEARTBEAT);
+        self.last_confirmed_at = sent;
+        self.heartbeat_at = Wake::after(self.now(), self.config().heartbeat_interval, &HEARTBEAT_TIMER);
         if !self.leaving {
             self.target = Some(target);
         }
     }
 
-    fn beat(&mut self, now: Monotonic) -> Wake {
-        let channel = match self.channel(now) {
+    fn send_heartbeat(&mut self, now: Monotonic) -> Wake {
+        let channel = match self.coordinator_channel(now) {
             Ok(channel) => channel,
             Err(wake_at) => return wake_at,
         };
+
         let request = HeartbeatRequest {
             group_id: self.config().group_id.clone(),
             generation_id: self.epoch,
@@ -242,10 +264,12 @@ impl GroupConsumer {
             group_instance_id: self.config().group_instance_id.clone(),
             ..Default::default()
         };
-        self.in_flight = true;
-        // The alarm of a commit may have woken the member just before that of the heartbeat.
+
+        self.is_membership_request_in_flight = true;
+
+        // The auto-commit timer may have woken the member just before the heartbeat timer, so report the latter here.
         self.heartbeat_at.report(now);
-        self.heartbeat_at = Wake::after(now, self.config().heartbeat_interval, &HEARTBEAT);
+        self.heartbeat_at = Wake::after(now, self.config().heartbeat_interval, &HEARTBEAT_TIMER);
         let events = self.events.clone();
         channel.submit(request, move |result| events.post(Event::ClassicHeartbeat(now, result)));
         Wake::NEVER
@@ -253,49 +277,53 @@ impl GroupConsumer {
 
     pub(super) fn on_classic_heartbeat(&mut self, sent: Monotonic, result: RpcResult<HeartbeatResponse>) {
         use ErrorCode as E;
-        self.in_flight = false;
+        self.is_membership_request_in_flight = false;
         if self.phase != Phase::Member {
             return;
         }
-        let Ok(response) = result else { return self.on_no_response() };
+
+        let Ok(response) = result else { return self.rediscover_coordinator() };
         match E::from_code(response.error_code) {
             E::None => {
-                self.attempts.succeeded();
-                self.heard = sent;
+                self.membership_retries.succeeded();
+                self.last_confirmed_at = sent;
             }
-            E::NotCoordinator | E::CoordinatorNotAvailable => self.on_no_response(),
-            E::RebalanceInProgress if self.rejoins => {}
-            E::RebalanceInProgress => self.join_again(),
-            error @ (E::UnknownMemberId | E::IllegalGeneration) => self.expelled(error),
-            error if error.is_retriable() => self.wait_longer(),
+            E::NotCoordinator | E::CoordinatorNotAvailable => self.rediscover_coordinator(),
+            E::RebalanceInProgress if self.needs_rejoin => {}
+            E::RebalanceInProgress => self.request_rejoin(),
+            error @ (E::UnknownMemberId | E::IllegalGeneration) => self.on_fenced(error),
+            error if error.is_retriable() => self.back_off(),
             error => self.fail(error),
         }
     }
 
-    /// The coordinator does not know this member, or not in this generation.
-    pub(super) fn expelled(&mut self, error: ErrorCode) {
+    /// Handles an error that says that the coordinator does not know this member, or not in this generation or epoch.
+    pub(super) fn on_fenced(&mut self, error: ErrorCode) {
         instrument::sometimes!("group_member_expelled");
-        // With the other protocol the member chooses its id itself, and keeps it.
+
+        // In the `consumer` protocol the member generates its own id and keeps it.
         if error == ErrorCode::UnknownMemberId && self.config().group_protocol == GroupProtocol::Classic {
             self.id = Str::EMPTY;
         }
-        self.lose();
+        self.lose_membership();
     }
 
-    /// The coordinator did not respond, or is another broker now. The membership lasts on.
-    pub(super) fn on_no_response(&mut self) {
-        self.coordinator_is_gone();
-        self.wait_longer();
+    /// Forgets a coordinator that has moved or did not respond, and backs off. The member stays in the group.
+    pub(super) fn rediscover_coordinator(&mut self) {
+        self.mark_coordinator_unknown();
+        self.back_off();
     }
 
     fn leave_classic(&mut self, now: Monotonic) -> Wake {
         let is_static = self.config().group_instance_id.is_some();
-        let (Ok(channel), false) = (self.channel(now), is_static || self.epoch == NONE) else {
-            self.end(GroupEvent::Left);
-            // The event is taken at once.
+        let (Ok(channel), false) = (self.coordinator_channel(now), is_static || self.epoch == NO_EPOCH) else {
+            self.close_with(GroupEvent::Left);
+
+            // Wake up immediately, so that the event is returned.
             return Wake::unnamed(now);
         };
-        self.in_flight = true;
+
+        self.is_membership_request_in_flight = true;
         let events = self.events.clone();
         channel.submit_translated(self.leave_request(), LEAVE_GROUP, move |_| events.post(Event::Left));
         Wake::NEVER

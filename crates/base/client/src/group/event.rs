@@ -1,4 +1,4 @@
-//! What a member of a group tells its user.
+//! The events that a group member reports to the application.
 
 pub use protocol::CommitOutcome;
 use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition};
@@ -10,24 +10,23 @@ use crate::consumer::ConsumerEvent;
 pub enum GroupEvent {
     /// An event of an assigned partition.
     Read(ConsumerEvent),
-    /// The group gave partitions to this member. The list may be empty: then the member has taken part in a rebalance
-    /// and got nothing new.
+    /// The group assigned partitions to this member. The list is empty if a rebalance brought no new partitions.
     Assigned {
-        /// The new partitions, each with its committed offset, at which reading begins. Where there is none, it begins
-        /// as `auto.offset.reset` says.
+        /// The new partitions with their committed offsets, at which reading starts. Without a committed offset,
+        /// `auto.offset.reset` applies.
         partitions: Vec<(TopicPartition, Option<Offset>)>,
         /// The generation of a classic group, or the member's epoch.
         epoch: i32,
-        /// When the coordinator was asked for the offsets.
+        /// When the OffsetFetch request was sent.
         asked: Monotonic,
     },
-    /// The member gives up these partitions. Before the next call of
-    /// [`GroupConsumer::next`](super::GroupConsumer::next), the user can still commit.
+    /// These partitions are being revoked. The application can still commit before it next calls
+    /// [`GroupConsumer::next`](super::GroupConsumer::next).
     Revoked {
         /// The partitions, which are no longer read.
         partitions: Vec<TopicPartition>,
     },
-    /// The group has removed this member, and others may have its partitions already. It joins again.
+    /// The group has removed this member, and other members may already own its partitions. The member rejoins.
     Lost {
         /// The partitions, which are no longer read.
         partitions: Vec<TopicPartition>,
@@ -36,9 +35,9 @@ pub enum GroupEvent {
     Committed(Commit),
     /// The member has left its group, as [`GroupConsumer::leave`](super::GroupConsumer::leave) asked. No event follows.
     Left,
-    /// The group refuses this member for good. No event follows.
+    /// The member has stopped because of a fatal error. No event follows.
     Failed {
-        /// Why.
+        /// The error.
         error: ErrorCode,
     },
 }
@@ -46,18 +45,18 @@ pub enum GroupEvent {
 /// A request to commit offsets, and its outcome.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Commit {
-    /// The offsets after the last records that the user has got.
+    /// The offsets after the last records that were returned to the application.
     pub offsets: Vec<(TopicPartition, Offset)>,
     /// The generation of a classic group, or the member's epoch.
     pub epoch: i32,
     /// When the request was sent.
     pub sent: Monotonic,
-    /// What became of it. A commit that may succeed later is repeated with the offsets of that time.
+    /// The outcome. After a retriable error the member commits again, with the offsets that it has by then.
     pub outcome: CommitOutcome,
 }
 
-/// The member in whose name a transaction commits offsets. The group refuses them if it has gone on without it
-/// (KIP-447).
+/// The group metadata with which a transaction commits offsets, like Java's `ConsumerGroupMetadata`. The coordinator
+/// rejects the offsets if the member has been fenced (KIP-447).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Membership {
     /// `group.id`.

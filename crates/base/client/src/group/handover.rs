@@ -1,102 +1,110 @@
-//! The way from the partitions that a member has to those that it should have.
+//! Reconciles the partitions that a member owns with its target assignment:
 //!
-//! First it stops reading what it gives up, commits, and tells the user, who may commit as well. Only then the
-//! partitions are given up. New ones are taken after that.
+//! 1. Stop reading the partitions that are revoked.
+//! 2. Commit their offsets, if auto-commit is enabled.
+//! 3. Report [`GroupEvent::Revoked`], and wait for any commit that the application makes in response.
+//! 4. Release the revoked partitions.
+//! 5. Add the new partitions.
 
 use collections::SortedSet;
 use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, TopicPartition};
 
-use super::{Giving, GroupConsumer, GroupEvent, NONE, Phase};
+use super::{GroupConsumer, GroupEvent, NO_EPOCH, Phase, Revocation};
 use crate::config::GroupProtocol;
 use crate::wake::Wake;
 
-const LAST_COMMIT: Timer =
+const FINAL_COMMIT_TIMER: Timer =
     Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "the final offset commit before partitions are revoked");
 
 impl GroupConsumer {
-    /// Goes on as far as that is possible now. Returns when to look again.
-    pub(super) fn hand_over(&mut self, now: Monotonic) -> Wake {
-        let commits = (self.commit_wanted || self.committing.is_some()) && self.epoch != NONE;
-        if let Some(giving) = &mut self.giving {
-            match giving.reported {
+    /// Advances the reconciliation as far as possible. Returns the next wake-up time.
+    pub(super) fn reconcile(&mut self, now: Monotonic) -> Wake {
+        let is_committing = (self.commit_wanted || self.committing.is_some()) && self.epoch != NO_EPOCH;
+        if let Some(revocation) = &mut self.revocation {
+            match revocation.reported {
                 Some(false) => return Wake::NEVER,
-                _ if commits && now < giving.until.at => return giving.until,
+                _ if is_committing && now < revocation.until.at => return revocation.until,
                 None => {
-                    giving.reported = Some(false);
-                    let partitions = giving.partitions.iter().cloned().collect();
+                    revocation.reported = Some(false);
+                    let partitions = revocation.partitions.iter().cloned().collect();
                     self.ready.push_back(GroupEvent::Revoked { partitions });
                     return Wake::NEVER;
                 }
                 Some(true) => {
-                    self.owned.retain(|partition, _| !giving.partitions.contains(partition));
-                    self.giving = None;
-                    self.gave = true;
+                    self.owned.retain(|partition, _| !revocation.partitions.contains(partition));
+                    self.revocation = None;
+                    self.has_revoked = true;
                 }
             }
         }
+
         let Some(target) = self.target.take() else { return Wake::NEVER };
-        // The group counts a partition as owned while its offset is still asked for.
-        self.gave |= !self.starting.is_subset(&target);
-        self.starting.retain(|partition| target.contains(partition));
+
+        // The group regards a partition as owned even while its committed offset is being fetched, so dropping such a
+        // partition counts as a revocation.
+        self.has_revoked |= !self.awaiting_offsets.is_subset(&target);
+        self.awaiting_offsets.retain(|partition| target.contains(partition));
         let partitions: SortedSet<_> = self.owned.keys().filter(|owned| !target.contains(owned)).cloned().collect();
         if !partitions.is_empty() {
             for partition in &partitions {
                 self.consumer.unassign(partition);
             }
             self.commit_wanted |= self.config().enable_auto_commit;
-            let until = Wake::after(now, self.config().max_poll_interval, &LAST_COMMIT);
-            self.giving = Some(Giving { partitions, reported: None, until });
+            let until = Wake::after(now, self.config().max_poll_interval, &FINAL_COMMIT_TIMER);
+            self.revocation = Some(Revocation { partitions, reported: None, until });
             self.target = Some(target);
-            // The commit is sent right after this; then there is more to do.
+
+            // Wake up immediately, to continue once the caller has sent the commit.
             return Wake::unnamed(now);
         }
-        if !self.leaving && !self.rejoins {
-            self.take_over(target);
+
+        if !self.leaving && !self.needs_rejoin {
+            self.add_new_partitions(target);
         }
         Wake::NEVER
     }
 
-    fn take_over(&mut self, target: SortedSet<TopicPartition>) {
+    fn add_new_partitions(&mut self, target: SortedSet<TopicPartition>) {
         let new = target.into_iter().filter(|partition| !self.owned.contains_key(partition));
-        self.starting = new.collect();
-        if self.starting.is_empty() {
+        self.awaiting_offsets = new.collect();
+        if self.awaiting_offsets.is_empty() {
             let epoch = self.epoch;
             let asked = self.now();
             self.ready.push_back(GroupEvent::Assigned { partitions: Vec::new(), epoch, asked });
         }
-        let gave = std::mem::take(&mut self.gave);
-        self.settled(gave);
+        let has_revoked = std::mem::take(&mut self.has_revoked);
+        self.rejoin_if_cooperative(has_revoked);
     }
 
-    /// The member has everything that it should have and nothing else.
-    fn settled(&mut self, gave: bool) {
-        // In a cooperative rebalance others wait for what was given up. The leader assigns it when all have joined
-        // again.
-        if gave && self.config().group_protocol == GroupProtocol::Classic && !self.is_eager() {
-            self.join_again();
+    /// Starts the second round of a cooperative rebalance, in which the leader assigns the revoked partitions to their
+    /// new owners.
+    fn rejoin_if_cooperative(&mut self, has_revoked: bool) {
+        if has_revoked && self.config().group_protocol == GroupProtocol::Classic && !self.is_eager() {
+            self.request_rejoin();
         }
     }
 
-    /// The member must join again: at once if everybody keeps its partitions, else when it has given up all.
-    pub(super) fn join_again(&mut self) {
-        self.rejoins = true;
+    /// Schedules a JoinGroup. With an eager assignor the member first revokes all of its partitions.
+    pub(super) fn request_rejoin(&mut self) {
+        self.needs_rejoin = true;
         if self.is_eager() {
-            self.starting.clear();
+            self.awaiting_offsets.clear();
             self.target = Some(SortedSet::new());
         }
     }
 
-    /// The group has removed this member.
-    pub(super) fn lose(&mut self) {
-        self.epoch = NONE;
-        self.phase = Phase::Away;
-        self.rejoins = false;
-        self.gave = false;
+    /// Resets the membership, and reports the partitions as lost unless they were already reported as revoked.
+    pub(super) fn lose_membership(&mut self) {
+        self.epoch = NO_EPOCH;
+        self.phase = Phase::Unjoined;
+        self.needs_rejoin = false;
+        self.has_revoked = false;
         self.target = None;
-        self.starting.clear();
-        let giving = self.giving.take().filter(|giving| giving.reported.is_some());
-        let reported = giving.map(|giving| giving.partitions).unwrap_or_default();
+        self.awaiting_offsets.clear();
+
+        let revocation = self.revocation.take().filter(|revocation| revocation.reported.is_some());
+        let reported = revocation.map(|revocation| revocation.partitions).unwrap_or_default();
         let owned = std::mem::take(&mut self.owned).into_keys();
         let lost: Vec<TopicPartition> = owned.filter(|partition| !reported.contains(partition)).collect();
         for partition in &lost {

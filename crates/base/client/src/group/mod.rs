@@ -2,13 +2,13 @@
 //!
 //! | file | has |
 //! |---|---|
-//! | `classic` | the protocol in which members join and sync, and one of them assigns |
+//! | `classic` | the classic protocol: JoinGroup, SyncGroup and Heartbeat |
 //! | `consumer` | the protocol in which the coordinator assigns (KIP-848) |
-//! | `handover` | the way from the partitions that the member has to those that it should have |
-//! | `offsets` | commits, and where reading begins |
-//! | `poll` | what the member does while its user works on records, and its eviction if that takes too long |
-//! | `coordinator` | finds the coordinator |
-//! | `assignor`, `subscription` | what the leader of a classic group decides, and the bytes in which members learn of it |
+//! | `handover` | the revocation of old partitions and the addition of new ones |
+//! | `offsets` | OffsetCommit and OffsetFetch |
+//! | `poll` | heartbeats while the application processes records, and `max.poll.interval.ms` |
+//! | `coordinator` | FindCoordinator |
+//! | `assignor`, `subscription` | the assignors of a classic group, and the encoding of their input and output |
 
 mod assignor;
 mod classic;
@@ -52,24 +52,24 @@ pub use event::{Commit, CommitOutcome, GroupEvent, Membership};
 /// The response to a request.
 type RpcResult<T> = Result<T, RpcError>;
 
-/// Gets each commit before it is sent.
+/// A callback that sees each commit before it is sent.
 type CommitSink = Box<dyn Fn(&Commit) + Send + Sync>;
 
 enum Event {
-    Found(Result<Coordinator, ClusterError>),
-    Topics(Result<Arc<Metadata>, ClusterError>),
+    FoundCoordinator(Result<Coordinator, ClusterError>),
+    Metadata(Result<Arc<Metadata>, ClusterError>),
     Joined(RpcResult<JoinGroupResponse>),
     Synced(Monotonic, RpcResult<SyncGroupResponse>),
     ClassicHeartbeat(Monotonic, RpcResult<HeartbeatResponse>),
     ConsumerHeartbeat(Monotonic, RpcResult<ConsumerGroupHeartbeatResponse>),
     Committed(Commit, Str, RpcResult<OffsetCommitResponse>),
-    Fetched(Monotonic, i32, RpcResult<OffsetFetchResponse>),
+    OffsetsFetched(Monotonic, i32, RpcResult<OffsetFetchResponse>),
     Left,
-    /// The request with which an evicted member leaves has an outcome.
+    /// The leave request after an expired `max.poll.interval.ms` has finished.
     Evicted,
 }
 
-/// Why a waiting member goes on.
+/// What woke a waiting member.
 enum Woken {
     Response(Event),
     Read(ConsumerEvent),
@@ -78,49 +78,49 @@ enum Woken {
 /// The relation of this member to its group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
-    /// It must join.
-    Away,
+    /// The member is not in the group and must join.
+    Unjoined,
     Joining,
-    /// It has joined a generation and waits for its partitions. If it leads, it assigns them first.
+    /// The member has joined a generation and waits for its assignment. The group leader computes it first.
     Syncing,
     Member,
-    /// It has left, or was refused.
-    Over,
+    /// The member has left the group, or has stopped after a fatal error.
+    Closed,
 }
 
-/// A partition that the user knows of. It is read unless it is being given up.
+/// A partition that was reported as assigned. It is read unless it is being revoked.
 #[derive(Clone, Copy, Default, Debug)]
-struct Owned {
-    /// The position behind the last record that the user has got, with the epoch of the batch before it.
+struct OwnedPartition {
+    /// The offset after the last record returned to the application, with the leader epoch of the preceding batch.
     processed: Option<(Offset, LeaderEpoch)>,
 }
 
-/// Partitions that the member gives up.
-struct Giving {
+/// Partitions that are being revoked.
+struct Revocation {
     partitions: SortedSet<TopicPartition>,
-    /// Whether the user has taken the event that says so.
+    /// `None` until [`GroupEvent::Revoked`] is queued, and then whether the application has taken that event.
     reported: Option<bool>,
-    /// The longest wait for commits.
+    /// The deadline for the final commits.
     until: Wake,
 }
 
-/// What the heartbeats of the protocol `consumer` have exchanged so far.
+/// The state of the heartbeats in the `consumer` protocol.
 #[derive(Default)]
 struct HeartbeatState {
-    /// The partitions that the member has named last. `None` after an error: then the next heartbeat has every field.
+    /// The partitions that the member last reported. `None` after an error, which makes the next heartbeat a full one.
     owned: Option<SortedSet<TopicPartition>>,
-    /// What the coordinator wants the member to have, until all its topics are known by name.
+    /// The coordinator's assignment by topic id, kept until the names of all its topics are known.
     assigned: Option<Vec<(Uuid, Vec<i32>)>>,
-    /// Once a heartbeat was given up: the heartbeats since the last one with every field, that one included.
-    in_doubt: Option<u8>,
+    /// The number of heartbeats since the last full one, inclusive. `None` until a heartbeat has gone unanswered.
+    since_full_heartbeat: Option<u8>,
 }
 
-/// Reads the partitions that a group assigns.
+/// Reads the partitions that a consumer group assigns to it.
 ///
-/// Like a [`Consumer`], the member has no task of its own: [`Self::next`] does all the work and returns one
-/// [`GroupEvent`] after the other. So it or [`Self::keep_alive`] must be called more often than `session.timeout.ms`,
-/// or the group takes the member for dead. A record counts as processed when `next` is called again, and only then is
-/// its offset committed.
+/// Like a [`Consumer`], the member has no background task: [`Self::next`] does all the work and returns one
+/// [`GroupEvent`] at a time. The application must call it or [`Self::keep_alive`] within every `session.timeout.ms`, or
+/// the coordinator removes the member. A record counts as processed when `next` is called again, and only then is its
+/// offset committed.
 pub struct GroupConsumer {
     consumer: Consumer,
     topics: Vec<Str>,
@@ -131,55 +131,51 @@ pub struct GroupConsumer {
     ready: VecDeque<GroupEvent>,
 
     coordinator: Option<Channel>,
-    /// Whether the response to FindCoordinator is on its way.
-    finding: bool,
-    finds: Attempts,
-    /// Whether metadata are on their way.
-    looking: bool,
+    is_finding_coordinator: bool,
+    find_coordinator_retries: Attempts,
+    is_fetching_metadata: bool,
 
     phase: Phase,
     id: Str,
     /// The generation of a classic group, or the member's epoch; -1 if there is none.
     epoch: i32,
-    /// Whether a request about the membership is in flight. There is never more than one.
-    in_flight: bool,
-    attempts: Attempts,
+    /// At most one JoinGroup, SyncGroup, heartbeat or leave request is in flight.
+    is_membership_request_in_flight: bool,
+    membership_retries: Attempts,
     heartbeat_at: Wake,
-    heard: Monotonic,
-    /// Classic: whether it must join again.
-    rejoins: bool,
+    last_confirmed_at: Monotonic,
+    /// Classic protocol: whether the member must send JoinGroup again.
+    needs_rejoin: bool,
     leaving: bool,
-    /// While the user works on records: since when.
+    /// When the application started to process records; `None` while it waits for events.
     polled_at: Option<Monotonic>,
     assignor: ClassicAssignor,
-    /// Classic: what the last generation gave this member.
+    /// Classic protocol: this member's assignment in the last generation.
     last_assignment: SortedSet<TopicPartition>,
-    /// Classic: the members of the present generation, if this one leads.
-    led: Vec<Subscriber>,
-    /// Classic: the numbers of partitions by which this member assigned as the leader.
-    assigned_by: SortedMap<Str, i32>,
-    /// Classic: when this member looks again whether these numbers have changed.
-    watch_at: Wake,
-    /// Consumer: see [`HeartbeatState`].
+    /// Classic protocol: the members of the current generation. Empty unless this member is the group leader.
+    group_members: Vec<Subscriber>,
+    /// Classic protocol: the partition counts from which this member, as group leader, computed the assignment.
+    assigned_partition_counts: SortedMap<Str, i32>,
+    /// When to refresh the metadata next, to detect new partitions (classic) or to resolve topic ids (`consumer`).
+    metadata_check_at: Wake,
     heartbeats: HeartbeatState,
 
-    /// Invariant: the partitions in `starting` are not here.
-    owned: SortedMap<TopicPartition, Owned>,
-    /// What the group wants this member to have, until that is so.
+    /// Disjoint from `awaiting_offsets`.
+    owned: SortedMap<TopicPartition, OwnedPartition>,
+    /// The assignment that the member is reconciling towards.
     target: Option<SortedSet<TopicPartition>>,
-    giving: Option<Giving>,
-    /// Whether a partition was given up on the way to the target.
-    gave: bool,
+    revocation: Option<Revocation>,
+    /// Whether the current reconciliation has revoked a partition.
+    has_revoked: bool,
     /// New partitions whose committed offsets are not known yet.
-    starting: SortedSet<TopicPartition>,
-    /// Whether an OffsetFetch is in flight.
-    fetching: bool,
-    fetches: Attempts,
+    awaiting_offsets: SortedSet<TopicPartition>,
+    is_fetching_offsets: bool,
+    offset_fetch_retries: Attempts,
     commit_wanted: bool,
     /// The OffsetCommit that is in flight.
     committing: Option<Commit>,
     commit_sink: Option<CommitSink>,
-    commits: Attempts,
+    commit_retries: Attempts,
     commit_at: Wake,
 }
 
@@ -200,11 +196,12 @@ impl GroupConsumer {
         let id = match config.group_protocol {
             GroupProtocol::Classic => Str::EMPTY,
             GroupProtocol::Consumer => {
-                // Each member needs an id of its own: a late request with which an earlier one left would remove it.
+                // Each member needs its own id, or a delayed leave request of an earlier member would remove it.
                 let first = new_id(&mut random);
                 later_id(env, &config, env.serial(&purpose)).unwrap_or(first)
             }
         };
+
         Self {
             assignor: config.partition_assignment_strategy.into(),
             last_assignment: SortedSet::new(),
@@ -216,34 +213,34 @@ impl GroupConsumer {
             random,
             ready: VecDeque::new(),
             coordinator: None,
-            finding: false,
-            finds: Attempts::default(),
-            looking: false,
-            phase: Phase::Away,
+            is_finding_coordinator: false,
+            find_coordinator_retries: Attempts::default(),
+            is_fetching_metadata: false,
+            phase: Phase::Unjoined,
             id,
-            epoch: NONE,
-            in_flight: false,
-            attempts: Attempts::default(),
+            epoch: NO_EPOCH,
+            is_membership_request_in_flight: false,
+            membership_retries: Attempts::default(),
             heartbeat_at: Wake::NEVER,
-            heard: Monotonic::default(),
-            rejoins: false,
+            last_confirmed_at: Monotonic::default(),
+            needs_rejoin: false,
             leaving: false,
             polled_at: None,
-            led: Vec::new(),
-            assigned_by: SortedMap::new(),
-            watch_at: Wake::NEVER,
+            group_members: Vec::new(),
+            assigned_partition_counts: SortedMap::new(),
+            metadata_check_at: Wake::NEVER,
             heartbeats: HeartbeatState::default(),
             owned: SortedMap::new(),
             target: None,
-            giving: None,
-            gave: false,
-            starting: SortedSet::new(),
-            fetching: false,
-            fetches: Attempts::default(),
+            revocation: None,
+            has_revoked: false,
+            awaiting_offsets: SortedSet::new(),
+            is_fetching_offsets: false,
+            offset_fetch_retries: Attempts::default(),
             commit_wanted: false,
             committing: None,
             commit_sink: None,
-            commits: Attempts::default(),
+            commit_retries: Attempts::default(),
             commit_at,
         }
     }
@@ -253,18 +250,18 @@ impl GroupConsumer {
         self.polled_at = None;
         loop {
             while let Some(event) = self.inbox.try_recv() {
-                self.event(event);
+                self.handle_event(event);
             }
-            let wake_at = self.pump();
+            let wake_at = self.send_requests();
             if let Some(event) = self.ready.pop_front() {
-                if let (GroupEvent::Revoked { .. }, Some(giving)) = (&event, &mut self.giving) {
-                    giving.reported = Some(true);
+                if let (GroupEvent::Revoked { .. }, Some(revocation)) = (&event, &mut self.revocation) {
+                    revocation.reported = Some(true);
                 }
                 return event;
             }
             match self.wait(wake_at).await {
-                Some(Woken::Response(event)) => self.event(event),
-                Some(Woken::Read(event)) => return GroupEvent::Read(self.read(event)),
+                Some(Woken::Response(event)) => self.handle_event(event),
+                Some(Woken::Read(event)) => return GroupEvent::Read(self.mark_processed(event)),
                 None => {}
             }
         }
@@ -286,20 +283,19 @@ impl GroupConsumer {
         woken.ok().flatten()
     }
 
-    /// With `true`, the same member with the fetches of Java's consumer; see [`Consumer::like_java`].
+    /// Enables Java-compatible fetching; see [`Consumer::like_java`].
     #[must_use]
     pub fn like_java(self, is_like_java: bool) -> Self {
         Self { consumer: self.consumer.like_java(is_like_java), ..self }
     }
 
-    /// The same member with this assignor in place of that of its configuration.
+    /// Overrides the configured assignor.
     #[must_use]
     pub fn with_assignor(self, assignor: ClassicAssignor) -> Self {
         Self { assignor, ..self }
     }
 
-    /// The same member, which shows each commit to `sink` before it sends it. Its process may end before the outcome
-    /// is known.
+    /// Passes each commit to `sink` before it is sent, because the process may die before the outcome is known.
     #[must_use]
     pub fn with_commit_sink(self, sink: impl Fn(&Commit) + Send + Sync + 'static) -> Self {
         Self { commit_sink: Some(Box::new(sink)), ..self }
@@ -320,24 +316,24 @@ impl GroupConsumer {
         self.commit_wanted = true;
     }
 
-    /// Gives up all partitions and leaves the group. [`GroupConsumer::next`] must still be called until it returns
-    /// [`GroupEvent::Left`]. The coordinator does not learn of it from a static member, which may come back.
+    /// Revokes all partitions and leaves the group. [`GroupConsumer::next`] must still be called until it returns
+    /// [`GroupEvent::Left`]. A static member keeps its place in the group, so that it can come back.
     pub fn leave(&mut self) {
         self.leaving = true;
-        self.starting.clear();
+        self.awaiting_offsets.clear();
         self.target = Some(SortedSet::new());
     }
 
-    /// When the last request was sent to which the coordinator gave a response for a member in good standing. The
-    /// member is certainly in its group for `session.timeout.ms` from then on.
+    /// The send time of the last request whose response confirmed the membership. The member is certainly in its group
+    /// for `session.timeout.ms` from then on.
     pub fn heard(&self) -> Monotonic {
-        self.heard
+        self.last_confirmed_at
     }
 
-    /// The membership for offsets in a transaction. `None` while the member joins, and while the user has not taken all
-    /// events, since one of them may take a partition away.
+    /// The group metadata for committing offsets in a transaction. `None` while the member joins, and while events are
+    /// queued, since one of them may revoke a partition.
     pub fn membership(&self) -> Option<Membership> {
-        (self.phase == Phase::Member && self.epoch != NONE && self.ready.is_empty()).then(|| Membership {
+        (self.phase == Phase::Member && self.epoch != NO_EPOCH && self.ready.is_empty()).then(|| Membership {
             group: self.config().group_id.clone(),
             member: self.id.clone(),
             instance: self.config().group_instance_id.clone(),
@@ -345,9 +341,9 @@ impl GroupConsumer {
         })
     }
 
-    /// The leader epoch of the last batch that was read of a partition, or [`LeaderEpoch::NONE`].
+    /// The leader epoch of the last batch that was read of a partition, or [`LeaderEpoch::NO_EPOCH`].
     pub fn leader_epoch(&self, partition: &TopicPartition) -> LeaderEpoch {
-        self.consumer.place(partition).map_or(LeaderEpoch::NONE, |(_, epoch)| epoch)
+        self.consumer.position_and_epoch(partition).map_or(LeaderEpoch::NONE, |(_, epoch)| epoch)
     }
 
     /// The connections and the metadata of this member.
@@ -363,113 +359,113 @@ impl GroupConsumer {
         self.cluster().env().mono()
     }
 
-    /// Whether all members give up all partitions before they join again.
+    /// Whether the group uses eager rebalancing, in which members revoke all partitions before they rejoin.
     fn is_eager(&self) -> bool {
         self.config().group_protocol == GroupProtocol::Classic && self.assignor != ClassicAssignor::CooperativeSticky
     }
 
-    /// What the member has or is about to have.
-    fn held(&self) -> SortedSet<TopicPartition> {
-        self.owned.keys().chain(&self.starting).cloned().collect()
+    /// The owned partitions, and the new ones whose committed offsets are being fetched.
+    fn claimed_partitions(&self) -> SortedSet<TopicPartition> {
+        self.owned.keys().chain(&self.awaiting_offsets).cloned().collect()
     }
 
-    /// Does everything that can be done. Returns when to look again.
-    fn pump(&mut self) -> Wake {
-        if self.phase == Phase::Over {
+    /// Advances the reconciliation and sends every request that is due. Returns the next wake-up time.
+    fn send_requests(&mut self) -> Wake {
+        if self.phase == Phase::Closed {
             return Wake::NEVER;
         }
         let now = self.now();
-        self.hand_over(now).min(self.move_offsets(now)).min(self.take_part(now))
+        self.reconcile(now).min(self.send_offset_requests(now)).min(self.maintain_membership(now))
     }
 
-    /// Sends the next request about the membership if it is time. Returns when to look again.
-    fn take_part(&mut self, now: Monotonic) -> Wake {
+    /// Sends a join, heartbeat or leave request if one is due. Returns the next wake-up time.
+    fn maintain_membership(&mut self, now: Monotonic) -> Wake {
         match self.config().group_protocol {
-            GroupProtocol::Classic => self.take_part_classic(now),
-            GroupProtocol::Consumer => self.take_part_consumer(now),
+            GroupProtocol::Classic => self.maintain_classic_membership(now),
+            GroupProtocol::Consumer => self.maintain_consumer_membership(now),
         }
     }
 
-    fn event(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         match event {
-            Event::Found(result) => self.found(result),
-            Event::Topics(result) => self.topics_known(result),
-            Event::Joined(result) => self.joined(result),
-            Event::Synced(sent, result) => self.synced(sent, result),
+            Event::FoundCoordinator(result) => self.on_find_coordinator_response(result),
+            Event::Metadata(result) => self.on_metadata(result),
+            Event::Joined(result) => self.on_join_response(result),
+            Event::Synced(sent, result) => self.on_sync_response(sent, result),
             Event::ClassicHeartbeat(sent, result) => self.on_classic_heartbeat(sent, result),
             Event::ConsumerHeartbeat(sent, result) => self.on_consumer_heartbeat(sent, result),
-            Event::Committed(commit, id, result) => self.committed(commit, &id, result),
-            Event::Fetched(requested, epoch, result) => self.fetched(requested, epoch, result),
-            Event::Left => self.end(GroupEvent::Left),
-            Event::Evicted => self.in_flight = false,
+            Event::Committed(commit, id, result) => self.on_commit_response(commit, &id, result),
+            Event::OffsetsFetched(requested, epoch, result) => self.on_offset_fetch_response(requested, epoch, result),
+            Event::Left => self.close_with(GroupEvent::Left),
+            Event::Evicted => self.is_membership_request_in_flight = false,
         }
     }
 
-    /// Notes the new position behind an event of a partition.
-    fn read(&mut self, event: ConsumerEvent) -> ConsumerEvent {
-        let place = match (&event, self.consumer.place(event.partition())) {
-            // More records of the same response wait for the next poll.
+    /// Advances the offset to commit past an event that is about to be returned to the application.
+    fn mark_processed(&mut self, event: ConsumerEvent) -> ConsumerEvent {
+        let position = match (&event, self.consumer.position_and_epoch(event.partition())) {
+            // The fetch position is further ahead, because more records of the same response are buffered.
             (ConsumerEvent::Records { next, .. }, Some((end, _))) if *next < end => Some((*next, LeaderEpoch::NONE)),
-            (_, place) => place,
+            (_, position) => position,
         };
         if let Some(owned) = self.owned.get_mut(event.partition()) {
-            owned.processed = place;
+            owned.processed = position;
         }
         event
     }
 
-    /// Tells the user the last event.
-    fn end(&mut self, event: GroupEvent) {
-        if self.phase != Phase::Over {
+    /// Closes the member and queues its final event.
+    fn close_with(&mut self, event: GroupEvent) {
+        if self.phase != Phase::Closed {
             self.ready.extend(self.committing.take().map(GroupEvent::Committed));
-            self.lose();
-            self.phase = Phase::Over;
+            self.lose_membership();
+            self.phase = Phase::Closed;
             self.ready.push_back(event);
         }
     }
 
-    /// The group refuses this member for good.
+    /// Closes the member after a fatal error.
     fn fail(&mut self, error: ErrorCode) {
-        self.end(GroupEvent::Failed { error });
+        self.close_with(GroupEvent::Failed { error });
     }
 
-    /// Asks for the metadata of topics, unless that is under way.
-    fn look(&mut self, topics: Vec<Str>) {
-        if std::mem::replace(&mut self.looking, true) {
+    /// Requests the metadata of these topics, unless a request is already in flight.
+    fn request_metadata(&mut self, topics: Vec<Str>) {
+        if std::mem::replace(&mut self.is_fetching_metadata, true) {
             return;
         }
         let cluster = self.cluster().clone();
         let events = self.events.clone();
         self.cluster().env().spawn_detached("group-metadata", async move {
             let result = cluster.refresh(&topics).await;
-            events.post(Event::Topics(result));
+            events.post(Event::Metadata(result));
         });
     }
 
-    fn topics_known(&mut self, result: Result<Arc<Metadata>, ClusterError>) {
-        self.looking = false;
+    fn on_metadata(&mut self, result: Result<Arc<Metadata>, ClusterError>) {
+        self.is_fetching_metadata = false;
         if result.is_ok() {
-            self.fetches.succeeded();
+            self.offset_fetch_retries.succeeded();
         }
         match (result, self.config().group_protocol) {
-            (Ok(metadata), GroupProtocol::Classic) => self.assign(&metadata),
-            (Ok(_), GroupProtocol::Consumer) => self.resolve(),
-            (Err(_), _) => self.wait_longer(),
+            (Ok(metadata), GroupProtocol::Classic) => self.on_leader_metadata(&metadata),
+            (Ok(_), GroupProtocol::Consumer) => self.resolve_topic_names(),
+            (Err(_), _) => self.back_off(),
         }
     }
 
-    /// Delays the next request about the membership after a failure.
-    fn wait_longer(&mut self) {
+    /// Delays the next membership request after a failure.
+    fn back_off(&mut self) {
         let now = self.now();
         let backoff = self.config().backoff();
-        self.attempts.failed(now, backoff, &mut self.random);
+        self.membership_retries.failed(now, backoff, &mut self.random);
     }
 }
 
-/// No generation, or no epoch.
-const NONE: i32 = -1;
+/// The generation or member epoch of a member that has not joined.
+const NO_EPOCH: i32 = -1;
 
-/// A timeout in the unit of requests.
+/// Converts a timeout for a request field, saturating at `i32::MAX`.
 pub(crate) fn milliseconds(time: Duration) -> i32 {
     i32::try_from(time.as_millis()).unwrap_or(i32::MAX)
 }

@@ -1,7 +1,8 @@
-//! The time between two polls, in which the user works on records.
+//! The time between two polls, in which the application processes records.
 //!
-//! As with Java's heartbeat thread, the member keeps its session meanwhile, but takes no part in a rebalance and gives
-//! up no partition. If the work takes longer than `max.poll.interval.ms`, it leaves the group: it is evicted.
+//! Like Java's heartbeat thread, the member keeps its session alive meanwhile, but does not rejoin or revoke
+//! partitions. If processing takes longer than `max.poll.interval.ms`, the member leaves the group, which is called an
+//! eviction.
 
 use protocol::{Monotonic, Str};
 
@@ -12,40 +13,41 @@ use crate::older::LEAVE_GROUP;
 use crate::wake::{POLL, Wake};
 
 impl GroupConsumer {
-    /// The same member with this `max.poll.records`.
+    /// Sets `max.poll.records`.
     #[must_use]
-    pub fn with_max_poll_records(mut self, most: usize) -> Self {
-        self.consumer.records_max = most.max(1);
+    pub fn with_max_poll_records(mut self, max_records: usize) -> Self {
+        self.consumer.max_poll_records = max_records.max(1);
         self
     }
 
-    /// The member stays in its group, and returns no more events of partitions.
+    /// Stops returning events of partitions. The member stays in its group.
     pub const fn stop_reading(&mut self) {
         self.consumer.is_stopped = true;
     }
 
-    /// The user begins to work on the records that [`Self::next`] has just returned. Returns them, with those that have
-    /// arrived too and fit into `max.poll.records`. The work ends with the next call of `next`.
+    /// Starts a poll with the event that [`Self::next`] has just returned. Returns that event and any further buffered
+    /// records that fit into `max.poll.records`. Processing ends with the next call of `next`.
     pub fn poll(&mut self, first: ConsumerEvent) -> Vec<ConsumerEvent> {
         self.polled_at = Some(self.now());
-        let mut room = self.consumer.records_max - first.records().len();
+        let mut room = self.consumer.max_poll_records - first.records().len();
         let mut polled = vec![first];
-        while let Some(event) = self.consumer.next_records(room) {
+        while let Some(event) = self.consumer.try_next_records(room) {
             room -= event.records().len();
-            polled.push(self.read(event));
+            polled.push(self.mark_processed(event));
         }
         polled
     }
 
-    /// Keeps the session while the user works, until this time. Returns `false` at the moment of an eviction. The user
-    /// learns which partitions it has lost from [`Self::next`].
+    /// Sends heartbeats until the given time, while the application processes records. Returns `false` as soon as the
+    /// member is evicted. [`Self::next`] then reports the lost partitions.
     pub async fn keep_alive(&mut self, until: Monotonic) -> bool {
-        self.in_background(until, false).await
+        self.run_heartbeats(until, false).await
     }
 
-    /// The same for a user that waits for its [commit](Self::commit). It ends early with [`Self::is_committing`].
+    /// Like [`Self::keep_alive`], but also sends the requested [commit](Self::commit), and returns as soon as
+    /// [`Self::is_committing`] is false.
     pub async fn await_commit(&mut self, until: Monotonic) -> bool {
-        self.in_background(until, true).await
+        self.run_heartbeats(until, true).await
     }
 
     /// Whether a commit has no outcome yet, and can get one without a rebalance.
@@ -53,29 +55,31 @@ impl GroupConsumer {
         (self.commit_wanted || self.committing.is_some()) && self.phase == Phase::Member
     }
 
-    async fn in_background(&mut self, until: Monotonic, commits: bool) -> bool {
+    async fn run_heartbeats(&mut self, until: Monotonic, awaits_commit: bool) -> bool {
         loop {
             let now = self.now();
             let mut wake_at = Wake::unnamed(until);
-            if !matches!(self.phase, Phase::Away | Phase::Over) {
+            if !matches!(self.phase, Phase::Unjoined | Phase::Closed) {
                 let evicted_at =
                     self.polled_at.map_or(Wake::NEVER, |at| Wake::after(at, self.config().max_poll_interval, &POLL));
                 if now < evicted_at.at {
                     wake_at = wake_at.min(evicted_at);
-                } else if !self.in_flight {
+                } else if !self.is_membership_request_in_flight {
                     self.evict();
                     return false;
                 }
-                if commits && self.commit_wanted && self.committing.is_none() {
+
+                if awaits_commit && self.commit_wanted && self.committing.is_none() {
                     wake_at = wake_at.min(self.commit_offsets(now));
                 }
-                wake_at = wake_at.min(self.take_part(now));
+                wake_at = wake_at.min(self.maintain_membership(now));
             }
-            if now >= until || commits && !self.is_committing() {
+
+            if now >= until || awaits_commit && !self.is_committing() {
                 return true;
             }
             match self.alarm.timeout_at(wake_at.at, self.inbox.recv()).await {
-                Ok(Some(event)) => self.event(event),
+                Ok(Some(event)) => self.handle_event(event),
                 Ok(None) => {}
                 Err(_) => wake_at.report(self.now()),
             }
@@ -91,14 +95,15 @@ impl GroupConsumer {
             if is_classic {
                 channel.submit_translated(self.leave_request(), LEAVE_GROUP, move |_| events.post(Event::Evicted));
             } else {
-                channel.submit(self.farewell(), move |_| events.post(Event::Evicted));
+                channel.submit(self.leave_heartbeat(), move |_| events.post(Event::Evicted));
             }
-            self.in_flight = true;
+            self.is_membership_request_in_flight = true;
         }
-        // If that request is late, it must not remove the member that joins next.
+
+        // Change the member id, so that a delayed leave request cannot remove the member after it has rejoined.
         self.id = if is_classic { Str::EMPTY } else { new_id(&mut self.random) };
         self.heartbeats = HeartbeatState::default();
         self.ready.retain(|event| !matches!(event, GroupEvent::Assigned { .. }));
-        self.lose();
+        self.lose_membership();
     }
 }

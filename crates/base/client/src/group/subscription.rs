@@ -1,4 +1,5 @@
-//! The bytes that the members of a classic group exchange through their coordinator: a version, and then the message.
+//! Encodes the subscriptions and assignments that members of a classic group exchange through the coordinator. Each
+//! consists of a version followed by the message.
 
 use collections::SortedSet;
 use protocol::messages::consumer_protocol_assignment::TopicPartition as Assigned;
@@ -9,10 +10,10 @@ use protocol::{Bytes, Str, TopicPartition, versioned};
 
 use super::assignor::Subscriber;
 
-/// What a member tells the leader: its topics, and what it has.
-pub(super) fn subscription(topics: &[Str], owned: &SortedSet<TopicPartition>, generation: i32) -> Bytes {
+/// Encodes a member's topics and owned partitions for JoinGroup.
+pub(super) fn encode_subscription(topics: &[Str], owned: &SortedSet<TopicPartition>, generation: i32) -> Bytes {
     let owned = by_topic(owned).into_iter();
-    write(&ConsumerProtocolSubscription {
+    encode(&ConsumerProtocolSubscription {
         topics: topics.to_vec(),
         owned_partitions: owned.map(|(topic, partitions)| Owned { topic, partitions, ..Default::default() }).collect(),
         generation_id: generation,
@@ -20,9 +21,9 @@ pub(super) fn subscription(topics: &[Str], owned: &SortedSet<TopicPartition>, ge
     })
 }
 
-/// The same with the assignor `sticky`. The member has nothing when it joins, and names its last assignment in the
-/// user data, as Java's does: a list of topics with their partitions, and the generation.
-pub(super) fn sticky_subscription(topics: &[Str], last: &SortedSet<TopicPartition>, generation: i32) -> Bytes {
+/// Encodes a subscription for the `sticky` assignor. The member owns nothing when it joins, so like Java it puts its
+/// last assignment into the user data: a list of topics with their partitions, followed by the generation.
+pub(super) fn encode_sticky_subscription(topics: &[Str], last: &SortedSet<TopicPartition>, generation: i32) -> Bytes {
     let last = by_topic(last);
     let mut data = Vec::from((last.len() as i32).to_be_bytes());
     for (topic, partitions) in last {
@@ -32,7 +33,7 @@ pub(super) fn sticky_subscription(topics: &[Str], last: &SortedSet<TopicPartitio
         data.extend(partitions.into_iter().flat_map(i32::to_be_bytes));
     }
     data.extend(generation.to_be_bytes());
-    write(&ConsumerProtocolSubscription {
+    encode(&ConsumerProtocolSubscription {
         topics: topics.to_vec(),
         user_data: Some(data.into()),
         generation_id: generation,
@@ -41,7 +42,7 @@ pub(super) fn sticky_subscription(topics: &[Str], last: &SortedSet<TopicPartitio
 }
 
 /// The partitions in the user data of the assignor `sticky`.
-fn last_assignment(mut data: &[u8]) -> Option<Vec<TopicPartition>> {
+fn decode_sticky_user_data(mut data: &[u8]) -> Option<Vec<TopicPartition>> {
     fn take<const N: usize>(data: &mut &[u8]) -> Option<[u8; N]> {
         data.split_off(..N)?.try_into().ok()
     }
@@ -56,10 +57,10 @@ fn last_assignment(mut data: &[u8]) -> Option<Vec<TopicPartition>> {
     Some(last)
 }
 
-/// What the leader tells a member.
-pub(super) fn assignment(partitions: &SortedSet<TopicPartition>) -> Bytes {
+/// Encodes one member's assignment for SyncGroup.
+pub(super) fn encode_assignment(partitions: &SortedSet<TopicPartition>) -> Bytes {
     let partitions = by_topic(partitions).into_iter();
-    write(&ConsumerProtocolAssignment {
+    encode(&ConsumerProtocolAssignment {
         assigned_partitions: partitions
             .map(|(topic, partitions)| Assigned { topic, partitions, ..Default::default() })
             .collect(),
@@ -67,35 +68,35 @@ pub(super) fn assignment(partitions: &SortedSet<TopicPartition>) -> Bytes {
     })
 }
 
-/// Reads what a member tells the leader. A subscription that cannot be read has no topics.
-pub(super) fn subscriber(member: &JoinGroupResponseMember) -> Subscriber {
-    let read: ConsumerProtocolSubscription = versioned::read_known(&member.metadata).unwrap_or_default();
-    let owned = read.owned_partitions.iter().flat_map(|it| listed(&it.topic, &it.partitions));
-    let last = read.user_data.as_deref().and_then(last_assignment).unwrap_or_default();
+/// Decodes a member's subscription. A malformed subscription is treated as having no topics.
+pub(super) fn decode_subscription(member: &JoinGroupResponseMember) -> Subscriber {
+    let decoded: ConsumerProtocolSubscription = versioned::read_known(&member.metadata).unwrap_or_default();
+    let owned = decoded.owned_partitions.iter().flat_map(|it| to_topic_partitions(&it.topic, &it.partitions));
+    let last = decoded.user_data.as_deref().and_then(decode_sticky_user_data).unwrap_or_default();
     Subscriber {
         id: member.member_id.detached(),
         instance: member.group_instance_id.as_ref().map(Str::detached),
-        topics: read.topics.iter().map(Str::detached).collect(),
+        topics: decoded.topics.iter().map(Str::detached).collect(),
         owned: owned.chain(last).collect(),
-        generation: read.generation_id,
+        generation: decoded.generation_id,
     }
 }
 
-/// Reads what the leader tells a member. No bytes mean no partitions. `None` if these are no assignment.
-pub(super) fn assigned(bytes: &Bytes) -> Option<SortedSet<TopicPartition>> {
+/// Decodes an assignment. Empty bytes mean no partitions, and malformed bytes give `None`.
+pub(super) fn decode_assignment(bytes: &Bytes) -> Option<SortedSet<TopicPartition>> {
     if bytes.is_empty() {
         return Some(SortedSet::new());
     }
-    let read: ConsumerProtocolAssignment = versioned::read_known(bytes).ok()?;
-    Some(read.assigned_partitions.iter().flat_map(|it| listed(&it.topic, &it.partitions)).collect())
+    let decoded: ConsumerProtocolAssignment = versioned::read_known(bytes).ok()?;
+    Some(decoded.assigned_partitions.iter().flat_map(|it| to_topic_partitions(&it.topic, &it.partitions)).collect())
 }
 
-fn listed(topic: &Str, partitions: &[i32]) -> Vec<TopicPartition> {
+fn to_topic_partitions(topic: &Str, partitions: &[i32]) -> Vec<TopicPartition> {
     let topic = Str::interned(topic);
     partitions.iter().map(|index| TopicPartition::new(topic.clone(), *index)).collect()
 }
 
-/// The numbers of the partitions of each topic.
+/// Groups sorted partitions by topic.
 pub(super) fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Vec<(Str, Vec<i32>)> {
     let mut topics: Vec<(Str, Vec<i32>)> = Vec::new();
     for partition in partitions {
@@ -107,7 +108,7 @@ pub(super) fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartiti
     topics
 }
 
-fn write<M: Message>(message: &M) -> Bytes {
+fn encode<M: Message>(message: &M) -> Bytes {
     versioned::write(message, *M::VERSIONS.end()).expect("names and numbers fit into the message")
 }
 
@@ -116,19 +117,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_reads_back() {
+    fn subscriptions_and_assignments_round_trip_and_malformed_ones_are_rejected() {
         let owned: SortedSet<TopicPartition> =
             [("t", 0), ("t", 2), ("u", 1)].map(|(it, at)| TopicPartition::new(it, at)).into();
-        let metadata = subscription(&["t".into(), "u".into()], &owned, 7);
+        let metadata = encode_subscription(&["t".into(), "u".into()], &owned, 7);
         let member = JoinGroupResponseMember { member_id: "m".into(), metadata, ..Default::default() };
-        let read = subscriber(&member);
-        assert_eq!((read.topics, read.generation), (vec!["t".into(), "u".into()], 7));
-        assert_eq!(read.owned, owned.iter().cloned().collect::<Vec<_>>());
-        let sticky = JoinGroupResponseMember { metadata: sticky_subscription(&[], &owned, 7), ..member };
-        assert_eq!(subscriber(&sticky).owned, read.owned);
-        assert_eq!(last_assignment(&[0x7f, 0, 0, 0, 0, 1]), None);
-        assert_eq!(assigned(&assignment(&owned)), Some(owned));
-        assert_eq!(assigned(&Bytes::new()), Some(SortedSet::new()));
-        assert_eq!(assigned(&Bytes::from_static(&[0, 1, 0])), None);
+        let decoded = decode_subscription(&member);
+        assert_eq!((decoded.topics, decoded.generation), (vec!["t".into(), "u".into()], 7));
+        assert_eq!(decoded.owned, owned.iter().cloned().collect::<Vec<_>>());
+        let sticky = JoinGroupResponseMember { metadata: encode_sticky_subscription(&[], &owned, 7), ..member };
+        assert_eq!(decode_subscription(&sticky).owned, decoded.owned);
+        assert_eq!(decode_sticky_user_data(&[0x7f, 0, 0, 0, 0, 1]), None);
+        assert_eq!(decode_assignment(&encode_assignment(&owned)), Some(owned));
+        assert_eq!(decode_assignment(&Bytes::new()), Some(SortedSet::new()));
+        assert_eq!(decode_assignment(&Bytes::from_static(&[0, 1, 0])), None);
     }
 }

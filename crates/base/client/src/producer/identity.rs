@@ -1,4 +1,4 @@
-//! The id of an idempotent producer, which any broker assigns (InitProducerId).
+//! The producer id of an idempotent producer, which any broker can assign (InitProducerId).
 
 use std::time::Duration;
 
@@ -10,32 +10,32 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::refresh::Refresh;
 use crate::wake::Wake;
 
-/// The newest id, and whether another one is wanted.
+/// The latest producer id, and when to request another one.
 #[derive(Default)]
-pub(super) struct Identity {
+pub(super) struct ProducerIdState {
     id: Option<i64>,
-    pub(super) requesting: Refresh,
+    pub(super) request_schedule: Refresh,
 }
 
-impl Identity {
-    /// An id other than `spent`. If there is none, the producer will ask for one.
-    pub(super) fn other_than(&mut self, spent: Option<i64>) -> Option<i64> {
-        let id = self.id.filter(|id| Some(*id) != spent);
-        self.requesting.wanted |= id.is_none();
+impl ProducerIdState {
+    /// The producer id, unless it is missing or equals `unusable`. In those cases a request for a new one is scheduled.
+    pub(super) fn usable_id(&mut self, unusable: Option<i64>) -> Option<i64> {
+        let id = self.id.filter(|id| Some(*id) != unusable);
+        self.request_schedule.wanted |= id.is_none();
         id
     }
 
-    /// When to ask for an id.
+    /// When to send the next InitProducerId request.
     pub(super) fn due(&self) -> Wake {
-        if self.requesting.wanted { self.requesting.due(Duration::MAX) } else { Wake::NEVER }
+        if self.request_schedule.wanted { self.request_schedule.due(Duration::MAX) } else { Wake::NEVER }
     }
 
-    /// Takes over a response. Returns an error if no later attempt can succeed.
-    pub(super) fn take(&mut self, response: Result<i64, ClusterError>) -> Result<(), ClusterError> {
+    /// Stores the id from a response. Returns an error only if it is not retriable.
+    pub(super) fn on_response(&mut self, response: Result<i64, ClusterError>) -> Result<(), ClusterError> {
         match response {
             Ok(id) => {
                 self.id = Some(id);
-                self.requesting.wanted = false;
+                self.request_schedule.wanted = false;
             }
             Err(error @ ClusterError::Code(code)) if !code.is_retriable() => return Err(error),
             Err(error @ ClusterError::Rpc(RpcError::UnsupportedVersion { .. })) => return Err(error),

@@ -1,22 +1,22 @@
-//! A producer, which reports the outcome of each record.
+//! A producer that reports the outcome of each record.
 //!
-//! [`Producer::send`] puts a record into the open batch of its partition and returns at once. The producer's task
-//! (`sender`) sends batches to the leaders when they are full or have waited for `linger.ms`, and repeats them after
-//! failures. Outcomes come as [`Delivery`] futures, or through one callback for callers with many records
-//! ([`Producer::with_sink`], [`Producer::submit`]).
+//! [`Producer::send`] appends a record to the open batch of its partition and returns immediately. A background task
+//! (`sender`) sends batches to the leaders when they are full or have waited for `linger.ms`, and retries them after
+//! failures. Outcomes are delivered as [`Delivery`] futures, or through one callback for callers with many records
+//! ([`Producer::with_sink`], [`Producer::submit`]). A record or batch is *complete* once it has an [`Outcome`].
 //!
-//! An idempotent producer ([`ClientConfig::is_idempotent`]) gives its batches sequence numbers (`numbers`) under an id
-//! that a broker has assigned (`identity`). Each record is then written at most once, and acknowledged records have the
-//! order in which they were sent, with up to five batches of a partition in flight.
+//! An idempotent producer ([`ClientConfig::is_idempotent`]) gets a producer id from a broker (`identity`) and gives its
+//! batches sequence numbers (`sequences`). Each record is then written at most once, and acknowledged records keep
+//! their order, with up to five batches per partition in flight.
 
 mod accumulator;
 mod identity;
-mod numbers;
 mod outcome;
 mod partition;
 mod record;
 mod responses;
 mod sender;
+mod sequences;
 mod sticky;
 mod waits;
 
@@ -74,43 +74,46 @@ impl Producer {
     /// Makes a producer that passes the outcomes of [`Producer::submit`] to `sink`, in the order in which they become
     /// known. The producer's task calls `sink`.
     pub fn with_sink(env: &Env, config: ClientConfig, sink: impl FnMut(Delivered) + Send + 'static) -> Self {
-        // The inbox has no bound, because the buffer limits the records, and the requests in flight limit the
-        // responses.
+        // The inbox needs no bound: `buffer.memory` limits the records, and the in-flight limit bounds the responses.
         let (events, inbox) = inbox(usize::MAX);
         let cluster = Cluster::new(env, config.clone());
-        // Short-lived producers with one `client.id` must not all choose the same partition.
+
+        // Give each producer its own random stream, or short-lived producers with the same `client.id` would all choose
+        // the same partition.
         let purpose = format!("partitioner {}", config.client_id);
         let random = match env.serial(&purpose) {
             0 => env.rng(&purpose),
             earlier => env.rng(&format!("{purpose} {earlier}")),
         };
+
         let shared = Arc::new(Mutex::new(Accumulator::new(config, random)));
         let sender = Sender::new(cluster.clone(), Arc::clone(&shared), events.clone(), inbox, Box::new(sink));
         env.spawn_detached("producer", sender.run());
         Self(Arc::new(Handle { env: env.clone(), cluster, shared, events }))
     }
 
-    /// With `true`, the same producer with the behaviour of Java's where that changes throughput or latency:
+    /// Enables Java-compatible mode, which follows Java's producer wherever that affects throughput or latency:
     ///
-    /// - A record for which the buffer has no room waits for it, for at most [`MAX_BLOCK`]. The call still
-    ///   returns at once, as if each record had a thread of its own.
-    /// - A request takes a batch of every partition of its broker, also those whose `linger.ms` is not over.
-    /// - `delivery.timeout.ms` also ends the wait for a request that is in flight.
-    /// - With idempotence, the batches of a partition are repeated one by one. Otherwise that is so only under a quota.
+    /// - If the buffer is full, a record waits for up to [`MAX_BLOCK`]. The call still returns immediately, as if each
+    ///   record had its own thread.
+    /// - A request takes a batch from every partition on its broker, even if the batch's `linger.ms` has not expired.
+    /// - `delivery.timeout.ms` also applies to batches in flight.
+    /// - An idempotent producer retries one batch per partition at a time. Outside this mode it does so only after it
+    ///   has been throttled.
     #[must_use]
     pub fn like_java(self, is_like_java: bool) -> Self {
         with(&self.0.shared, |accumulator| accumulator.is_like_java = is_like_java);
         self
     }
 
-    /// The same producer with these limits.
+    /// Sets the limits.
     #[must_use]
     pub fn with_limits(self, limits: ProducerLimits) -> Self {
         with(&self.0.shared, |accumulator| accumulator.limits = limits);
         self
     }
 
-    /// With a version, the same producer with no newer one of Produce. This must be called before the first send.
+    /// Sets the highest Produce version to use. This must be called before the first send.
     #[must_use]
     pub fn with_produce_version(self, version: Option<i16>) -> Self {
         if let Some(version) = version {
@@ -119,13 +122,13 @@ impl Producer {
         self
     }
 
-    /// The partition that the sticky partitioner chooses for a record without a key whose value has `size` bytes, among
-    /// the first `count` of the topic. This is for callers that must know the partition before they send there.
+    /// Chooses the sticky partition for a record with no key and a value of `size` bytes, among the first `count`
+    /// partitions of the topic. This is for callers that must know the partition before they send.
     ///
     /// # Panics
     /// If `count` is not positive.
     pub fn sticky_partition(&self, topic: &Str, size: usize, count: i32) -> i32 {
-        with(&self.0.shared, |accumulator| accumulator.stick(topic, size, count))
+        with(&self.0.shared, |accumulator| accumulator.choose_sticky_partition(topic, size, count))
     }
 
     /// Sends a record. The order of the calls is the order of the records.
@@ -143,8 +146,8 @@ impl Producer {
         self.push(record, Completion::Tagged(tag)).map_err(|(error, _)| error)
     }
 
-    /// Sends a closed batch without waiting for `linger.ms`. The sink gets one outcome for it, with `tag` and the
-    /// offset of its first record, and the counters count it as one record. The caller keeps to `buffer.memory`.
+    /// Sends a complete batch without waiting for `linger.ms`. The sink gets one outcome for it, with `tag` and the
+    /// offset of its first record, and the counters count it as one record. The caller must respect `buffer.memory`.
     ///
     /// # Panics
     /// If the batch is empty.
@@ -169,16 +172,17 @@ impl Producer {
     pub async fn flush(&self) {
         let (sender, receiver) = oneshot::channel();
         self.0.events.post(Event::Flush(sender));
-        // An error means that the producer's task has ended, and so have all records.
+
+        // An error means that the sender task has ended, so no record is left to wait for.
         let _gone = receiver.await;
     }
 
-    /// Sends all further records in transactions of this id and epoch. Every record so far must have an outcome.
+    /// Sends all further records transactionally with this producer id and epoch. All earlier records must be complete.
     pub(crate) fn begin_epoch(&self, producer: (i64, i16)) {
         with(&self.0.shared, |accumulator| accumulator.begin_epoch(producer));
     }
 
-    /// Why a record of the present epoch has failed.
+    /// The first error of a record in the current transactional epoch.
     pub(crate) fn failure(&self) -> Option<SendError> {
         with(&self.0.shared, |accumulator| accumulator.failure.clone())
     }
@@ -188,7 +192,7 @@ impl Producer {
         with(&self.0.shared, |accumulator| accumulator.pending)
     }
 
-    /// Whether `buffer.memory` has room for so many bytes, and no record waits for room.
+    /// Whether `buffer.memory` has `bytes` free and no record is blocked.
     pub fn has_room(&self, bytes: usize) -> bool {
         with(&self.0.shared, |accumulator| accumulator.blocked_until().is_none() && accumulator.has_room(bytes))
     }
@@ -198,7 +202,7 @@ impl Producer {
         with(&self.0.shared, |accumulator| accumulator.counters)
     }
 
-    /// How long the producer has been held back, up to the last time at which it looked for batches to send.
+    /// How long the buffer or the connections have limited the producer, as of the sender's last scan.
     pub fn waits(&self) -> ProducerWaits {
         with(&self.0.shared, |accumulator| accumulator.waits.total)
     }

@@ -45,7 +45,7 @@ pub enum SendError {
     /// A connection could not be made, or ended.
     #[error("{0}")]
     Connection(String),
-    /// `delivery.timeout.ms` was over before the record could be sent.
+    /// `delivery.timeout.ms` expired before the record was acknowledged.
     #[error("delivery timeout")]
     TimedOut,
     /// `buffer.memory` is full.
@@ -76,7 +76,7 @@ impl From<ClusterError> for SendError {
 pub struct Delivered {
     /// The tag that was given to [`Producer::submit`](super::Producer::submit).
     pub tag: u64,
-    /// What became of it.
+    /// The outcome.
     pub outcome: Outcome,
     /// The number of times it was sent.
     pub attempts: u32,
@@ -109,12 +109,12 @@ impl Delivered {
     }
 }
 
-/// The receiver of an outcome.
+/// Where the outcome of a record is reported.
 pub(super) enum Completion {
     Once(oneshot::Sender<Delivered>),
     /// The producer's sink, with this tag.
     Tagged(u64),
-    /// Nobody: the record got its outcome while its batch was in flight.
+    /// Nowhere: the record was already reported as expired while its batch was in flight.
     Reported,
 }
 

@@ -1,4 +1,4 @@
-//! The batches of one partition that have no outcome, and which of them may be sent.
+//! The queue of a partition's incomplete batches, and the rules for when the next one may be sent.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -7,46 +7,45 @@ use instrument::{Timer, TimerKind};
 use protocol::batch::{Batch, BatchBuilder};
 use protocol::{Monotonic, NodeId, Str};
 
-use super::numbers::{Number, Numbers};
 use super::outcome::{Completion, SendError};
+use super::sequences::{BatchSequence, SequenceTracker};
 use crate::wake::Wake;
 
-const LINGER: Timer = Timer::of(TimerKind::Delay, "linger.ms", "more records for a batch");
+const LINGER_TIMER: Timer = Timer::of(TimerKind::Delay, "linger.ms", "more records for a batch");
 
 /// Records of one partition that are sent together.
 pub(super) struct PendingBatch {
-    /// Its place in the order in which the producer made its batches.
-    pub(super) number: u64,
-    /// Its producer id, epoch and sequence number, once an idempotent producer has sent it.
-    pub(super) numbered: Option<Number>,
+    /// Increases in the order in which the producer created its batches.
+    pub(super) id: u64,
+    /// Set when an idempotent producer first sends the batch.
+    pub(super) sequence: Option<BatchSequence>,
     pub(super) builder: Option<BatchBuilder>,
-    /// The finished batch, from the first attempt on.
+    /// The serialized batch, which replaces `builder` on the first attempt.
     pub(super) built: Option<Batch>,
     pub(super) completions: Vec<Completion>,
-    /// When its first record was sent.
+    /// When the first record was passed to the producer.
     pub(super) since: Monotonic,
-    /// Its size as part of `buffer.memory`.
+    /// The size in bytes, including the batch header.
     pub(super) size: usize,
-    /// The bytes of `buffer.memory` that it has reserved and not filled.
-    pub(super) spare: usize,
+    /// The bytes of `buffer.memory` that the batch has reserved but not filled.
+    pub(super) unused_reservation: usize,
     pub(super) attempts: u32,
     pub(super) first_sent: Option<Monotonic>,
     /// See [`Delivered::connection`](super::outcome::Delivered::connection).
     pub(super) connection: Option<(NodeId, Monotonic)>,
-    /// Whether any attempt may have written it.
+    /// Whether any attempt may have appended the batch to the log.
     pub(super) maybe_written: bool,
     /// The error of the last attempt.
     pub(super) last_error: Option<SendError>,
 }
 
 impl PendingBatch {
-    /// A batch that has not been sent and has no completion yet.
-    pub(super) fn new(number: u64, builder: BatchBuilder, since: Monotonic) -> Self {
+    pub(super) fn new(id: u64, builder: BatchBuilder, since: Monotonic) -> Self {
         Self {
-            number,
-            numbered: None,
+            id,
+            sequence: None,
             size: builder.size(),
-            spare: 0,
+            unused_reservation: 0,
             builder: Some(builder),
             built: None,
             completions: Vec::with_capacity(1),
@@ -59,12 +58,13 @@ impl PendingBatch {
         }
     }
 
-    /// Whether it has room for a record of at least `size` bytes. Keys and headers are assumed to stay as they were.
+    /// Whether another record fits. `size` leaves out the key and headers, so the batch's average record size is used
+    /// if it is larger.
     pub(super) fn has_room(&self, size: usize, batch_size: usize) -> bool {
         self.size + size.max(self.size / self.completions.len().max(1)) <= batch_size
     }
 
-    /// The number of its records. A batch that was submitted as a whole has one completion for all of them.
+    /// The number of records. It differs from `completions.len()` if the batch was submitted as a whole.
     pub(super) fn records(&self) -> i32 {
         let built = self.built.as_ref().map(|batch| batch.header.count);
         built.or_else(|| self.builder.as_ref().map(BatchBuilder::count)).unwrap_or(0)
@@ -75,31 +75,31 @@ impl PendingBatch {
 pub(super) struct PartitionQueue {
     pub(super) topic: Str,
     pub(super) partition: i32,
-    /// Complete batches, the oldest first. Invariant: batches that have been sent come before those that have not.
+    /// Closed batches, oldest first. Batches that wait for a retry come before those that were never sent.
     pub(super) full: VecDeque<PendingBatch>,
     /// The batch that takes further records.
     pub(super) open: Option<PendingBatch>,
     pub(super) in_flight: usize,
     /// The leader to which the last batch was sent.
     pub(super) sent_to: NodeId,
-    /// The earliest time of the next attempt, after a failure.
+    /// The end of the retry back-off.
     pub(super) not_before: Wake,
-    /// How many requests in a row had no room for its next batch.
-    pub(super) left_out: u32,
+    /// How many consecutive requests skipped this partition because of `max.request.size`.
+    pub(super) times_skipped: u32,
     /// The sequence numbers, for an idempotent producer.
-    pub(super) numbers: Numbers,
+    pub(super) sequences: SequenceTracker,
 }
 
 /// The settings that all partitions of a producer share.
 #[derive(Clone, Copy)]
 pub(super) struct SendRules {
     pub(super) idempotent: bool,
-    /// Whether there is at most one request in flight.
-    pub(super) one_by_one: bool,
-    /// Whether a numbered batch is sent again only when all older ones have an outcome, as in Java. Otherwise the
-    /// partition whose back-off ends first takes all places in flight, and a broker that throttles may never get to
-    /// the requests behind them before the connection's session ends.
-    pub(super) repeats_one_by_one: bool,
+    /// Whether `max.in.flight.requests.per.connection` is 1.
+    pub(super) single_in_flight: bool,
+    /// Whether a batch with a sequence number is retried only after all older ones are complete, as in Java. Otherwise
+    /// the partition whose back-off ends first fills the in-flight limit, and a throttling broker may not reach the
+    /// other partitions' requests before the connection's session expires.
+    pub(super) retries_one_at_a_time: bool,
     pub(super) linger: Duration,
 }
 
@@ -113,8 +113,8 @@ impl PartitionQueue {
             in_flight: 0,
             sent_to: NodeId::NONE,
             not_before: Wake::default(),
-            left_out: 0,
-            numbers: Numbers::new(),
+            times_skipped: 0,
+            sequences: SequenceTracker::new(),
         }
     }
 
@@ -123,7 +123,7 @@ impl PartitionQueue {
     }
 
     /// The number of batches that wait to be sent.
-    pub(super) fn waiting(&self) -> usize {
+    pub(super) fn queued_batches(&self) -> usize {
         self.full.len() + usize::from(self.open.is_some())
     }
 
@@ -132,64 +132,67 @@ impl PartitionQueue {
         self.full.front().or(self.open.as_ref())
     }
 
-    /// When the next batch may be sent, as far as that depends on the time.
+    /// When both `linger.ms` and the retry back-off allow the next batch to be sent.
     pub(super) fn due(&self, rules: SendRules) -> Wake {
         let ready = match &self.open {
-            Some(open) if self.full.is_empty() => Wake::after(open.since, rules.linger, &LINGER),
+            Some(open) if self.full.is_empty() => Wake::after(open.since, rules.linger, &LINGER_TIMER),
             _ => Wake::default(),
         };
         ready.max(self.not_before)
     }
 
-    /// Whether the next batch may be sent to `leader` now, beside the batches in flight. If not, the outcome of one of
-    /// these will change that.
+    /// Whether the next batch may be sent to `leader` while the current ones are in flight. If not, it must wait for
+    /// the response to one of them.
     pub(super) fn may_send(&self, leader: NodeId, rules: SendRules) -> bool {
         if !rules.idempotent {
-            return self.in_flight == 0 || !rules.one_by_one;
+            return self.in_flight == 0 || !rules.single_in_flight;
         }
-        let numbered = self.next().is_some_and(|next| next.numbered.is_some());
-        let in_order = self.numbers.may_send(numbered);
+
+        let has_sequence = self.next().is_some_and(|next| next.sequence.is_some());
+        let in_order = self.sequences.may_send(has_sequence);
         assert!(
             in_order || self.in_flight > 0,
             "{}-{} waits for nothing: {:?}",
             self.topic,
             self.partition,
-            self.numbers
+            self.sequences
         );
-        let is_oldest = || self.next().is_some_and(|next| self.numbers.is_oldest(next.number));
-        let waits = rules.one_by_one || rules.repeats_one_by_one && numbered && !is_oldest();
-        // At another leader this batch might overtake the batches in flight.
-        in_order && (self.in_flight == 0 || !waits && self.sent_to == leader)
+
+        let is_oldest = || self.next().is_some_and(|next| self.sequences.is_oldest(next.id));
+        let must_wait = rules.single_in_flight || rules.retries_one_at_a_time && has_sequence && !is_oldest();
+
+        // A batch that is sent to a different leader could overtake the batches in flight.
+        in_order && (self.in_flight == 0 || !must_wait && self.sent_to == leader)
     }
 
-    /// Takes out the next batch to send it to `leader`. An idempotent producer sends it under `id`.
+    /// Removes the next batch in order to send it to `leader`. `id` is the producer id of an idempotent producer.
     pub(super) fn take(&mut self, leader: NodeId, id: Option<i64>) -> Option<PendingBatch> {
         let mut batch = self.full.pop_front().or_else(|| self.open.take())?;
         self.in_flight += 1;
         self.sent_to = leader;
+
         if let Some(id) = id
-            && batch.numbered.is_none()
+            && batch.sequence.is_none()
         {
-            let number = self.numbers.number(batch.number, batch.records(), id);
-            batch.numbered = Some(number);
-            let Number { id, epoch, sequence } = number;
+            let assigned = self.sequences.assign_sequence(batch.id, batch.records(), id);
+            batch.sequence = Some(assigned);
+            let BatchSequence { id, epoch, sequence } = assigned;
             batch.builder = batch.builder.map(|builder| builder.producer(id, epoch, sequence));
             batch.built = batch.built.map(|built| built.written_by(id, epoch, sequence));
         }
         Some(batch)
     }
 
-    /// Takes back a batch that was in flight and has no outcome.
+    /// Re-enqueues an in-flight batch for a retry, in its original order.
     pub(super) fn put_back(&mut self, batch: PendingBatch) {
         self.in_flight -= 1;
-        let at = self.full.partition_point(|other| other.number < batch.number);
+        let at = self.full.partition_point(|other| other.id < batch.id);
         self.full.insert(at, batch);
     }
 
-    /// Notes the outcome of a batch.
-    pub(super) fn settle(&mut self, batch: &PendingBatch, acknowledged: bool) {
-        if batch.numbered.is_some() {
-            self.numbers.settle(batch.number, acknowledged);
+    pub(super) fn record_outcome(&mut self, batch: &PendingBatch, acknowledged: bool) {
+        if batch.sequence.is_some() {
+            self.sequences.record_outcome(batch.id, acknowledged);
         }
     }
 
@@ -199,39 +202,44 @@ impl PartitionQueue {
         if self.open.as_ref().is_some_and(expired) {
             self.full.extend(self.open.take());
         }
+
         let count = self.full.iter().take_while(|batch| expired(batch)).count();
         if count == 0 {
             return Vec::new();
         }
-        let ended: Vec<_> = self.full.drain(..count).collect();
-        for batch in &ended {
-            self.settle(batch, false);
+        let abandoned: Vec<_> = self.full.drain(..count).collect();
+        for batch in &abandoned {
+            self.record_outcome(batch, false);
         }
-        ended
+        abandoned
     }
 
-    /// Begins a new epoch if the leader refuses the number of the oldest batch and nothing is in flight any more.
-    /// Batches that are certainly in no log get new numbers. The others are removed, because sending them again might
-    /// write them twice, unless `resends_all`.
-    pub(super) fn start_over(&mut self, resends_all: bool) -> Vec<PendingBatch> {
-        if !self.numbers.is_refused() || self.in_flight > 0 {
+    /// Prepares an epoch bump once the leader has rejected the oldest batch's sequence number and nothing is in flight.
+    /// Queued batches lose their sequence numbers and get new ones when they are resent.
+    ///
+    /// Removes and returns the batches that cannot be resent: those that a later batch has overtaken and, unless
+    /// `allow_duplicates`, those that may have been written.
+    pub(super) fn reset_sequences(&mut self, allow_duplicates: bool) -> Vec<PendingBatch> {
+        if !self.sequences.is_rejected() || self.in_flight > 0 {
             return Vec::new();
         }
+
         instrument::sometimes!("producer_began_anew");
-        let mut ended = Vec::new();
+        let mut abandoned = Vec::new();
         for mut batch in std::mem::take(&mut self.full) {
-            let may_be_duplicated = batch.maybe_written && !resends_all;
-            if batch.numbered.is_some() && (may_be_duplicated || self.numbers.is_overtaken(batch.number)) {
-                ended.push(batch);
+            let may_be_duplicated = batch.maybe_written && !allow_duplicates;
+            if batch.sequence.is_some() && (may_be_duplicated || self.sequences.is_overtaken(batch.id)) {
+                abandoned.push(batch);
             } else {
-                batch.numbered = None;
+                batch.sequence = None;
                 self.full.push_back(batch);
             }
         }
-        if ended.iter().any(|batch| batch.maybe_written) {
+
+        if abandoned.iter().any(|batch| batch.maybe_written) {
             instrument::guards::acted("resent-batch", &format_args!("{}/{}", self.topic, self.partition));
         }
-        self.numbers.start_over();
-        ended
+        self.sequences.reset_sequences();
+        abandoned
     }
 }

@@ -1,4 +1,5 @@
-//! The producer's task. It sends batches to leaders and watches the time; `responses` handles the responses.
+//! The producer's background task, which sends batches to leaders and enforces timeouts. The module `responses` handles
+//! the Produce responses.
 
 use std::cmp::Reverse;
 use std::sync::{Arc, Mutex};
@@ -16,7 +17,7 @@ use tokio::sync::oneshot;
 use transport::client::RpcError;
 
 use super::accumulator::{Accumulator, with};
-use super::identity::{self, Identity};
+use super::identity::{self, ProducerIdState};
 use super::outcome::{Delivered, Outcome, SendError};
 use super::partition::{PendingBatch, SendRules};
 use super::waits::ResponseTimes;
@@ -26,7 +27,7 @@ use crate::metadata::Metadata;
 use crate::refresh::Refresh;
 use crate::wake::Wake;
 
-pub(super) const DELIVERY: Timer =
+pub(super) const DELIVERY_TIMER: Timer =
     Timer::of(TimerKind::Timeout, "delivery.timeout.ms", "the producer's delivery timeout");
 
 /// What wakes the sender.
@@ -35,65 +36,65 @@ pub(super) enum Event {
     Wake,
     /// The caller waits until every record so far has an outcome.
     Flush(oneshot::Sender<()>),
-    /// A request has an outcome.
-    Produced(u64, Result<Produced, RpcError>),
-    /// A request for metadata has an outcome.
-    Refreshed(Result<Arc<Metadata>, ClusterError>),
-    /// A request for a producer id has an outcome.
-    Identified(Result<i64, ClusterError>),
+    /// The Produce request with this id has finished.
+    Produced(u64, Result<ProduceResult, RpcError>),
+    /// A Metadata request has finished.
+    Metadata(Result<Arc<Metadata>, ClusterError>),
+    /// An InitProducerId request has finished.
+    ProducerId(Result<i64, ClusterError>),
 }
 
-/// The successful outcome of a request.
-pub(super) enum Produced {
+/// The result of a Produce request that did not fail in transport.
+pub(super) enum ProduceResult {
     /// The leader responded.
     Response(ProduceResponse),
-    /// With acks=0: the connection that was opened at this time has the request.
-    Handed(Monotonic),
+    /// With acks=0: the request was written to the connection that was opened at this time.
+    WrittenToSocket(Monotonic),
 }
 
-/// A request without an outcome.
-pub(super) struct InFlight {
+pub(super) struct InFlightRequest {
     pub(super) node: NodeId,
-    pub(super) batches: Vec<Sent>,
+    pub(super) batches: Vec<SentBatch>,
     pub(super) since: Monotonic,
 }
 
-/// A batch in a request.
-pub(super) struct Sent {
+/// A batch in a Produce request.
+pub(super) struct SentBatch {
+    /// The index of the batch's partition in `Accumulator::partitions`.
     pub(super) slot: usize,
     pub(super) topic: Str,
     pub(super) topic_id: Uuid,
     pub(super) partition: i32,
-    /// Whether every older batch had an outcome when this one was sent. Then the leader's response about its number is
-    /// final.
-    pub(super) oldest: bool,
+    /// Whether all older batches of the partition were complete when this one was sent. If so, a sequence error is
+    /// final, because no retry of an older batch can close the gap.
+    pub(super) was_oldest: bool,
     pub(super) batch: PendingBatch,
 }
 
-/// Batches chosen for one node.
-struct Load {
+/// The batches for the next Produce request to one node.
+struct NodeBatches {
     node: NodeId,
-    batches: Vec<Sent>,
+    batches: Vec<SentBatch>,
     bytes: usize,
 }
 
 /// Why a batch is sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Boarding {
-    /// It is full, or has waited for `linger.ms`.
+enum SendReason {
+    /// The batch is full, or has waited for `linger.ms`.
     Due,
-    /// Only if other batches go to its leader anyway.
-    Along,
+    /// The batch still lingers, and is sent only if a request goes to its leader anyway.
+    Piggyback,
 }
 
-/// The result of one look at all partitions.
-struct Look {
-    /// Batches that will not be sent any more.
-    ended: Vec<PendingBatch>,
-    /// Whether more batches may be due after these.
-    more: bool,
-    /// When to look again if nothing happens before.
-    again: Wake,
+/// The result of one pass over the active partitions.
+struct ScanResult {
+    /// Batches that have expired or cannot be retried.
+    abandoned: Vec<PendingBatch>,
+    /// Whether another pass may find more batches that are due.
+    has_more: bool,
+    /// When the next timer expires.
+    wake_at: Wake,
 }
 
 pub(super) struct Sender {
@@ -103,23 +104,23 @@ pub(super) struct Sender {
     inbox: Inbox<Event>,
     pub(super) sink: Box<dyn FnMut(Delivered) + Send>,
     pub(super) random: ChaCha8Rng,
-    pub(super) in_flight: SortedMap<u64, InFlight>,
+    pub(super) in_flight: SortedMap<u64, InFlightRequest>,
     next_request: u64,
     /// The number of requests in flight to each node.
-    pub(super) busy: SortedMap<NodeId, usize>,
-    /// Until when each node has last told this producer to wait. A request that was made before then would lack the
-    /// partitions that become due meanwhile, and those would always come last.
+    pub(super) in_flight_per_node: SortedMap<NodeId, usize>,
+    /// The end of each node's latest quota throttle. No request is built before then: it would lack the partitions that
+    /// become due during the throttle, so those would always be served last.
     pub(super) throttled_until: SortedMap<NodeId, Wake>,
     response_times: SortedMap<NodeId, ResponseTimes>,
     flushes: Vec<oneshot::Sender<()>>,
     pub(super) refresh: Refresh,
-    pub(super) identity: Identity,
+    pub(super) producer_id: ProducerIdState,
     rules: SendRules,
-    /// The partition at which the next look begins, so that each of them gets its turn.
+    /// The slot at which the next pass starts. It rotates, so that every partition is first in turn.
     cursor: usize,
-    /// What the last look has chosen, by rising node; empty between two looks.
-    loads: Vec<Load>,
-    /// A buffer for the partitions of one look.
+    /// The batches that the current pass has collected, sorted by node. Empty between passes.
+    collected: Vec<NodeBatches>,
+    /// A reusable buffer for the slots that a pass visits.
     slots: Vec<usize>,
 }
 
@@ -135,8 +136,8 @@ impl Sender {
         let random = cluster.env().rng(&format!("producer {}", config.client_id));
         let rules = SendRules {
             idempotent: config.is_idempotent(),
-            one_by_one: config.max_in_flight_requests_per_connection == 1,
-            repeats_one_by_one: false,
+            single_in_flight: config.max_in_flight_requests_per_connection == 1,
+            retries_one_at_a_time: false,
             linger: config.linger,
         };
         Self {
@@ -148,15 +149,15 @@ impl Sender {
             random,
             in_flight: SortedMap::new(),
             next_request: 0,
-            busy: SortedMap::new(),
+            in_flight_per_node: SortedMap::new(),
             throttled_until: SortedMap::new(),
             response_times: SortedMap::new(),
             flushes: Vec::new(),
             refresh: Refresh::default(),
-            identity: Identity::default(),
+            producer_id: ProducerIdState::default(),
             rules,
             cursor: 0,
-            loads: Vec::new(),
+            collected: Vec::new(),
             slots: Vec::new(),
         }
     }
@@ -169,19 +170,22 @@ impl Sender {
             if first.is_err() {
                 wake_at.report(self.now());
             }
+
             let mut next = first.ok().flatten();
             while let Some(event) = next {
-                self.event(event);
+                self.handle_event(event);
                 next = self.inbox.try_recv();
             }
+
             if !with(&self.shared, |accumulator| accumulator.open) {
                 self.close();
                 return;
             }
-            wake_at = self.drain();
+
+            wake_at = self.send_ready_batches();
             if with(&self.shared, |accumulator| accumulator.pending) == 0 {
                 for flush in self.flushes.drain(..) {
-                    // An error means that the caller does not wait any more.
+                    // An error means that the caller has stopped waiting.
                     let _gone = flush.send(());
                 }
             }
@@ -192,66 +196,74 @@ impl Sender {
         self.cluster.env().mono()
     }
 
-    fn event(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         match event {
             Event::Wake => {}
             Event::Flush(done) => self.flushes.push(done),
             Event::Produced(id, result) => {
                 if let Some(request) = self.in_flight.get(&id)
-                    && matches!(result, Ok(Produced::Response(_)))
+                    && matches!(result, Ok(ProduceResult::Response(_)))
                 {
                     let time = self.now().since(request.since);
                     self.response_times.entry(request.node).or_default().record(time);
                 }
-                self.produced(id, result);
+                self.on_produce_result(id, result);
             }
-            Event::Refreshed(result) => self.refreshed(&result),
-            Event::Identified(result) => self.identified(result),
+            Event::Metadata(result) => self.on_metadata(&result),
+            Event::ProducerId(result) => self.on_producer_id(result),
         }
     }
 
-    /// Sends every batch that is due. Returns when to look again, which is always later than now: batches that are due
-    /// by then have been sent, or wait for an event.
-    fn drain(&mut self) -> Wake {
+    /// Sends every batch that is due, and returns the next wake-up time. That time is always in the future, because
+    /// each batch that is due has either been sent or waits for an event.
+    fn send_ready_batches(&mut self) -> Wake {
         let now = self.now();
         let is_like_java = with(&self.shared, |accumulator| accumulator.is_like_java);
         let was_throttled = !self.throttled_until.is_empty();
-        self.rules.repeats_one_by_one = is_like_java || was_throttled;
-        let mut again = loop {
-            let Look { ended, more, again } = self.look(now);
-            self.give_up_all(ended, &SendError::TimedOut);
-            let mut loads = std::mem::take(&mut self.loads);
+        self.rules.retries_one_at_a_time = is_like_java || was_throttled;
+
+        // A request holds one batch per partition, so repeat while a pass makes progress.
+        let mut wake_at = loop {
+            let ScanResult { abandoned, has_more, wake_at } = self.collect_batches(now);
+            self.abandon_all(abandoned, &SendError::TimedOut);
+            let mut collected = std::mem::take(&mut self.collected);
             let mut sent = false;
-            for load in loads.drain(..) {
-                sent |= self.send(load.node, load.batches, now);
+            for request in collected.drain(..) {
+                sent |= self.send_request(request.node, request.batches, now);
             }
-            self.loads = loads;
-            let has_unblocked = self.unblock(now);
-            if !(more && sent || has_unblocked) {
-                break again;
+            self.collected = collected;
+
+            let has_unblocked = self.unblock_records(now);
+            if !(has_more && sent || has_unblocked) {
+                break wake_at;
             }
         };
-        // Under a quota, neither the buffer nor the connection is the reason for a wait.
-        let for_connection = !was_throttled && self.do_most_requests_queue();
+
+        // Record what limits the producer. Once a quota has throttled it, blame neither the buffer nor the connection.
+        let for_connection = !was_throttled && self.are_connections_saturated();
         with(&self.shared, |accumulator| {
             let for_buffer = !was_throttled && accumulator.is_buffer_too_small();
             accumulator.waits.record(now, for_buffer, for_connection);
         });
-        again = self.throttled_until.values().copied().filter(|until| until.at > now).fold(again, Wake::min);
-        // The timeout of a request does not limit its wait for a quota.
+
+        wake_at = self.throttled_until.values().copied().filter(|until| until.at > now).fold(wake_at, Wake::min);
+
+        // `request.timeout.ms` excludes the time that a request waits for a quota, so a throttled producer must also
+        // expire batches in flight.
         if is_like_java || was_throttled {
-            again = again.min(self.expire_in_flight(now));
+            wake_at = wake_at.min(self.expire_in_flight(now));
         }
-        again = again.min(with(&self.shared, |accumulator| accumulator.blocked_until()).unwrap_or(Wake::NEVER));
-        let again = again.min(self.request_metadata(now)).min(self.identify(now));
-        assert!(again.at > now, "the producer would look again at once, for ever");
-        again
+
+        wake_at = wake_at.min(with(&self.shared, |accumulator| accumulator.blocked_until()).unwrap_or(Wake::NEVER));
+        let wake_at = wake_at.min(self.request_metadata(now)).min(self.request_producer_id(now));
+        assert!(wake_at.at > now, "the producer would look again at once, for ever");
+        wake_at
     }
 
-    /// Whether at least half of the requests in flight are on connections where they wait for each other.
-    fn do_most_requests_queue(&self) -> bool {
+    /// Whether at least half of the in-flight requests are on connections where requests queue behind each other.
+    fn are_connections_saturated(&self) -> bool {
         let mut queueing = 0;
-        for (node, requests) in &self.busy {
+        for (node, requests) in &self.in_flight_per_node {
             if *requests > 1 && self.response_times.get(node).is_some_and(|times| times.show_queueing()) {
                 queueing += requests;
             }
@@ -259,85 +271,99 @@ impl Sender {
         queueing > 0 && 2 * queueing >= self.in_flight.len()
     }
 
-    /// Chooses the batches that are due, at most one of each partition.
-    fn look(&mut self, now: Monotonic) -> Look {
+    /// Fills `self.collected` with the batches that are due, at most one per partition, and removes expired batches.
+    fn collect_batches(&mut self, now: Monotonic) -> ScanResult {
         let cluster = self.cluster.clone();
         let config = cluster.config();
         let metadata = cluster.metadata();
         let rules = self.rules;
-        let mut look = Look { ended: Vec::new(), more: false, again: Wake::NEVER };
+        let mut scan = ScanResult { abandoned: Vec::new(), has_more: false, wake_at: Wake::NEVER };
         let mut unsent = Vec::new();
         let mut slots = std::mem::take(&mut self.slots);
         let shared = Arc::clone(&self.shared);
+
         with(&shared, |accumulator| {
             accumulator.woken = false;
-            self.refresh.wanted |= accumulator.topics_wanted();
-            unsent = accumulator.expire_waiting(|since| since + config.delivery_timeout <= now);
-            if let Some(oldest) = accumulator.oldest_waiting() {
-                look.again = Wake::after(oldest, config.delivery_timeout, &DELIVERY);
+            self.refresh.wanted |= accumulator.needs_metadata();
+            unsent = accumulator.expire_awaiting_metadata(|since| since + config.delivery_timeout <= now);
+            if let Some(oldest) = accumulator.oldest_awaiting_metadata() {
+                scan.wake_at = Wake::after(oldest, config.delivery_timeout, &DELIVERY_TIMER);
             }
+
+            // A flush or a full buffer overrides `linger.ms`.
             let is_urgent = !self.flushes.is_empty() || accumulator.blocked_until().is_some();
             let mut lingering = Vec::new();
+
+            // Visit the partitions round-robin.
             slots.clear();
             slots.extend(&accumulator.active);
             let from = slots.partition_point(|slot| *slot < self.cursor);
             self.cursor = slots.get(from).map_or(0, |slot| slot + 1);
             slots.rotate_left(from);
-            // The cursor also moves while nothing can be sent, so it alone may pass over the same partitions each time.
-            let precedence = |slot: &usize| Reverse(accumulator.partitions[*slot].left_out);
+
+            // Partitions that did not fit into earlier requests come first. The cursor alone could starve them, because
+            // it also advances while nothing can be sent.
+            let precedence = |slot: &usize| Reverse(accumulator.partitions[*slot].times_skipped);
             if !slots.is_sorted_by_key(precedence) {
                 slots.stable_sort_by_key(precedence);
             }
-            let resends_all = accumulator.limits.resends_refused_batches && accumulator.transactional.is_none();
+
+            let allow_duplicates = accumulator.limits.resends_refused_batches && accumulator.transactional.is_none();
             for slot in slots.iter().copied() {
                 let queue = &mut accumulator.partitions[slot];
-                let before = look.ended.len();
-                look.ended.append(&mut queue.expire(now, config.delivery_timeout));
-                look.ended.append(&mut queue.start_over(resends_all));
-                // After a gap in a transaction, its other records are in vain.
-                if accumulator.transactional.is_some() && (accumulator.failure.is_some() || look.ended.len() > before) {
-                    look.ended.extend(queue.expire(Monotonic::NEVER, Duration::ZERO));
+                let before = scan.abandoned.len();
+                scan.abandoned.append(&mut queue.expire(now, config.delivery_timeout));
+                scan.abandoned.append(&mut queue.reset_sequences(allow_duplicates));
+
+                // A transaction that has lost a record must abort, so do not send its other records.
+                if accumulator.transactional.is_some()
+                    && (accumulator.failure.is_some() || scan.abandoned.len() > before)
+                {
+                    scan.abandoned.extend(queue.expire(Monotonic::NEVER, Duration::ZERO));
                 }
-                if look.ended.len() > before {
-                    for batch in &look.ended[before..] {
-                        accumulator.ended(batch);
+                if scan.abandoned.len() > before {
+                    for batch in &scan.abandoned[before..] {
+                        accumulator.release_batch(batch);
                     }
                 }
+
                 let queue = &mut accumulator.partitions[slot];
                 let Some(next) = queue.next() else {
                     accumulator.active.remove(&slot);
                     continue;
                 };
-                look.again = look.again.min(Wake::after(next.since, config.delivery_timeout, &DELIVERY));
+                scan.wake_at = scan.wake_at.min(Wake::after(next.since, config.delivery_timeout, &DELIVERY_TIMER));
                 let due = if is_urgent { queue.not_before } else { queue.due(rules) };
                 if due.at <= now {
-                    look.more |= self.load(accumulator, slot, &metadata, Boarding::Due, now);
+                    scan.has_more |= self.collect_next_batch(accumulator, slot, &metadata, SendReason::Due, now);
                     continue;
                 }
-                look.again = look.again.min(due);
+                scan.wake_at = scan.wake_at.min(due);
                 if accumulator.is_like_java && queue.not_before.at <= now {
                     lingering.push(slot);
                 }
             }
+
             for slot in lingering {
-                self.load(accumulator, slot, &metadata, Boarding::Along, now);
+                self.collect_next_batch(accumulator, slot, &metadata, SendReason::Piggyback, now);
             }
         });
+
         self.slots = slots;
         for completion in unsent {
-            self.refuse(completion, SendError::TimedOut);
+            self.fail_record(completion, SendError::TimedOut);
         }
-        look
+        scan
     }
 
-    /// Adds the next batch of a partition to the request for its leader, if it may be sent. Returns whether the
-    /// partition may have a batch for another request.
-    fn load(
+    /// Adds the next batch of a partition to the request for its leader, if the batch may be sent. Returns whether the
+    /// partition may have a batch left for another request.
+    fn collect_next_batch(
         &mut self,
         accumulator: &mut Accumulator,
         slot: usize,
         metadata: &Metadata,
-        why: Boarding,
+        reason: SendReason,
         now: Monotonic,
     ) -> bool {
         let config = self.cluster.config();
@@ -347,44 +373,49 @@ impl Sender {
             self.refresh.wanted = true;
             return false;
         };
-        let place = self.loads.binary_search_by_key(&leader, |load| load.node);
-        let busy = self.busy.get(&leader).copied().unwrap_or(0);
-        if why == Boarding::Along && place.is_err()
-            || busy >= config.max_in_flight_requests_per_connection
+
+        let index = self.collected.binary_search_by_key(&leader, |request| request.node);
+        let in_flight_per_node = self.in_flight_per_node.get(&leader).copied().unwrap_or(0);
+        if reason == SendReason::Piggyback && index.is_err()
+            || in_flight_per_node >= config.max_in_flight_requests_per_connection
             || self.throttled_until.get(&leader).is_some_and(|until| until.at > now)
             || !queue.may_send(leader, rules)
         {
             return false;
         }
+
         let id = match accumulator.transactional {
             Some((id, _)) => Some(id),
-            None if rules.idempotent => self.identity.other_than(queue.numbers.spent()),
+            None if rules.idempotent => self.producer_id.usable_id(queue.sequences.unusable_producer_id()),
             None => None,
         };
         if rules.idempotent && id.is_none() {
             return false;
         }
-        let place = place.unwrap_or_else(|place| {
-            self.loads.insert(place, Load { node: leader, batches: Vec::with_capacity(1), bytes: 0 });
-            place
+
+        let index = index.unwrap_or_else(|index| {
+            self.collected.insert(index, NodeBatches { node: leader, batches: Vec::with_capacity(1), bytes: 0 });
+            index
         });
-        let load = &mut self.loads[place];
+        let request = &mut self.collected[index];
         let size = queue.next().map_or(0, |next| next.size);
-        if load.bytes > 0 && load.bytes + size > config.max_request_size {
-            queue.left_out += 1;
+        if request.bytes > 0 && request.bytes + size > config.max_request_size {
+            queue.times_skipped += 1;
             return true;
         }
-        queue.left_out = 0;
+
+        queue.times_skipped = 0;
         let Some(batch) = queue.take(leader, id) else { return false };
-        load.bytes += size;
-        load.batches.push(Sent {
+        request.bytes += size;
+        request.batches.push(SentBatch {
             slot,
             topic: queue.topic.clone(),
             topic_id: metadata.topics.get(queue.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id),
             partition: queue.partition,
-            oldest: queue.numbers.is_oldest(batch.number),
+            was_oldest: queue.sequences.is_oldest(batch.id),
             batch,
         });
+
         let has_more = !queue.is_idle();
         if !has_more {
             accumulator.active.remove(&slot);
@@ -392,22 +423,22 @@ impl Sender {
         has_more
     }
 
-    /// Lets blocked records into the buffer, and refuses those that have waited too long. Returns whether there were
-    /// any.
-    fn unblock(&mut self, now: Monotonic) -> bool {
-        let mut refused = Vec::new();
+    /// Moves blocked records into the buffer, and fails those that have waited for `max.block.ms`. Returns whether any
+    /// record stopped being blocked.
+    fn unblock_records(&mut self, now: Monotonic) -> bool {
+        let mut failed_records = Vec::new();
         let any = with(&self.shared, |accumulator| {
             accumulator.blocked_until().is_some()
-                && accumulator.unblock(Now { mono: now, ..self.cluster.env().now() }, &mut refused)
+                && accumulator.unblock(Now { mono: now, ..self.cluster.env().now() }, &mut failed_records)
         });
-        for (error, completion) in refused {
-            self.refuse(completion, error);
+        for (error, completion) in failed_records {
+            self.fail_record(completion, error);
         }
         any
     }
 
-    /// Sends one request. Returns `false` if the node's address is unknown.
-    fn send(&mut self, node: NodeId, mut batches: Vec<Sent>, now: Monotonic) -> bool {
+    /// Sends one Produce request. Returns `false` if the node's address is unknown.
+    fn send_request(&mut self, node: NodeId, mut batches: Vec<SentBatch>, now: Monotonic) -> bool {
         let cluster = self.cluster.clone();
         let config = cluster.config();
         let mut request = ProduceRequest {
@@ -417,20 +448,25 @@ impl Sender {
             topic_data: Vec::with_capacity(1),
             ..ProduceRequest::default()
         };
+
         let mut failed = Vec::new();
         let mut bytes = 0;
-        let mut again = 0;
+        let mut retried = 0;
+
         batches.stable_sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
         let mut index = 0;
         while let Some(sent) = batches.get_mut(index) {
+            // A batch is serialized and compressed only once, on its first attempt.
             if let Some(builder) = sent.batch.builder.take() {
-                let plain = builder.size();
+                let uncompressed_size = builder.size();
                 match builder.build() {
                     Ok(batch) => {
                         let codec = batch.header.codec().unwrap_or(Codec::None);
                         if codec != Codec::None {
                             cluster.env().charge_for(Work::Compress, 0, batch.bytes.len());
-                            cluster.env().charge_for_codec(Work::Compress, codec, batch.bytes.len(), &|| plain);
+                            cluster
+                                .env()
+                                .charge_for_codec(Work::Compress, codec, batch.bytes.len(), &|| uncompressed_size);
                         }
                         sent.batch.built = Some(batch);
                     }
@@ -440,12 +476,14 @@ impl Sender {
                     }
                 }
             }
+
             let records = sent.batch.built.as_ref().map(|batch| batch.bytes.clone()).unwrap_or_default();
             bytes += records.len() as u64;
             cluster.env().charge_for(Work::Batch, sent.batch.records() as usize, records.len());
-            again += u64::from(sent.batch.attempts > 0);
+            retried += u64::from(sent.batch.attempts > 0);
             sent.batch.attempts += 1;
             sent.batch.first_sent.get_or_insert(now);
+
             let data = PartitionProduceData {
                 index: sent.partition,
                 records: Some(records),
@@ -462,53 +500,60 @@ impl Sender {
             }
             index += 1;
         }
+
         let kept = batches;
         for sent in failed {
-            self.finish(sent, &Outcome::Failed { error: SendError::TooLarge });
+            self.complete_batch(sent, &Outcome::Failed { error: SendError::TooLarge });
         }
         if kept.is_empty() {
             return true;
         }
+
         let Some(channel) = self.cluster.channel(node) else {
-            // The address has been forgotten in the meantime, so the batches wait for new metadata.
+            // A metadata update has removed the node, so the batches wait for new metadata.
             self.refresh.wanted = true;
             for mut sent in kept {
                 sent.batch.attempts -= 1;
-                self.again(sent);
+                self.reenqueue(sent);
             }
             return false;
         };
+
         with(&self.shared, |accumulator| {
             let counters = &mut accumulator.counters;
             counters.requests += 1;
-            counters.batches += kept.len() as u64 - again;
-            counters.retries += again;
+            counters.batches += kept.len() as u64 - retried;
+            counters.retries += retried;
             counters.bytes += bytes;
         });
+
         let id = self.next_request;
         self.next_request += 1;
-        self.in_flight.insert(id, InFlight { node, batches: kept, since: now });
-        *self.busy.entry(node).or_default() += 1;
+        self.in_flight.insert(id, InFlightRequest { node, batches: kept, since: now });
+        *self.in_flight_per_node.entry(node).or_default() += 1;
+
         let events = self.events.clone();
         if config.acks == Acks::None {
-            // With acks=0 no response names a new leader. A broker that does not lead the partition closes the
-            // connection, which is the only sign of it.
+            // With acks=0 there is no response that could name a new leader. The only sign of a leader change is that
+            // the old leader closes the connection.
             self.refresh.wanted |= !channel.connected();
             channel.submit_unanswered(request, move |result| {
-                events.post(Event::Produced(id, result.map(Produced::Handed)));
+                events.post(Event::Produced(id, result.map(ProduceResult::WrittenToSocket)));
             });
         } else {
-            channel.submit(request, move |result| events.post(Event::Produced(id, result.map(Produced::Response))));
+            channel
+                .submit(request, move |result| events.post(Event::Produced(id, result.map(ProduceResult::Response))));
         }
         true
     }
 
-    /// Asks for metadata if it is time. Returns when to look again.
+    /// Sends a Metadata request if one is due. Returns the next wake-up time.
     fn request_metadata(&mut self, now: Monotonic) -> Wake {
         let due = self.refresh.due(self.cluster.config().metadata_max_age);
         if due.at > now {
             return due;
         }
+
         let topics = with(&self.shared, |accumulator| {
             let topics = accumulator.topics();
             accumulator.counters.refreshes += u64::from(!topics.is_empty());
@@ -517,26 +562,27 @@ impl Sender {
         if topics.is_empty() {
             return Wake::NEVER;
         }
+
         self.refresh.begin();
         let cluster = self.cluster.clone();
         let events = self.events.clone();
         self.cluster.env().spawn_detached("producer-metadata", async move {
             let result = cluster.refresh(&topics).await;
-            events.post(Event::Refreshed(result));
+            events.post(Event::Metadata(result));
         });
         Wake::NEVER
     }
 
-    fn refreshed(&mut self, result: &Result<Arc<Metadata>, ClusterError>) {
+    fn on_metadata(&mut self, result: &Result<Arc<Metadata>, ClusterError>) {
         let now = self.cluster.env().now();
         let mut failed = false;
-        let mut refused = Vec::new();
+        let mut failed_records = Vec::new();
         match result {
             Ok(metadata) => with(&self.shared, |accumulator| {
                 for name in accumulator.topics() {
                     let Some(topic) = metadata.topics.get(name.as_str()) else { continue };
                     failed |= !topic.error.is_ok() || topic.partitions.values().any(|it| it.leader.is_none());
-                    refused.extend(accumulator.learn(&name, topic, now));
+                    failed_records.extend(accumulator.apply_metadata(&name, topic, now));
                 }
             }),
             Err(_) => {
@@ -544,51 +590,54 @@ impl Sender {
                 self.refresh.wanted = true;
             }
         }
+
         self.refresh.done(failed, now.mono, self.cluster.config().backoff(), &mut self.random);
-        for (completion, error) in refused {
-            self.refuse(completion, error);
+        for (completion, error) in failed_records {
+            self.fail_record(completion, error);
         }
     }
 
-    /// Asks for a producer id if one is wanted and it is time. Returns when to look again.
-    fn identify(&mut self, now: Monotonic) -> Wake {
-        let due = self.identity.due();
+    /// Sends an InitProducerId request if one is due. Returns the next wake-up time.
+    fn request_producer_id(&mut self, now: Monotonic) -> Wake {
+        let due = self.producer_id.due();
         if due.at > now {
             return due;
         }
-        self.identity.requesting.begin();
+
+        self.producer_id.request_schedule.begin();
         let cluster = self.cluster.clone();
         let events = self.events.clone();
         self.cluster.env().spawn_detached("producer-id", async move {
-            events.post(Event::Identified(identity::request_id(&cluster).await));
+            events.post(Event::ProducerId(identity::request_id(&cluster).await));
         });
         Wake::NEVER
     }
 
-    fn identified(&mut self, response: Result<i64, ClusterError>) {
+    fn on_producer_id(&mut self, response: Result<i64, ClusterError>) {
         let now = self.now();
         let backoff = self.cluster.config().backoff();
-        self.identity.requesting.done(response.is_err(), now, backoff, &mut self.random);
-        if let Err(error) = self.identity.take(response) {
-            // Without an id nothing can be sent. Later records will lead to a new request.
-            let ended = with(&self.shared, Accumulator::take_all);
-            self.give_up_all(ended, &error.into());
+        self.producer_id.request_schedule.done(response.is_err(), now, backoff, &mut self.random);
+        if let Err(error) = self.producer_id.on_response(response) {
+            // Nothing can be sent without a producer id. The next record triggers a new request.
+            let abandoned = with(&self.shared, Accumulator::take_queued_batches);
+            self.abandon_all(abandoned, &error.into());
         }
     }
 
-    /// Ends the producer after its last handle was dropped. Every record without an outcome gets one.
+    /// Completes every remaining record after the last `Producer` handle was dropped.
     fn close(&mut self) {
         for (_, request) in std::mem::take(&mut self.in_flight) {
             for mut sent in request.batches {
                 sent.batch.maybe_written = true;
-                self.give_up(sent);
+                self.abandon(sent);
             }
         }
+
         let (waiting, batches) =
-            with(&self.shared, |accumulator| (accumulator.take_unplaced(), accumulator.take_all()));
+            with(&self.shared, |accumulator| (accumulator.take_unbatched_records(), accumulator.take_queued_batches()));
         for completion in waiting {
-            self.refuse(completion, SendError::Closed);
+            self.fail_record(completion, SendError::Closed);
         }
-        self.give_up_all(batches, &SendError::Closed);
+        self.abandon_all(batches, &SendError::Closed);
     }
 }

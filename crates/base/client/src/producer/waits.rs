@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use protocol::Monotonic;
 
-/// Requests queue on a connection if a response takes so many times as long as the fastest one.
+/// Requests are considered to queue on a connection if a response takes this many times as long as the fastest one.
 const QUEUEING_FACTOR: u32 = 2;
 
 /// How long a producer has been held back so far.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[non_exhaustive]
 pub struct ProducerWaits {
-    /// The time in which records were blocked although `buffer.memory` held no backlog: all of its batches were in
+    /// The time in which records were blocked by a `buffer.memory` that was too small: all of its batches were in
     /// flight, or they were mostly empty.
     pub for_buffer: Duration,
-    /// The time in which most requests in flight were on connections where they waited for each other.
+    /// The time in which at least half of the in-flight requests were on connections where requests queued.
     pub for_connection: Duration,
 }
 
@@ -55,7 +55,8 @@ impl ResponseTimes {
         self.latest = time;
     }
 
-    /// Whether requests wait for each other. On a long link many are in flight, but each is as fast as a single one.
+    /// Whether requests queue behind each other. The number in flight cannot tell: a high-latency link also has many,
+    /// but each is as fast as a single one.
     pub(super) fn show_queueing(self) -> bool {
         self.latest / QUEUEING_FACTOR > self.fastest
     }

@@ -1,4 +1,4 @@
-//! Finds the records that belong to a member among the whole batches of a response.
+//! Extracts the acquired records from a ShareFetch response, whose batches may also contain other records.
 
 use collections::StableSort;
 use protocol::batch::{AnyBatch, AnyBatches, BatchError, Record};
@@ -18,7 +18,7 @@ pub struct Acquired {
     pub topic_id: Uuid,
     /// In the order of their offsets. There is at least one.
     pub records: Vec<SharedRecord>,
-    /// When they arrived. Their locks began a moment earlier.
+    /// When the records arrived. Their locks started slightly earlier.
     pub arrived: Monotonic,
     /// The leader that has their locks.
     pub(super) node: NodeId,
@@ -34,12 +34,12 @@ pub struct SharedRecord {
     pub delivery_count: i16,
 }
 
-/// What stands at the acquired offsets of a partition.
+/// The records at the acquired offsets of one partition.
 #[derive(Default)]
-pub(super) struct Found {
-    /// For each batch that has any.
+pub(super) struct AcquiredBatches {
+    /// The acquired records of each batch that has any.
     pub batches: Vec<Vec<SharedRecord>>,
-    /// The offsets of markers, and of records that compaction has removed.
+    /// The acquired offsets without a record: transaction markers, and records that compaction has removed.
     pub gaps: Vec<Offset>,
 }
 
@@ -48,21 +48,22 @@ pub(super) fn find(
     bytes: Chunks,
     ranges: &mut [AcquiredRecords],
     check_crcs: bool,
-) -> Result<Found, BatchError> {
+) -> Result<AcquiredBatches, BatchError> {
     ranges.stable_sort_by_key(|range| range.first_offset);
-    let mut found = Found::default();
+    let mut found = AcquiredBatches::default();
     for batch in AnyBatches::new(bytes) {
-        let mut own = Vec::new();
+        let mut acquired = Vec::new();
         for record in records_of(env, &batch?, check_crcs)? {
             let range = ranges.get(ranges.partition_point(|range| range.last_offset < record.offset.0));
             if let Some(range) = range.filter(|range| range.first_offset <= record.offset.0) {
-                own.push(SharedRecord { record, delivery_count: range.delivery_count });
+                acquired.push(SharedRecord { record, delivery_count: range.delivery_count });
             }
         }
-        if !own.is_empty() {
-            found.batches.push(own);
+        if !acquired.is_empty() {
+            found.batches.push(acquired);
         }
     }
+
     let mut present = found.batches.iter().flatten().map(|it| it.record.offset).peekable();
     for offset in offsets(ranges) {
         if present.next_if_eq(&offset).is_none() {

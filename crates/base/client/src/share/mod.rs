@@ -1,8 +1,9 @@
 //! A member of a share group (KIP-932), which works like Java's share consumer with explicit acknowledgements.
 //!
-//! It fetches only when its user polls and no records are left, since each fetched record is locked. Acknowledgements
-//! leave at the next poll or commit: with the fetch if there is one, and else in a request of their own. They are never
-//! repeated. The consumer has no task, so a user that works calls [`ShareConsumer::keep_alive`] meanwhile.
+//! Every fetched record is locked, so the consumer fetches only when the application polls and no records are buffered.
+//! Acknowledgements are sent at the next poll or commit, in a ShareFetch if there is one and otherwise in a
+//! ShareAcknowledge. They are never retried. The consumer has no background task, so the application calls
+//! [`ShareConsumer::keep_alive`] while it processes records.
 
 mod acknowledgements;
 mod acquired;
@@ -29,31 +30,31 @@ use crate::refresh::Refresh;
 use crate::wake::Wake;
 pub use acknowledgements::Acknowledge;
 pub use acquired::{Acquired, SharedRecord};
-use session::{PartitionId, Session};
+use session::{PartitionId, ShareSession};
 
 /// The epoch with which a member joins.
-const JOINS: i32 = 0;
+const JOIN_EPOCH: i32 = 0;
 
-/// What has gone wrong for a member that can go on.
+/// A non-fatal problem of a share consumer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum ShareEvent {
-    /// Acknowledgements were refused, or have no response.
+    /// Acknowledgements were rejected or got no response.
     NotAcknowledged {
         /// Their partition.
         partition: TopicPartition,
         /// How many records they were for.
         records: usize,
-        /// With NETWORK_EXCEPTION they may hold.
+        /// The error. After NETWORK_EXCEPTION the acknowledgements may still have taken effect.
         error: ErrorCode,
     },
-    /// The work on a poll has taken longer than `max.poll.interval.ms`. The member joins again at its next poll.
+    /// Processing took longer than `max.poll.interval.ms`, so the member left the group. It rejoins at its next poll.
     Evicted,
 }
 
 enum Event {
     Found(Result<Channel, ClusterError>),
-    /// With the time of the request.
+    /// A heartbeat's send time and result.
     Heartbeat(Monotonic, Result<ShareGroupHeartbeatResponse, RpcError>),
     Left,
     Fetched(NodeId, Result<ShareFetchResponse, RpcError>),
@@ -63,7 +64,7 @@ enum Event {
     },
 }
 
-/// What the user waits for.
+/// What the application waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Awaited {
     Time,
@@ -76,12 +77,13 @@ enum Awaited {
 struct Membership {
     coordinator: Option<Channel>,
     epoch: i32,
-    /// Whether a heartbeat or the search for the coordinator is under way.
-    is_asking: bool,
-    /// A heartbeat that has failed may still take effect at any time, and get the only response with a new assignment.
-    /// So later ones name the subscription, which makes the coordinator repeat the assignment.
-    is_in_doubt: bool,
-    next: Wake,
+    /// Whether a heartbeat or a FindCoordinator request is in flight.
+    is_request_in_flight: bool,
+    /// Set once a heartbeat has failed. That heartbeat may still reach the coordinator later and receive the only
+    /// response with a new assignment. All later heartbeats therefore include the subscription, which makes the
+    /// coordinator repeat the assignment.
+    needs_full_heartbeat: bool,
+    next_heartbeat: Wake,
     attempts: Attempts,
 }
 
@@ -90,20 +92,20 @@ pub struct ShareConsumer {
     cluster: Cluster,
     id: Str,
     topics: Vec<Str>,
-    poll_records: usize,
+    max_poll_records: usize,
     has_record_limit: bool,
     membership: Membership,
     assigned: SortedMap<PartitionId, Attempts>,
-    sessions: SortedMap<NodeId, Session>,
-    /// The leader that was last asked for records, and whether it has yet to respond.
+    sessions: SortedMap<NodeId, ShareSession>,
+    /// The leader that was last asked for records. `is_fetching` is set until it responds.
     last_fetched: NodeId,
     is_fetching: bool,
     buffered: VecDeque<Acquired>,
-    lock: Option<Duration>,
-    /// Since when the user works.
+    lock_duration: Option<Duration>,
+    /// When the application started to process records; `None` during a poll.
     polled_at: Option<Monotonic>,
     is_closing: bool,
-    refusal: Option<ErrorCode>,
+    fatal_error: Option<ErrorCode>,
     events: Vec<ShareEvent>,
     post: Post<Event>,
     inbox: Inbox<Event>,
@@ -129,7 +131,7 @@ impl ShareConsumer {
             cluster: Cluster::new(env, config),
             id: new_id(&mut random),
             topics: topics.into_iter().collect(),
-            poll_records: 500,
+            max_poll_records: 500,
             has_record_limit: false,
             membership: Membership::default(),
             assigned: SortedMap::new(),
@@ -137,10 +139,10 @@ impl ShareConsumer {
             last_fetched: NodeId::NONE,
             is_fetching: false,
             buffered: VecDeque::new(),
-            lock: None,
+            lock_duration: None,
             polled_at: None,
             is_closing: false,
-            refusal: None,
+            fatal_error: None,
             events: Vec::new(),
             post,
             inbox,
@@ -150,33 +152,34 @@ impl ShareConsumer {
         }
     }
 
-    /// The same member with this `max.poll.records`. A poll goes beyond it to the end of a batch.
+    /// Sets `max.poll.records`. A poll may exceed it in order to return whole batches.
     #[must_use]
-    pub fn with_max_poll_records(mut self, most: usize) -> Self {
-        self.poll_records = most.max(1);
+    pub fn with_max_poll_records(mut self, max_records: usize) -> Self {
+        self.max_poll_records = max_records.max(1);
         self
     }
 
-    /// With `true`, `share.acquire.mode=record_limit` (KIP-1206): it never holds more than `max.poll.records`.
+    /// Enables `share.acquire.mode=record_limit` (KIP-1206), in which the member never holds more than
+    /// `max.poll.records` records.
     #[must_use]
     pub const fn with_record_limit(mut self, has_record_limit: bool) -> Self {
         self.has_record_limit = has_record_limit;
         self
     }
 
-    /// Sends the acknowledgements so far, and waits for records, at most until this time. An error means that the group
-    /// refuses this member for good.
+    /// Sends the pending acknowledgements, and waits for records until the given time. An error is fatal.
     pub async fn poll(&mut self, until: Monotonic) -> Result<Vec<Acquired>, ErrorCode> {
         self.polled_at = None;
         self.commit();
         self.wait_for(Awaited::Records, until).await;
-        if let Some(error) = self.refusal {
+        if let Some(error) = self.fatal_error {
             return Err(error);
         }
+
         self.polled_at = Some(self.now());
         let mut polled = Vec::new();
         let mut records = 0;
-        while records < self.poll_records
+        while records < self.max_poll_records
             && let Some(acquired) = self.buffered.pop_front()
         {
             records += acquired.records.len();
@@ -185,17 +188,17 @@ impl ShareConsumer {
         Ok(polled)
     }
 
-    /// Notes what is to become of one of these records. A record without an acknowledgement keeps its lock until that
-    /// ends. A renewal counts as a poll for `max.poll.interval.ms`.
-    pub fn acknowledge(&mut self, of: &Acquired, offset: Offset, how: Acknowledge) {
-        let partition = PartitionId { topic_id: of.topic_id, index: of.partition.partition };
-        self.sessions.entry(of.node).or_default().noted.entry(partition).or_default().add(offset, how);
-        if how == Acknowledge::Renew {
+    /// Acknowledges one of the acquired records. A record that is never acknowledged stays locked until its lock
+    /// expires. A renewal counts as a poll for `max.poll.interval.ms`.
+    pub fn acknowledge(&mut self, acquired: &Acquired, offset: Offset, kind: Acknowledge) {
+        let partition = PartitionId { topic_id: acquired.topic_id, index: acquired.partition.partition };
+        self.sessions.entry(acquired.node).or_default().uncommitted.entry(partition).or_default().add(offset, kind);
+        if kind == Acknowledge::Renew {
             self.polled_at = Some(self.now());
         }
     }
 
-    /// Lets the acknowledgements so far leave during the next wait.
+    /// Marks the pending acknowledgements to be sent by the next asynchronous call.
     pub fn commit(&mut self) {
         for session in self.sessions.values_mut() {
             session.commit();
@@ -208,13 +211,13 @@ impl ShareConsumer {
         self.wait_for(Awaited::Commit, self.now() + self.cluster.config().default_api_timeout).await;
     }
 
-    /// Sends heartbeats and takes responses while the user works, until this time.
+    /// Sends heartbeats and handles responses until the given time, while the application processes records.
     pub async fn keep_alive(&mut self, until: Monotonic) {
         self.wait_for(Awaited::Time, until).await;
     }
 
-    /// Commits, closes the sessions and leaves the group. Leaders release the other records of the member. Returns the
-    /// last events.
+    /// Commits, closes the share sessions and leaves the group. The leaders release the member's unacknowledged
+    /// records. Returns the remaining events.
     pub async fn close(mut self) -> Vec<ShareEvent> {
         self.is_closing = true;
         self.commit();
@@ -227,12 +230,12 @@ impl ShareConsumer {
         std::mem::take(&mut self.events)
     }
 
-    /// How long a lock lasts, once a leader has said so.
+    /// The acquisition lock timeout, once a leader has reported it.
     pub const fn lock_duration(&self) -> Option<Duration> {
-        self.lock
+        self.lock_duration
     }
 
-    /// Whether the group has given it partitions.
+    /// Whether the member has been assigned any partitions.
     pub fn has_assignment(&self) -> bool {
         !self.assigned.is_empty()
     }
@@ -244,38 +247,42 @@ impl ShareConsumer {
     async fn wait_for(&mut self, awaited: Awaited, until: Monotonic) {
         loop {
             while let Some(event) = self.inbox.try_recv() {
-                self.event(event);
+                self.handle_event(event);
             }
+
             let now = self.now();
-            let wants_records = awaited == Awaited::Records && !self.has_come(awaited);
-            let mut wake_at = Wake::unnamed(until).min(self.take_part(now));
-            wake_at = wake_at.min(self.ask_leaders(now, wants_records));
-            wake_at = wake_at.min(self.ask_for_metadata(now));
-            if now >= until || self.has_come(awaited) {
+            let wants_records = awaited == Awaited::Records && !self.is_satisfied(awaited);
+            let mut wake_at = Wake::unnamed(until).min(self.maintain_membership(now));
+            wake_at = wake_at.min(self.send_leader_requests(now, wants_records));
+            wake_at = wake_at.min(self.request_metadata(now));
+
+            if now >= until || self.is_satisfied(awaited) {
                 return;
             }
             match self.alarm.timeout_at(wake_at.at, self.inbox.recv()).await {
-                Ok(Some(event)) => self.event(event),
+                Ok(Some(event)) => self.handle_event(event),
                 Ok(None) => {}
                 Err(_) => wake_at.report(self.now()),
             }
         }
     }
 
-    fn has_come(&self, awaited: Awaited) -> bool {
+    fn is_satisfied(&self, awaited: Awaited) -> bool {
         match awaited {
             Awaited::Time => false,
-            Awaited::Records => !self.buffered.is_empty() || self.refusal.is_some(),
-            Awaited::Commit => !self.sessions.values().any(Session::is_committing),
-            Awaited::Close => !self.membership.is_asking && self.sessions.values().all(|it| it.in_flight.is_none()),
+            Awaited::Records => !self.buffered.is_empty() || self.fatal_error.is_some(),
+            Awaited::Commit => !self.sessions.values().any(ShareSession::is_committing),
+            Awaited::Close => {
+                !self.membership.is_request_in_flight && self.sessions.values().all(|it| it.in_flight.is_none())
+            }
         }
     }
 
-    fn event(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         match event {
-            Event::Found(result) => self.on_found(result),
+            Event::Found(result) => self.on_coordinator_found(result),
             Event::Heartbeat(sent, result) => self.on_heartbeat(sent, result),
-            Event::Left => self.membership.is_asking = false,
+            Event::Left => self.membership.is_request_in_flight = false,
             Event::Fetched(node, result) => self.on_fetched(node, result),
             Event::Acknowledged(node, result) => self.on_acknowledged(node, result),
             Event::Refreshed { has_failed } => self.on_refreshed(has_failed),

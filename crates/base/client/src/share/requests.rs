@@ -15,8 +15,8 @@ fn leader_of(metadata: &Metadata, partition: PartitionId) -> Option<NodeId> {
 }
 
 impl ShareConsumer {
-    /// Sends every request that can be sent to a leader. Returns when to look again.
-    pub(super) fn ask_leaders(&mut self, now: Monotonic, wants_records: bool) -> Wake {
+    /// Sends every ShareFetch and ShareAcknowledge request that can be sent. Returns the next wake-up time.
+    pub(super) fn send_leader_requests(&mut self, now: Monotonic, wants_records: bool) -> Wake {
         let metadata = self.cluster.metadata();
         let mut wake_at = Wake::NEVER;
         let mut wanted: SortedMap<NodeId, SortedSet<PartitionId>> = SortedMap::new();
@@ -34,6 +34,7 @@ impl ShareConsumer {
                 }
             }
         }
+
         let mut ready = Vec::new();
         for (node, session) in &self.sessions {
             let has_work = self.is_closing || !session.due.is_empty() || wanted.contains_key(node);
@@ -41,50 +42,55 @@ impl ShareConsumer {
                 ready.push(*node);
             }
         }
-        // Leaders take turns at being the first.
+
+        // Start after the leader that was fetched from last, so that all leaders take turns.
         ready.stable_sort_by_key(|node| *node <= self.last_fetched);
         for node in ready {
-            self.give_up_unsendable(node, &metadata);
-            self.ask_leader(node, wanted.remove(&node).unwrap_or_default());
+            self.fail_unsendable_acknowledgements(node, &metadata);
+            self.send_leader_request(node, wanted.remove(&node).unwrap_or_default());
         }
         wake_at
     }
 
-    /// Locks end with their session, and with the leadership.
-    fn give_up_unsendable(&mut self, node: NodeId, metadata: &Metadata) {
+    /// Fails the acknowledgements whose locks are gone, because the share session has ended or the leader has changed.
+    fn fail_unsendable_acknowledgements(&mut self, node: NodeId, metadata: &Metadata) {
         let session = self.sessions.entry(node).or_default();
         let is_open = session.is_open();
         for (partition, due) in std::mem::take(&mut session.due) {
             if !is_open {
-                self.not_acknowledged(partition, &due, ErrorCode::ShareSessionNotFound);
+                self.report_failed_acknowledgements(partition, &due, ErrorCode::ShareSessionNotFound);
             } else if leader_of(metadata, partition) != Some(node) {
-                self.not_acknowledged(partition, &due, ErrorCode::NotLeaderOrFollower);
+                self.report_failed_acknowledgements(partition, &due, ErrorCode::NotLeaderOrFollower);
             } else {
                 self.sessions.entry(node).or_default().due.insert(partition, due);
             }
         }
     }
 
-    fn ask_leader(&mut self, node: NodeId, wanted: SortedSet<PartitionId>) {
+    fn send_leader_request(&mut self, node: NodeId, wanted: SortedSet<PartitionId>) {
         let session = self.sessions.entry(node).or_default();
         let Some(channel) = self.cluster.channel(node) else { return session.reset() };
         let config = self.cluster.config();
         let post = self.post.clone();
-        if wanted.is_empty() || session.renews() {
+
+        // Use ShareAcknowledge if there is nothing to fetch, or if a lock is being renewed.
+        if wanted.is_empty() || session.has_renewals() {
             if !session.due.is_empty() || self.is_closing && session.is_open() {
-                let mut request = session.acknowledge(self.is_closing);
+                let mut request = session.build_acknowledge(self.is_closing);
                 request.group_id = Some(config.group_id.clone());
                 request.member_id = Some(self.id.clone());
                 channel.submit(request, move |result| post.post(Event::Acknowledged(node, result)));
             }
             return;
         }
-        // The limit of records is for all leaders together, so only one at a time is asked for any.
+
+        // The record limit applies to all leaders together, so only one request at a time may acquire records.
         let acquires = !(self.has_record_limit && self.is_fetching);
         if !acquires && session.due.is_empty() && session.partitions == wanted {
             return;
         }
-        let mut request = session.fetch(wanted);
+
+        let mut request = session.build_fetch(wanted);
         request.group_id = Some(config.group_id.clone());
         request.member_id = Some(self.id.clone());
         request.share_acquire_mode = i8::from(self.has_record_limit);
@@ -93,7 +99,7 @@ impl ShareConsumer {
             request.max_wait_ms = milliseconds(config.fetch_max_wait);
             request.min_bytes = config.fetch_min_bytes;
             request.max_bytes = config.fetch_max_bytes;
-            request.max_records = i32::try_from(self.poll_records).unwrap_or(i32::MAX);
+            request.max_records = i32::try_from(self.max_poll_records).unwrap_or(i32::MAX);
             request.batch_size = request.max_records;
             self.last_fetched = node;
             self.is_fetching = true;
@@ -101,8 +107,8 @@ impl ShareConsumer {
         channel.submit(request, move |result| post.post(Event::Fetched(node, result)));
     }
 
-    /// Asks for metadata if it is time. Returns when to look again.
-    pub(super) fn ask_for_metadata(&mut self, now: Monotonic) -> Wake {
+    /// Sends a Metadata request if one is due. Returns the next wake-up time.
+    pub(super) fn request_metadata(&mut self, now: Monotonic) -> Wake {
         let due = self.refresh.due(self.cluster.config().metadata_max_age);
         if due.at > now {
             return due;

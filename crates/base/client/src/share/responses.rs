@@ -1,4 +1,4 @@
-//! What the responses of leaders mean for records, acknowledgements and sessions.
+//! Handles ShareFetch and ShareAcknowledge responses.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use transport::client::RpcError;
 
 use super::acknowledgements::{Acknowledge, Acknowledgements};
 use super::acquired::{self, Acquired};
-use super::session::{ByPartition, PartitionId};
+use super::session::{PartitionAcknowledgements, PartitionId};
 use super::{ShareConsumer, ShareEvent};
 use crate::metadata::address;
 
@@ -18,27 +18,32 @@ impl ShareConsumer {
         if node == self.last_fetched {
             self.is_fetching = false;
         }
+
         let response = match result {
             Ok(response) if response.error_code == 0 => response,
             Ok(response) => return self.on_failure(node, ErrorCode::from_code(response.error_code)),
             Err(_) => return self.on_failure(node, ErrorCode::NetworkException),
         };
+
         let mut sent = self.on_success(node);
         if let Ok(ms @ 1..) = u64::try_from(response.acquisition_lock_timeout_ms) {
-            self.lock = Some(Duration::from_millis(ms));
+            self.lock_duration = Some(Duration::from_millis(ms));
         }
+
         for topic in response.responses {
             for data in topic.partitions {
                 let partition = PartitionId { topic_id: topic.topic_id, index: data.partition_index };
-                self.on_outcome(&mut sent, partition, data.acknowledge_error_code);
+                self.on_acknowledgement_result(&mut sent, partition, data.acknowledge_error_code);
                 if data.error_code == 0 {
                     self.on_records(node, partition, data);
                 } else if !self.learn_leader(partition, &data, &response.node_endpoints) {
-                    self.rest(partition);
+                    self.back_off(partition);
                 }
             }
         }
-        self.none_acknowledged(&sent, ErrorCode::InvalidRecordState);
+
+        // Acknowledgements that the response does not mention have failed.
+        self.report_all_failed(&sent, ErrorCode::InvalidRecordState);
     }
 
     pub(super) fn on_acknowledged(&mut self, node: NodeId, result: Result<ShareAcknowledgeResponse, RpcError>) {
@@ -47,18 +52,19 @@ impl ShareConsumer {
             Ok(response) => return self.on_failure(node, ErrorCode::from_code(response.error_code)),
             Err(_) => return self.on_failure(node, ErrorCode::NetworkException),
         };
+
         let mut sent = self.on_success(node);
         for topic in response.responses {
             for data in topic.partitions {
                 let partition = PartitionId { topic_id: topic.topic_id, index: data.partition_index };
-                self.on_outcome(&mut sent, partition, data.error_code);
+                self.on_acknowledgement_result(&mut sent, partition, data.error_code);
             }
         }
-        self.none_acknowledged(&sent, ErrorCode::InvalidRecordState);
+        self.report_all_failed(&sent, ErrorCode::InvalidRecordState);
     }
 
-    /// Returns the acknowledgements of the request.
-    fn on_success(&mut self, node: NodeId) -> ByPartition {
+    /// Finishes a successful request, and returns the acknowledgements that it carried.
+    fn on_success(&mut self, node: NodeId) -> PartitionAcknowledgements {
         let session = self.sessions.entry(node).or_default();
         session.attempts.succeeded();
         session.in_flight.take().unwrap_or_default()
@@ -71,26 +77,31 @@ impl ShareConsumer {
         session.attempts.failed(now, self.cluster.config().backoff(), &mut self.random);
         let sent = session.in_flight.take().unwrap_or_default();
         self.refresh.wanted = true;
-        self.none_acknowledged(&sent, error);
+        self.report_all_failed(&sent, error);
     }
 
-    fn on_outcome(&mut self, sent: &mut ByPartition, partition: PartitionId, code: i16) {
+    fn on_acknowledgement_result(&mut self, sent: &mut PartitionAcknowledgements, partition: PartitionId, code: i16) {
         let error = ErrorCode::from_code(code);
         if let Some(sent) = sent.remove(&partition)
             && !error.is_ok()
         {
             self.refresh.wanted |= error.is_invalid_metadata();
-            self.not_acknowledged(partition, &sent, error);
+            self.report_failed_acknowledgements(partition, &sent, error);
         }
     }
 
-    fn none_acknowledged(&mut self, all: &ByPartition, error: ErrorCode) {
+    fn report_all_failed(&mut self, all: &PartitionAcknowledgements, error: ErrorCode) {
         for (partition, sent) in all {
-            self.not_acknowledged(*partition, sent, error);
+            self.report_failed_acknowledgements(*partition, sent, error);
         }
     }
 
-    pub(super) fn not_acknowledged(&mut self, partition: PartitionId, failed: &Acknowledgements, error: ErrorCode) {
+    pub(super) fn report_failed_acknowledgements(
+        &mut self,
+        partition: PartitionId,
+        failed: &Acknowledgements,
+        error: ErrorCode,
+    ) {
         let records = failed.records();
         if let Some(partition) = self.name_of(partition)
             && records > 0
@@ -107,16 +118,19 @@ impl ShareConsumer {
         let found = acquired::find(self.cluster.env(), bytes, &mut data.acquired_records, check_crcs);
         let session = self.sessions.entry(node).or_default();
         let (Some(partition), Ok(found)) = (partition, found) else {
-            // Another leader may have a sound copy.
+            // Release records that are corrupt or of an unknown topic. Another leader may have an intact copy.
             for offset in acquired::offsets(&data.acquired_records) {
                 session.due.entry(id).or_default().add(offset, Acknowledge::Release);
             }
-            return self.rest(id);
+            return self.back_off(id);
         };
-        let with_gaps = if found.batches.is_empty() { &mut session.due } else { &mut session.noted };
+
+        // If there are no records for the application, report the gaps without waiting for its next commit.
+        let gap_queue = if found.batches.is_empty() { &mut session.due } else { &mut session.uncommitted };
         for offset in found.gaps {
-            with_gaps.entry(id).or_default().add(offset, Acknowledge::Gap);
+            gap_queue.entry(id).or_default().add(offset, Acknowledge::Gap);
         }
+
         for records in found.batches {
             let partition = partition.clone();
             self.buffered.push_back(Acquired { partition, topic_id: id.topic_id, records, arrived, node });
@@ -126,7 +140,7 @@ impl ShareConsumer {
         }
     }
 
-    /// Returns whether a refusal names a newer leader.
+    /// Stores the leader that an error response names. Returns whether it is newer than the known one.
     fn learn_leader(&self, partition: PartitionId, data: &PartitionData, endpoints: &[NodeEndpoint]) -> bool {
         let leader = NodeId(data.current_leader.leader_id);
         let epoch = LeaderEpoch(data.current_leader.leader_epoch);
@@ -135,8 +149,8 @@ impl ShareConsumer {
         self.cluster.learn_leader(&named.topic, named.partition, leader, epoch, endpoint)
     }
 
-    /// Leaves a partition out of the next fetches.
-    fn rest(&mut self, partition: PartitionId) {
+    /// Leaves a partition out of the fetches until its back-off ends, and schedules a metadata refresh.
+    fn back_off(&mut self, partition: PartitionId) {
         let now = self.now();
         self.refresh.wanted = true;
         if let Some(attempts) = self.assigned.get_mut(&partition) {

@@ -12,8 +12,8 @@ use super::acknowledgements::{Acknowledgements, Batch};
 use crate::backoff::Attempts;
 
 /// The epochs of the first and of the last request of a session.
-const OPENS: i32 = 0;
-const CLOSES: i32 = -1;
+const INITIAL_EPOCH: i32 = 0;
+const FINAL_EPOCH: i32 = -1;
 
 /// A partition as share requests name it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -22,49 +22,49 @@ pub(super) struct PartitionId {
     pub index: i32,
 }
 
-pub(super) type ByPartition = SortedMap<PartitionId, Acknowledgements>;
+pub(super) type PartitionAcknowledgements = SortedMap<PartitionId, Acknowledgements>;
 
 #[derive(Default)]
-pub(super) struct Session {
-    /// That of the next request.
+pub(super) struct ShareSession {
+    /// The session epoch of the next request.
     epoch: i32,
-    /// Those that the broker fetches from.
+    /// The partitions in the broker's session.
     pub partitions: SortedSet<PartitionId>,
-    /// They wait for the user's next poll or commit.
-    pub noted: ByPartition,
-    /// They go with the next request.
-    pub due: ByPartition,
-    /// Those of the request in flight, if there is one.
-    pub in_flight: Option<ByPartition>,
+    /// The acknowledgements that wait for the application's next poll or commit.
+    pub uncommitted: PartitionAcknowledgements,
+    /// The acknowledgements to send with the next request.
+    pub due: PartitionAcknowledgements,
+    /// The acknowledgements in the in-flight request; `None` if no request is in flight.
+    pub in_flight: Option<PartitionAcknowledgements>,
     pub attempts: Attempts,
 }
 
-impl Session {
+impl ShareSession {
     pub const fn is_open(&self) -> bool {
-        self.epoch != OPENS
+        self.epoch != INITIAL_EPOCH
     }
 
-    /// The next request opens a new session.
+    /// Forgets the session, so that the next request opens a new one.
     pub fn reset(&mut self) {
-        self.epoch = OPENS;
+        self.epoch = INITIAL_EPOCH;
         self.partitions.clear();
     }
 
     pub fn commit(&mut self) {
-        for (partition, noted) in take(&mut self.noted) {
-            self.due.entry(partition).or_default().append(noted);
+        for (partition, uncommitted) in take(&mut self.uncommitted) {
+            self.due.entry(partition).or_default().append(uncommitted);
         }
     }
 
-    pub fn renews(&self) -> bool {
-        self.due.values().any(Acknowledgements::renews)
+    pub fn has_renewals(&self) -> bool {
+        self.due.values().any(Acknowledgements::has_renewals)
     }
 
     pub fn is_committing(&self) -> bool {
         !self.due.is_empty() || self.in_flight.as_ref().is_some_and(|sent| !sent.is_empty())
     }
 
-    /// Returns the epoch of a request that takes the due acknowledgements along.
+    /// Moves the due acknowledgements into flight, and returns the session epoch for their request.
     fn begin_request(&mut self) -> i32 {
         assert!(self.in_flight.is_none(), "a session has one request at a time");
         assert!(self.is_open() || self.due.is_empty(), "the first request of a session acknowledges nothing");
@@ -74,8 +74,9 @@ impl Session {
         epoch
     }
 
-    /// A request after which the session has these partitions. It names only the changes.
-    pub fn fetch(&mut self, wanted: SortedSet<PartitionId>) -> ShareFetchRequest {
+    /// Builds an incremental ShareFetch that changes the session's partitions to `wanted` and carries the due
+    /// acknowledgements.
+    pub fn build_fetch(&mut self, wanted: SortedSet<PartitionId>) -> ShareFetchRequest {
         let mut request = ShareFetchRequest::default();
         let named = SortedSet::from_iter(wanted.difference(&self.partitions).chain(self.due.keys()).copied());
         for (topic_id, indexes) in by_topic(&named) {
@@ -94,17 +95,20 @@ impl Session {
             }
             request.topics.push(FetchTopic { topic_id, partitions, ..Default::default() });
         }
-        // A partition that is named only for its acknowledgements would join the session.
+
+        // Forget the unwanted partitions. That includes those listed only for their acknowledgements, which the broker
+        // would otherwise add to the session.
         for (topic_id, partitions) in by_topic(self.partitions.union(&named).filter(|it| !wanted.contains(it))) {
             request.forgotten_topics_data.push(ForgottenTopic { topic_id, partitions, ..Default::default() });
         }
+
         self.partitions = wanted;
         request.share_session_epoch = self.begin_request();
         request
     }
 
-    /// A request with the due acknowledgements.
-    pub fn acknowledge(&mut self, closes: bool) -> ShareAcknowledgeRequest {
+    /// Builds a ShareAcknowledge with the due acknowledgements.
+    pub fn build_acknowledge(&mut self, closes: bool) -> ShareAcknowledgeRequest {
         let mut request = ShareAcknowledgeRequest::default();
         for (topic_id, indexes) in by_topic(self.due.keys()) {
             let mut partitions = Vec::new();
@@ -122,10 +126,11 @@ impl Session {
             }
             request.topics.push(AcknowledgeTopic { topic_id, partitions, ..Default::default() });
         }
-        request.is_renew_ack = self.renews();
+
+        request.is_renew_ack = self.has_renewals();
         request.share_session_epoch = self.begin_request();
         if closes {
-            request.share_session_epoch = CLOSES;
+            request.share_session_epoch = FINAL_EPOCH;
             self.reset();
         }
         request

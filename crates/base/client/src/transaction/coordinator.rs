@@ -1,4 +1,4 @@
-//! Requests to a coordinator, which are repeated until they have a final response.
+//! Sends requests to a transaction or group coordinator, and retries them until the response is final.
 
 use std::time::Duration;
 
@@ -12,45 +12,47 @@ use crate::cluster::{Cluster, ClusterError, Coordinated};
 use crate::producer::SendError;
 use crate::wake::Wake;
 
-const ADD_AGAIN: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to add a partition to a transaction");
+const ADD_PARTITIONS_RETRY_TIMER: Timer =
+    Timer::fixed(TimerKind::Repeat, "the next attempt to add a partition to a transaction");
 
-/// The pause of Java's producer while the last transaction keeps a partition from joining the next one.
+/// The back-off of Java's producer when AddPartitionsToTxn fails because the previous transaction is still completing.
 const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
 
-/// The coordinator of a transactional id or of a group, on whichever broker it is.
+/// A connection to the coordinator of a transactional id or group, which follows the coordinator when it moves.
 #[derive(Debug)]
 pub(super) struct Coordinator {
     cluster: Cluster,
-    of: Coordinated,
+    kind: Coordinated,
     pub(super) key: Str,
     channel: Option<Channel>,
     random: ChaCha8Rng,
     /// The number of requests that got no response and may still arrive.
     pub(super) unanswered: u64,
-    /// Whether all pauses between attempts have the same length, as those of Java's producer.
+    /// Whether to use the constant back-offs of Java's producer instead of exponential ones.
     pub(super) is_like_java: bool,
 }
 
 impl Coordinator {
-    pub(super) fn new(cluster: &Cluster, of: Coordinated, key: Str) -> Self {
+    pub(super) fn new(cluster: &Cluster, kind: Coordinated, key: Str) -> Self {
         let random = cluster.env().rng(&format!("coordinator of {key}"));
-        Self { cluster: cluster.clone(), of, key, channel: None, random, unanswered: 0, is_like_java: false }
+        Self { cluster: cluster.clone(), kind, key, channel: None, random, unanswered: 0, is_like_java: false }
     }
 
-    /// Repeats a request for `default.api.timeout.ms` while its error may pass. `code` finds the error in a response.
+    /// Sends a request, and retries it after retriable errors for up to `default.api.timeout.ms`. `error_code_of`
+    /// extracts the error code from a response.
     pub(super) async fn call<R: Request + Clone>(
         &mut self,
         request: R,
-        code: fn(&R::Response) -> i16,
+        error_code_of: fn(&R::Response) -> i16,
     ) -> Result<R::Response, SendError> {
-        self.call_translated(request, Translation::NONE, code).await
+        self.call_translated(request, Translation::NONE, error_code_of).await
     }
 
     pub(super) async fn call_translated<R: Request + Clone>(
         &mut self,
         request: R,
         translation: Translation<R>,
-        code: fn(&R::Response) -> i16,
+        error_code_of: fn(&R::Response) -> i16,
     ) -> Result<R::Response, SendError> {
         let until = self.cluster.env().mono() + self.cluster.config().default_api_timeout;
         let mut failures = 0;
@@ -63,38 +65,40 @@ impl Coordinator {
                 }
                 Err(error) => Err(error),
             };
+
             let error = match result {
-                Ok(response) if code(&response) == 0 => return Ok(response),
-                Ok(response) => ClusterError::Code(ErrorCode::from_code(code(&response))),
+                Ok(response) if error_code_of(&response) == 0 => return Ok(response),
+                Ok(response) => ClusterError::Code(ErrorCode::from_code(error_code_of(&response))),
                 Err(error) => error,
             };
-            if !self.may_pass(&error) || self.cluster.env().mono() >= until {
+            if !self.should_retry(&error) || self.cluster.env().mono() >= until {
                 return Err(error.into());
             }
+
             failures += 1;
             let now = self.cluster.env().mono();
-            let pause = match (R::KEY, error) {
+            let backoff = match (R::KEY, error) {
                 _ if !self.is_like_java => self.cluster.config().backoff().wake(now, failures, &mut self.random),
                 (ApiKey::AddPartitionsToTxn, ClusterError::Code(ErrorCode::ConcurrentTransactions)) => {
-                    Wake::after(now, ADD_PARTITIONS_BACKOFF, &ADD_AGAIN)
+                    Wake::after(now, ADD_PARTITIONS_BACKOFF, &ADD_PARTITIONS_RETRY_TIMER)
                 }
                 _ => Wake::after(now, self.cluster.config().retry_backoff, &RETRY),
             };
-            self.cluster.env().sleep_until(pause.at).await;
-            pause.report(self.cluster.env().mono());
+            self.cluster.env().sleep_until(backoff.at).await;
+            backoff.report(self.cluster.env().mono());
         }
     }
 
     async fn channel(&mut self) -> Result<Channel, ClusterError> {
         let channel = match self.channel.take() {
             Some(channel) => channel,
-            None => self.cluster.coordinator(self.of, &self.key).await?,
+            None => self.cluster.coordinator(self.kind, &self.key).await?,
         };
         Ok(self.channel.insert(channel).clone())
     }
 
-    /// Whether another attempt may succeed. Forgets the broker if another one may coordinate now.
-    fn may_pass(&mut self, error: &ClusterError) -> bool {
+    /// Whether an error is retriable. Also forgets the coordinator if it may have moved.
+    fn should_retry(&mut self, error: &ClusterError) -> bool {
         use ErrorCode as E;
         match error {
             ClusterError::Rpc(RpcError::UnsupportedVersion { .. }) => false,

@@ -1,8 +1,8 @@
-//! A producer whose records and offsets become visible together or not at all (KIP-98).
+//! A producer whose records and offsets become visible atomically (KIP-98).
 //!
-//! A transaction begins with its first record or offset. In version 2 of the protocol (KIP-890) the brokers add
-//! partitions to it, and its end gives the producer the next epoch. In version 1 the producer adds them, and gets a new
-//! epoch only after a failure (KIP-360).
+//! A transaction begins with its first record or offset. In transaction version 2 (KIP-890) the brokers add partitions
+//! to the transaction, and EndTxn bumps the producer epoch. In version 1 the producer sends AddPartitionsToTxn, and
+//! bumps the epoch only after a failure (KIP-360).
 
 mod coordinator;
 
@@ -27,17 +27,17 @@ use coordinator::Coordinator;
 /// Why a step of a transaction has failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum TransactionError {
-    /// The transaction is not committed and cannot be. The producer goes on after [`TransactionalProducer::abort`].
+    /// The transaction cannot be committed. The producer can continue after [`TransactionalProducer::abort`].
     #[error("the transaction must be aborted: {0}")]
     Abortable(SendError),
-    /// The producer cannot go on: it is fenced, or does not know how its transaction ended. A new producer with the
-    /// same transactional id ends what is open.
+    /// The producer cannot continue: it is fenced, or does not know how its transaction ended. A new producer with the
+    /// same transactional id completes any open transaction.
     #[error("the producer has a fatal error: {0}")]
     Fatal(SendError),
 }
 
-/// Writes records and the offsets of a group as a whole or not at all. A transaction begins with its first record or
-/// offset. The calls are not cancel-safe: a producer whose call was dropped must be dropped too.
+/// Writes records and a group's offsets atomically. A transaction begins with its first record or offset. The calls are
+/// not cancel-safe: if the future of a call is dropped, the producer must be dropped too.
 #[derive(Debug)]
 pub struct TransactionalProducer {
     producer: Producer,
@@ -45,13 +45,13 @@ pub struct TransactionalProducer {
     /// The coordinator of the group whose offsets were sent last.
     group: Option<Coordinator>,
     identity: (i64, i16),
-    /// Whether the coordinator may know of the present transaction.
+    /// Whether the coordinator may know of the current transaction.
     has_begun: bool,
-    /// Version 1: the partitions of the present transaction.
-    added: SortedSet<TopicPartition>,
+    /// In transaction version 1, the partitions of the current transaction.
+    added_partitions: SortedSet<TopicPartition>,
     error: Option<TransactionError>,
-    /// The number of transactions that have ended.
-    ended: u32,
+    /// Selects the partition for records without a key, so that it changes with each transaction.
+    ended_transactions: u32,
 }
 
 impl TransactionalProducer {
@@ -66,15 +66,19 @@ impl TransactionalProducer {
         config.acks = Acks::All;
         config.enable_idempotence = true;
         config.max_in_flight_requests_per_connection = config.max_in_flight_requests_per_connection.min(5);
+
+        // Use transaction version 2 only if the cluster supports it.
         let mut coordinator = None;
         if config.epoch_per_transaction {
-            let mut requested =
+            let mut candidate =
                 Coordinator::new(&Cluster::new(env, config.clone()), Coordinated::Transaction, id.clone());
-            config.epoch_per_transaction = level(&mut requested).await.map_err(TransactionError::Fatal)? >= 2;
+            config.epoch_per_transaction =
+                fetch_transaction_version(&mut candidate).await.map_err(TransactionError::Fatal)? >= 2;
             if config.epoch_per_transaction {
-                coordinator = Some(requested);
+                coordinator = Some(candidate);
             }
         }
+
         let producer = Producer::with_sink(env, config, sink);
         let coordinator =
             coordinator.unwrap_or_else(|| Coordinator::new(producer.cluster(), Coordinated::Transaction, id));
@@ -84,16 +88,15 @@ impl TransactionalProducer {
             group: None,
             identity: (-1, -1),
             has_begun: false,
-            added: SortedSet::new(),
+            added_partitions: SortedSet::new(),
             error: None,
-            ended: 0,
+            ended_transactions: 0,
         };
-        new.renew().await.map_err(TransactionError::Fatal)?;
+        new.init_producer_id().await.map_err(TransactionError::Fatal)?;
         Ok(new)
     }
 
-    /// With `true`, the same producer with the behaviour of Java's: see [`Producer::like_java`]. It also repeats
-    /// requests to coordinators after the same pauses.
+    /// Enables Java-compatible mode; see [`Producer::like_java`]. Requests to coordinators also use Java's back-offs.
     #[must_use]
     pub fn like_java(mut self, is_like_java: bool) -> Self {
         self.coordinator.is_like_java = is_like_java;
@@ -116,12 +119,12 @@ impl TransactionalProducer {
         self.producer.cluster()
     }
 
-    /// The producer's id and present epoch.
+    /// The producer id and current epoch.
     pub const fn identity(&self) -> (i64, i16) {
         self.identity
     }
 
-    /// Whether it speaks version 2 of the protocol.
+    /// Whether the producer uses transaction version 2.
     pub fn has_epoch_per_transaction(&self) -> bool {
         self.producer.cluster().config().epoch_per_transaction
     }
@@ -136,9 +139,9 @@ impl TransactionalProducer {
         self.producer.counters()
     }
 
-    /// Sends a record in the present transaction. After an error it is not sent, and the sink is not called.
+    /// Sends a record in the current transaction. After an error it is not sent, and the sink is not called.
     pub async fn submit(&mut self, mut record: ProducerRecord, tag: u64) -> Result<(), TransactionError> {
-        self.check()?;
+        self.check_error()?;
         self.has_begun = true;
         let added = if self.has_epoch_per_transaction() { Ok(()) } else { self.add_partition(&mut record).await };
         added
@@ -151,28 +154,30 @@ impl TransactionalProducer {
         self.producer.flush().await;
     }
 
-    /// Commits the offsets of a group with the present transaction.
+    /// Commits the offsets of a group as part of the current transaction.
     pub async fn send_offsets(
         &mut self,
         member: &Membership,
         offsets: &[(TopicPartition, Offset)],
     ) -> Result<(), TransactionError> {
-        let places: Vec<_> =
+        let with_epochs: Vec<_> =
             offsets.iter().map(|(partition, offset)| (partition.clone(), *offset, LeaderEpoch::NONE)).collect();
-        self.send_offsets_with_epochs(member, &places).await
+        self.send_offsets_with_epochs(member, &with_epochs).await
     }
 
-    /// The same with the leader epoch of each offset, by which the next consumer recognizes a former leader.
+    /// Like [`Self::send_offsets`], with each offset's leader epoch, which lets the next consumer detect a stale
+    /// leader.
     pub async fn send_offsets_with_epochs(
         &mut self,
         member: &Membership,
         offsets: &[(TopicPartition, Offset, LeaderEpoch)],
     ) -> Result<(), TransactionError> {
-        self.check()?;
+        self.check_error()?;
         if offsets.is_empty() {
             return Ok(());
         }
         self.has_begun = true;
+
         let partition =
             |(partition, offset, epoch): &(TopicPartition, Offset, LeaderEpoch)| TxnOffsetCommitRequestPartition {
                 partition_index: partition.partition,
@@ -192,30 +197,32 @@ impl TransactionalProducer {
     /// Waits for the records of the transaction, and commits it.
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.flush().await;
-        self.check()?;
-        self.end(true).await.map_err(|error| self.fail(TransactionError::Fatal(error)))
+        self.check_error()?;
+        self.end_transaction(true).await.map_err(|error| self.fail(TransactionError::Fatal(error)))
     }
 
     /// Waits for the records of the transaction, and aborts it.
     pub async fn abort(&mut self) -> Result<(), TransactionError> {
         self.flush().await;
-        let has_failed = match self.check() {
+        let has_failed = match self.check_error() {
             Err(fatal @ TransactionError::Fatal(_)) => return Err(fatal),
             checked => checked.is_err(),
         };
         self.error = None;
-        let mut ended = self.end(false).await;
-        // Sequence numbers may have a gap now. If no partition had joined, the coordinator has nothing to abort.
+        let mut result = self.end_transaction(false).await;
+
+        // A failed record may have left a gap in the sequence numbers, so version 1 needs an explicit epoch bump.
+        // INVALID_TXN_STATE is harmless here: if no partition was added, the coordinator has nothing to abort.
         if has_failed
             && !self.has_epoch_per_transaction()
-            && matches!(ended, Ok(()) | Err(SendError::Code(ErrorCode::InvalidTxnState)))
+            && matches!(result, Ok(()) | Err(SendError::Code(ErrorCode::InvalidTxnState)))
         {
-            ended = self.renew().await;
+            result = self.init_producer_id().await;
         }
-        ended.map_err(|error| self.fail(TransactionError::Fatal(error)))
+        result.map_err(|error| self.fail(TransactionError::Fatal(error)))
     }
 
-    fn check(&self) -> Result<(), TransactionError> {
+    fn check_error(&self) -> Result<(), TransactionError> {
         self.error.clone().or_else(|| self.producer.failure().map(TransactionError::Abortable)).map_or(Ok(()), Err)
     }
 
@@ -228,8 +235,8 @@ impl TransactionalProducer {
         self.producer.begin_epoch(identity);
     }
 
-    /// Asks for the next epoch.
-    async fn renew(&mut self) -> Result<(), SendError> {
+    /// Gets the next producer epoch from the coordinator.
+    async fn init_producer_id(&mut self) -> Result<(), SendError> {
         let timeout = self.producer.cluster().config().transaction_timeout;
         let request = InitProducerIdRequest {
             transactional_id: Some(self.coordinator.key.clone()),
@@ -243,12 +250,13 @@ impl TransactionalProducer {
         Ok(())
     }
 
-    async fn end(&mut self, committed: bool) -> Result<(), SendError> {
+    async fn end_transaction(&mut self, committed: bool) -> Result<(), SendError> {
         if !std::mem::take(&mut self.has_begun) {
             return Ok(());
         }
-        self.added.clear();
-        self.ended = self.ended.wrapping_add(1);
+
+        self.added_partitions.clear();
+        self.ended_transactions = self.ended_transactions.wrapping_add(1);
         let transactional_id = self.coordinator.key.clone();
         let (producer_id, producer_epoch) = self.identity;
         let request = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed, ..Default::default() };
@@ -259,8 +267,9 @@ impl TransactionalProducer {
         Ok(())
     }
 
-    /// The partition of a record that names none. Records without a key share one for each transaction.
-    async fn choose(&self, record: &ProducerRecord) -> Result<i32, SendError> {
+    /// Chooses the partition of a record that specifies none. Within a transaction, all records without a key go to the
+    /// same partition.
+    async fn choose_partition(&self, record: &ProducerRecord) -> Result<i32, SendError> {
         let cluster = self.producer.cluster();
         let count =
             || cluster.metadata().topics.get(record.topic.as_str()).map_or(0, |topic| topic.partitions.len() as u32);
@@ -270,19 +279,20 @@ impl TransactionalProducer {
         match (count(), &record.key) {
             (0, _) => Err(SendError::NoSuchPartition),
             (count, Some(key)) => Ok(partition_of_key(key, count.cast_signed())),
-            (count, None) => Ok((self.ended % count).cast_signed()),
+            (count, None) => Ok((self.ended_transactions % count).cast_signed()),
         }
     }
 
     async fn add_partition(&mut self, record: &mut ProducerRecord) -> Result<(), SendError> {
         let index = match record.partition {
             Some(index) => index,
-            None => self.choose(record).await?,
+            None => self.choose_partition(record).await?,
         };
         record.partition = Some(index);
-        if !self.added.insert(TopicPartition::new(record.topic.clone(), index)) {
+        if !self.added_partitions.insert(TopicPartition::new(record.topic.clone(), index)) {
             return Ok(());
         }
+
         let topic =
             AddPartitionsToTxnTopic { name: record.topic.clone(), partitions: vec![index], ..Default::default() };
         let request = AddPartitionsToTxnRequest {
@@ -292,11 +302,11 @@ impl TransactionalProducer {
             v3_and_below_topics: vec![topic],
             ..Default::default()
         };
-        let requested = self.coordinator.call(request, |response| {
+        let response = self.coordinator.call(request, |response| {
             let mut results = response.results_by_topic_v3_and_below.iter().flat_map(|it| &it.results_by_partition);
             results.next().map_or(-1, |result| result.partition_error_code)
         });
-        requested.await.map(drop)
+        response.await.map(drop)
     }
 
     async fn commit_offsets(
@@ -318,6 +328,7 @@ impl TransactionalProducer {
             };
             self.coordinator.call(request, |response| response.error_code).await?;
         }
+
         let request = TxnOffsetCommitRequest {
             transactional_id: id,
             group_id: member.group.clone(),
@@ -329,33 +340,35 @@ impl TransactionalProducer {
             topics,
             ..Default::default()
         };
+
         if let Some(other) = self.group.take_if(|group| group.key != member.group) {
             self.coordinator.unanswered += other.unanswered;
         }
         let new = || Coordinator::new(self.producer.cluster(), Coordinated::Group, member.group.clone());
         let group = self.group.get_or_insert_with(new);
         group.is_like_java = self.coordinator.is_like_java;
-        let requested = group.call_translated(request, older::TXN_OFFSET_COMMIT, |response| {
+        let response = group.call_translated(request, older::TXN_OFFSET_COMMIT, |response| {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             partitions.map(|partition| partition.error_code).find(|code| *code != 0).unwrap_or(0)
         });
-        requested.await.map(drop)
+        response.await.map(drop)
     }
 }
 
-/// The versions of requests with which a client speaks version 2 of the protocol.
-const OF_VERSION_2: [(ApiKey, i16); 3] = [(ApiKey::Produce, 12), (ApiKey::EndTxn, 5), (ApiKey::TxnOffsetCommit, 5)];
+/// The lowest API versions that transaction version 2 needs.
+const VERSION_2_MIN_API_VERSIONS: [(ApiKey, i16); 3] =
+    [(ApiKey::Produce, 12), (ApiKey::EndTxn, 5), (ApiKey::TxnOffsetCommit, 5)];
 
-/// The cluster's level of `transaction.version`; 0 if it lacks the requests of version 2, as behind an old proxy.
-async fn level(coordinator: &mut Coordinator) -> Result<i16, SendError> {
+/// The cluster's finalized `transaction.version`, or 0 if the APIs of version 2 are missing, as behind an old proxy.
+async fn fetch_transaction_version(coordinator: &mut Coordinator) -> Result<i16, SendError> {
     let request = ApiVersionsRequest {
         client_software_name: Str::from_static("wavetank"),
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
         ..Default::default()
     };
     let response = coordinator.call(request, |response| response.error_code).await?;
-    for (api, least) in OF_VERSION_2 {
-        if !response.api_keys.iter().any(|it| it.api_key == api.code() && it.max_version >= least) {
+    for (api, min_version) in VERSION_2_MIN_API_VERSIONS {
+        if !response.api_keys.iter().any(|it| it.api_key == api.code() && it.max_version >= min_version) {
             return Ok(0);
         }
     }

@@ -4,12 +4,12 @@ use client::Cluster;
 use protocol::NodeId;
 use world::World;
 
-use crate::fake::{Fake, config};
+use crate::fake::{FakeCluster, config};
 
 #[test]
-fn a_broker_that_timed_out_is_asked_last() {
+fn broker_whose_connection_timed_out_is_tried_last() {
     World::run(1, |world| async move {
-        Fake::start(&world, 3, "t");
+        FakeCluster::start(&world, 3, "t");
         let env = world.start(world.add_host("c"));
         let cluster = Cluster::new(&env, config(3));
         cluster.refresh(&[]).await.expect("metadata");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::fake::{Act, Fake, against, config};
+use crate::fake::{Action, FakeCluster, config, with_fake_cluster};
 use client::{Admin, AdminError, AutoOffsetReset, ClientConfig, Consumer, ConsumerEvent, NewTopic, OffsetSpec, Start};
 use protocol::batch::ControlRecord;
 use protocol::messages::EndTxnMarker;
@@ -14,7 +14,7 @@ fn partition(index: i32) -> TopicPartition {
 }
 
 /// Appends a batch of records with these values.
-fn append(fake: &Fake, index: usize, values: &[&'static str]) {
+fn append(fake: &FakeCluster, index: usize, values: &[&'static str]) {
     fake.log("t", index, |log| log.write(values));
 }
 
@@ -35,7 +35,7 @@ fn pairs(list: &[(i64, &str)]) -> Vec<(i64, String)> {
 
 #[test]
 fn records_are_read_in_order() {
-    against(1, |env, fake| async move {
+    with_fake_cluster(1, |env, fake| async move {
         append(&fake, 0, &["a", "b"]);
         append(&fake, 0, &["c"]);
         let mut consumer = Consumer::new(&env, config(1), [(partition(0), Start::Earliest)]);
@@ -55,7 +55,7 @@ fn records_are_read_in_order() {
 
 #[test]
 fn reading_begins_at_the_requested_position() {
-    against(1, |env, fake| async move {
+    with_fake_cluster(1, |env, fake| async move {
         append(&fake, 0, &["a", "b", "c"]);
         let mut consumer = Consumer::new(&env, config(1), [(partition(0), Start::At(Offset(1)))]);
         assert_eq!(records(consumer.next().await), pairs(&[(1, "b"), (2, "c")]));
@@ -71,7 +71,7 @@ fn reading_begins_at_the_requested_position() {
 
 #[test]
 fn a_consumer_follows_new_leaders() {
-    against(3, |env, fake| async move {
+    with_fake_cluster(3, |env, fake| async move {
         let mut consumer = Consumer::new(&env, config(3), (0..3).map(|index| (partition(index), Start::At(Offset(0)))));
         for (index, value) in ["a", "b", "c"].into_iter().enumerate() {
             append(&fake, index, &[value]);
@@ -92,8 +92,8 @@ fn a_consumer_follows_new_leaders() {
 }
 
 #[test]
-fn control_records_are_passed_over() {
-    against(1, |env, fake| async move {
+fn consumer_skips_control_records() {
+    with_fake_cluster(1, |env, fake| async move {
         append(&fake, 0, &["a"]);
         let marker = ControlRecord::Commit(EndTxnMarker::default()).marker_batch(1, 0, Timestamp(1)).expect("a marker");
         fake.log("t", 0, |log| log.append(&marker));
@@ -106,7 +106,7 @@ fn control_records_are_passed_over() {
 
 #[test]
 fn a_diverging_log_is_reported_as_truncated() {
-    against(1, |env, fake| async move {
+    with_fake_cluster(1, |env, fake| async move {
         append(&fake, 0, &["a", "b"]);
         append(&fake, 0, &["c"]);
         let mut consumer = Consumer::new(&env, config(1), [(partition(0), Start::At(Offset(0)))]);
@@ -128,11 +128,11 @@ fn a_diverging_log_is_reported_as_truncated() {
 }
 
 #[test]
-fn a_missing_offset_is_reported_and_reset() {
+fn out_of_range_offset_is_reported_and_reset_as_configured() {
     for (reset, wanted) in
         [(AutoOffsetReset::Earliest, Some(5)), (AutoOffsetReset::Latest, Some(6)), (AutoOffsetReset::None, None)]
     {
-        against(1, move |env, fake| async move {
+        with_fake_cluster(1, move |env, fake| async move {
             fake.log("t", 0, |log| log.start = 5);
             append(&fake, 0, &["a"]);
             let config = ClientConfig { auto_offset_reset: reset, ..config(1) };
@@ -148,7 +148,7 @@ fn a_missing_offset_is_reported_and_reset() {
 
 #[test]
 fn a_corrupt_batch_is_reported_and_fetched_again() {
-    against(1, |env, fake| async move {
+    with_fake_cluster(1, |env, fake| async move {
         append(&fake, 0, &["a"]);
         fake.with(|state| state.corrupt.insert(0, 1));
         let mut consumer = Consumer::new(&env, config(1), [(partition(0), Start::At(Offset(0)))]);
@@ -159,13 +159,13 @@ fn a_corrupt_batch_is_reported_and_fetched_again() {
 }
 
 #[test]
-fn creating_topics_waits_for_the_controller() {
-    against(1, |env, fake| async move {
+fn create_topics_retries_controller_errors_and_a_lost_response() {
+    with_fake_cluster(1, |env, fake| async move {
         let admin = Admin::new(&env, config(1));
         fake.script([
-            Act::Refuse(ErrorCode::NotController),
-            Act::Refuse(ErrorCode::RequestTimedOut),
-            Act::AppendAndClose,
+            Action::Refuse(ErrorCode::NotController),
+            Action::Refuse(ErrorCode::RequestTimedOut),
+            Action::AppendAndClose,
         ]);
         let made = admin.create_topics(&[NewTopic::new("n", 2, 1)]).await;
         assert!(made["n"].is_ok(), "{made:?}: the attempt without an answer made it");
@@ -182,8 +182,8 @@ fn creating_topics_waits_for_the_controller() {
 }
 
 #[test]
-fn offsets_are_asked_of_the_leaders() {
-    against(2, |env, fake| async move {
+fn list_offsets_returns_the_end_offset_from_each_leader() {
+    with_fake_cluster(2, |env, fake| async move {
         append(&fake, 1, &["a", "b"]);
         let admin = Admin::new(&env, config(2));
         let requested = [(partition(0), OffsetSpec::Latest), (partition(1), OffsetSpec::Latest)];
@@ -194,11 +194,11 @@ fn offsets_are_asked_of_the_leaders() {
 }
 
 #[test]
-fn one_seed_has_one_trace() {
+fn same_seed_gives_the_same_trace_hash() {
     let trace = || {
         world::World::run(7, |world| async move {
-            let fake = Fake::start(&world, 3, "t");
-            fake.script([Act::Silence, Act::Refuse(ErrorCode::NotEnoughReplicas)]);
+            let fake = FakeCluster::start(&world, 3, "t");
+            fake.script([Action::NeverRespond, Action::Refuse(ErrorCode::NotEnoughReplicas)]);
             let host = world.add_host("c");
             let env = world.start(host);
             let task = env.spawn("test", {

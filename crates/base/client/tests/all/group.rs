@@ -3,25 +3,30 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::fake::{Fake, against, config};
+use crate::fake::{FakeCluster, config, with_fake_cluster};
 use client::{AutoOffsetReset, ClientConfig, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
 use protocol::{ApiKey, ErrorCode};
 use runtime::Env;
 
 /// What a member went through until it had committed everything.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Life {
+struct MemberHistory {
     /// Every record in the order of reading.
     read: Vec<i64>,
     /// How often the group removed the member.
     lost: usize,
-    /// Why the group refused it for good.
+    /// The fatal error, if any.
     failed: Option<ErrorCode>,
 }
 
 /// Reads two records, one after the other, while each of these requests is refused once. The second record is written
 /// when the first is committed.
-async fn live(env: Env, fake: Fake, protocol: GroupProtocol, refusals: &[(ApiKey, ErrorCode)]) -> Life {
+async fn run_member(
+    env: Env,
+    fake: FakeCluster,
+    protocol: GroupProtocol,
+    refusals: &[(ApiKey, ErrorCode)],
+) -> MemberHistory {
     fake.with(|state| {
         let (topic, _) = state.topics["t"];
         state.group.topic = topic;
@@ -38,19 +43,19 @@ async fn live(env: Env, fake: Fake, protocol: GroupProtocol, refusals: &[(ApiKey
         ..config(1)
     };
     let mut member = GroupConsumer::new(&env, config, ["t".into()]);
-    let mut life = Life::default();
-    let committed = |fake: &Fake| fake.with(|state| state.group.committed.get(&0).copied().unwrap_or(0));
+    let mut history = MemberHistory::default();
+    let committed = |fake: &FakeCluster| fake.with(|state| state.group.committed.get(&0).copied().unwrap_or(0));
     let deadline = env.mono() + Duration::from_secs(60);
     while committed(&fake) < 2 {
         let event = env.timeout_at(deadline, member.next()).await;
-        match event.unwrap_or_else(|_| panic!("the member goes on after {refusals:?}: {life:?}")) {
+        match event.unwrap_or_else(|_| panic!("the member goes on after {refusals:?}: {history:?}")) {
             GroupEvent::Read(ConsumerEvent::Records { records, .. }) => {
-                life.read.extend(records.iter().map(|record| record.offset.0));
+                history.read.extend(records.iter().map(|record| record.offset.0));
             }
-            GroupEvent::Lost { .. } => life.lost += 1,
+            GroupEvent::Lost { .. } => history.lost += 1,
             GroupEvent::Failed { error } => {
-                life.failed = Some(error);
-                return life;
+                history.failed = Some(error);
+                return history;
             }
             _ => {}
         }
@@ -58,18 +63,18 @@ async fn live(env: Env, fake: Fake, protocol: GroupProtocol, refusals: &[(ApiKey
             fake.log("t", 0, |log| log.write(&["b"]));
         }
     }
-    life
+    history
 }
 
-/// The life of a member after one refusal.
-fn after(protocol: GroupProtocol, key: ApiKey, error: ErrorCode) -> Life {
-    against(1, move |env, fake| async move { live(env, fake, protocol, &[(key, error)]).await })
+/// Runs a member whose first request of this API fails with this error.
+fn run_with_error(protocol: GroupProtocol, key: ApiKey, error: ErrorCode) -> MemberHistory {
+    with_fake_cluster(1, move |env, fake| async move { run_member(env, fake, protocol, &[(key, error)]).await })
 }
 
 #[test]
-fn a_classic_member_goes_on_after_errors_that_pass() {
+fn classic_member_continues_after_retriable_errors() {
     use ErrorCode as E;
-    let passing = [
+    let retriable = [
         (ApiKey::FindCoordinator, E::CoordinatorNotAvailable),
         (ApiKey::JoinGroup, E::CoordinatorLoadInProgress),
         (ApiKey::JoinGroup, E::CoordinatorNotAvailable),
@@ -88,14 +93,14 @@ fn a_classic_member_goes_on_after_errors_that_pass() {
         (ApiKey::OffsetCommit, E::NotCoordinator),
         (ApiKey::OffsetCommit, E::RequestTimedOut),
     ];
-    for (key, error) in passing {
-        let life = after(GroupProtocol::Classic, key, error);
-        assert_eq!(life, Life { read: vec![0, 1], ..Life::default() }, "{key:?} with {error:?}");
+    for (key, error) in retriable {
+        let history = run_with_error(GroupProtocol::Classic, key, error);
+        assert_eq!(history, MemberHistory { read: vec![0, 1], ..MemberHistory::default() }, "{key:?} with {error:?}");
     }
 }
 
 #[test]
-fn a_classic_member_that_was_removed_joins_again_and_goes_on_at_the_committed_offset() {
+fn removed_classic_member_rejoins_and_resumes_at_the_committed_offset() {
     use ErrorCode as E;
     let removals = [
         (ApiKey::JoinGroup, E::UnknownMemberId, 0),
@@ -107,16 +112,16 @@ fn a_classic_member_that_was_removed_joins_again_and_goes_on_at_the_committed_of
         (ApiKey::OffsetCommit, E::IllegalGeneration, 1),
     ];
     for (key, error, lost) in removals {
-        let life = after(GroupProtocol::Classic, key, error);
-        assert_eq!((life.lost, life.failed), (lost, None), "{key:?} with {error:?}");
+        let history = run_with_error(GroupProtocol::Classic, key, error);
+        assert_eq!((history.lost, history.failed), (lost, None), "{key:?} with {error:?}");
         // Nothing was committed when it was removed, so the first record comes twice if it had been read.
         let again = if lost > 0 { vec![0, 0, 1] } else { vec![0, 1] };
-        assert_eq!(life.read, again, "{key:?} with {error:?}");
+        assert_eq!(history.read, again, "{key:?} with {error:?}");
     }
 }
 
 #[test]
-fn a_member_ends_with_an_error_that_stays() {
+fn member_reports_failure_after_a_fatal_error() {
     use ErrorCode as E;
     let classic = [
         (ApiKey::FindCoordinator, E::GroupAuthorizationFailed),
@@ -139,43 +144,43 @@ fn a_member_ends_with_an_error_that_stays() {
     ];
     let classic = classic.map(|it| (GroupProtocol::Classic, it));
     for (protocol, (key, error)) in classic.into_iter().chain(modern.map(|it| (GroupProtocol::Consumer, it))) {
-        assert_eq!(after(protocol, key, error).failed, Some(error), "{key:?}");
+        assert_eq!(run_with_error(protocol, key, error).failed, Some(error), "{key:?}");
     }
 }
 
 #[test]
-fn a_member_that_the_coordinator_assigns_goes_on_after_errors_that_pass() {
+fn consumer_protocol_member_continues_after_retriable_errors() {
     use ErrorCode as E;
-    let passing = [
+    let retriable = [
         (ApiKey::ConsumerGroupHeartbeat, E::CoordinatorLoadInProgress),
         (ApiKey::ConsumerGroupHeartbeat, E::NotCoordinator),
         (ApiKey::OffsetFetch, E::StaleMemberEpoch),
         (ApiKey::OffsetCommit, E::StaleMemberEpoch),
         (ApiKey::OffsetCommit, E::NotCoordinator),
     ];
-    for (key, error) in passing {
-        let life = after(GroupProtocol::Consumer, key, error);
-        assert_eq!(life, Life { read: vec![0, 1], ..Life::default() }, "{key:?} with {error:?}");
+    for (key, error) in retriable {
+        let history = run_with_error(GroupProtocol::Consumer, key, error);
+        assert_eq!(history, MemberHistory { read: vec![0, 1], ..MemberHistory::default() }, "{key:?} with {error:?}");
     }
 }
 
 #[test]
-fn a_member_whose_epoch_is_fenced_joins_again() {
+fn fenced_consumer_protocol_member_rejoins() {
     for error in [ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId] {
         // The first two heartbeats join and confirm the partition.
-        let life = against(1, move |env, fake| async move {
+        let history = with_fake_cluster(1, move |env, fake| async move {
             let key = ApiKey::ConsumerGroupHeartbeat;
             let refusals = [(key, ErrorCode::None), (key, ErrorCode::None), (key, error)];
-            live(env, fake, GroupProtocol::Consumer, &refusals).await
+            run_member(env, fake, GroupProtocol::Consumer, &refusals).await
         });
-        assert_eq!((life.lost, life.failed), (1, None), "{error:?}");
-        assert_eq!(life.read, [0, 0, 1], "{error:?}: it goes on at the committed offset");
+        assert_eq!((history.lost, history.failed), (1, None), "{error:?}");
+        assert_eq!(history.read, [0, 0, 1], "{error:?}: it goes on at the committed offset");
     }
 }
 
 #[test]
-fn each_member_of_a_process_has_an_id_of_its_own() {
-    let ids = against(1, |env, fake| async move {
+fn members_with_the_same_client_id_get_different_member_ids() {
+    let ids = with_fake_cluster(1, |env, fake| async move {
         fake.with(|state| {
             state.group.topic = state.topics["t"].0;
             state.group.partitions = vec![0];

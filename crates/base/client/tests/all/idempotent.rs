@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::fake::{Act, Fake, against, against_seeded, config};
+use crate::fake::{Action, FakeCluster, config, with_fake_cluster, with_seeded_fake_cluster};
 use client::{Acks, ClientConfig, Outcome, Producer, ProducerRecord, SendError};
 use proptest::prelude::*;
 use protocol::{ErrorCode, Offset};
@@ -34,7 +34,7 @@ async fn send(env: &Env, producer: &Producer, pauses: &[u64]) -> Vec<Outcome> {
 }
 
 /// The records in the log. Each must be there at most once, and in the order in which they were sent.
-fn written(fake: &Fake) -> Vec<usize> {
+fn written(fake: &FakeCluster) -> Vec<usize> {
     let values = fake.log("t", 0, |log| log.values());
     let values: Vec<usize> = values.iter().map(|value| value.parse().expect("a number")).collect();
     assert!(values.is_sorted_by(|a, b| a < b), "a record twice, or out of order: {values:?}");
@@ -42,9 +42,14 @@ fn written(fake: &Fake) -> Vec<usize> {
 }
 
 #[test]
-fn a_lost_response_keeps_the_order() {
-    against(1, |env, fake| async move {
-        fake.script([Act::Accept, Act::AppendAndClose, Act::Refuse(ErrorCode::NotEnoughReplicas), Act::Accept]);
+fn records_are_written_once_and_in_order_after_a_lost_response() {
+    with_fake_cluster(1, |env, fake| async move {
+        fake.script([
+            Action::Accept,
+            Action::AppendAndClose,
+            Action::Refuse(ErrorCode::NotEnoughReplicas),
+            Action::Accept,
+        ]);
         let producer = Producer::new(&env, pipelined());
         let outcomes = send(&env, &producer, &[0; 20]).await;
         assert!(outcomes.iter().all(|outcome| matches!(outcome, Outcome::Ok { .. })), "{outcomes:?}");
@@ -53,9 +58,9 @@ fn a_lost_response_keeps_the_order() {
 }
 
 #[test]
-fn a_refused_batch_does_not_stop_later_ones() {
-    against(1, |env, fake| async move {
-        fake.script([Act::Accept, Act::Refuse(ErrorCode::MessageTooLarge)]);
+fn batches_after_a_rejected_batch_are_written_in_a_new_epoch() {
+    with_fake_cluster(1, |env, fake| async move {
+        fake.script([Action::Accept, Action::Refuse(ErrorCode::MessageTooLarge)]);
         let producer = Producer::new(&env, pipelined());
         let outcomes = send(&env, &producer, &[0; 9]).await;
         let error = SendError::Code(ErrorCode::MessageTooLarge);
@@ -68,11 +73,11 @@ fn a_refused_batch_does_not_stop_later_ones() {
 }
 
 #[test]
-fn batches_of_an_old_epoch_are_refused() {
-    against(1, |env, fake| async move {
-        // The first batch and its repetitions are on their way for longer than `delivery.timeout.ms`.
-        fake.script([Act::CloseAndAppendLate(6_000)]);
-        fake.script(std::iter::repeat_n(Act::Close, 20));
+fn delayed_batch_of_an_old_producer_epoch_is_not_written() {
+    with_fake_cluster(1, |env, fake| async move {
+        // The first attempt is delayed beyond `delivery.timeout.ms`, and all of its retries are lost.
+        fake.script([Action::CloseAndAppendLate(6_000)]);
+        fake.script(std::iter::repeat_n(Action::Close, 20));
         let producer = Producer::new(&env, pipelined());
         let first = send(&env, &producer, &[0]).await;
         assert!(matches!(first[0], Outcome::Unknown { .. }), "{first:?}");
@@ -84,8 +89,8 @@ fn batches_of_an_old_epoch_are_refused() {
 }
 
 #[test]
-fn a_fenced_producer_takes_a_new_id() {
-    against(1, |env, fake| async move {
+fn fenced_producer_requests_a_new_producer_id() {
+    with_fake_cluster(1, |env, fake| async move {
         let producer = Producer::new(&env, pipelined());
         assert!(producer.send(ProducerRecord::new("t", "0").to(0)).await.offset().is_some());
         fake.log("t", 0, |log| {
@@ -109,7 +114,7 @@ fn incompatible_settings_turn_idempotence_off() {
     assert!(!idempotent(Acks::All, 6) && !idempotent(Acks::Leader, 5));
 }
 
-fn act() -> impl Strategy<Value = Act> {
+fn action() -> impl Strategy<Value = Action> {
     use ErrorCode as E;
     let refused = prop::sample::select(vec![
         E::NotEnoughReplicas,
@@ -122,14 +127,14 @@ fn act() -> impl Strategy<Value = Act> {
     let appended =
         prop::sample::select(vec![E::NotEnoughReplicasAfterAppend, E::RequestTimedOut, E::NotLeaderOrFollower]);
     prop_oneof![
-        6 => Just(Act::Accept),
-        2 => refused.prop_map(Act::Refuse),
-        2 => appended.prop_map(Act::AppendAndRefuse),
-        2 => Just(Act::Close),
-        2 => Just(Act::AppendAndClose),
-        1 => Just(Act::Silence),
-        2 => (0u64..5_000).prop_map(Act::CloseAndAppendLate),
-        1 => (0u64..1_500).prop_map(Act::RespondLate),
+        6 => Just(Action::Accept),
+        2 => refused.prop_map(Action::Refuse),
+        2 => appended.prop_map(Action::AppendAndRefuse),
+        2 => Just(Action::Close),
+        2 => Just(Action::AppendAndClose),
+        1 => Just(Action::NeverRespond),
+        2 => (0u64..5_000).prop_map(Action::CloseAndAppendLate),
+        1 => (0u64..1_500).prop_map(Action::RespondLate),
     ]
 }
 
@@ -140,14 +145,14 @@ proptest! {
     #[test]
     fn records_are_written_once_and_in_order(
         seed in 1u64..1_000,
-        acts in prop::collection::vec(act(), 0..40),
+        actions in prop::collection::vec(action(), 0..40),
         pauses in prop::collection::vec(prop_oneof![4 => 0u64..3, 1 => 0u64..1_500], 1..60),
         moves in prop::collection::vec(1u64..3_000, 0..4),
         in_flight in 1usize..=5,
         batch_size in prop::sample::select(vec![0usize, 150, 400]),
     ) {
-        against_seeded(seed, 2, move |env, fake| async move {
-            fake.script(acts);
+        with_seeded_fake_cluster(seed, 2, move |env, fake| async move {
+            fake.script(actions);
             env.spawn_detached("moves", {
 let env = env.clone(); let fake = fake.clone();
                 async move {
@@ -166,8 +171,12 @@ fake.log("t", 0, |log| {log.leader = 3 - log.leader; log.epoch += 1;});
             let written = written(&fake);
             for (index, outcome) in outcomes.iter().enumerate() {
                 match outcome {
-                    Outcome::Ok { offset, .. } => assert_eq!(written.get(offset.0 as usize), Some(&index), "{written:?}"),
-                    Outcome::Failed { .. } => assert!(!written.contains(&index), "{index} failed for sure: {written:?}"),
+                    Outcome::Ok { offset, .. } => {
+                        assert_eq!(written.get(offset.0 as usize), Some(&index), "{written:?}");
+                    }
+                    Outcome::Failed { .. } => {
+                        assert!(!written.contains(&index), "{index} failed for sure: {written:?}");
+                    }
                     Outcome::Unknown { .. } => {}
                 }
             }

@@ -1,11 +1,11 @@
-//! What changes when a producer is like Java's.
+//! The producer's Java-compatible mode and limits.
 
 use std::time::Duration;
 
 use client::{ClientConfig, MAX_BLOCK, Outcome, Producer, ProducerLimits, ProducerRecord, SendError};
 use protocol::{ErrorCode, Offset, Str};
 
-use crate::fake::{Act, Log, against, config};
+use crate::fake::{Action, Log, config, with_fake_cluster};
 
 fn record(size: usize) -> ProducerRecord {
     ProducerRecord::new("t", vec![7; size]).to(0)
@@ -15,7 +15,7 @@ const FULL: Outcome = Outcome::Failed { error: SendError::BufferFull };
 
 #[test]
 fn records_wait_for_room_in_the_buffer_and_keep_their_order() {
-    against(1, |env, _| async move {
+    with_fake_cluster(1, |env, _| async move {
         let small = ClientConfig { buffer_memory: 1_500, ..config(1) };
         let producer = Producer::new(&env, small.clone());
         let [first, second] = [1_000, 1_000].map(|size| producer.send(record(size)));
@@ -32,9 +32,9 @@ fn records_wait_for_room_in_the_buffer_and_keep_their_order() {
 }
 
 #[test]
-fn the_wait_for_room_ends_after_max_block() {
-    against(1, |env, fake| async move {
-        fake.script([Act::Silence]);
+fn blocked_record_fails_after_max_block_ms() {
+    with_fake_cluster(1, |env, fake| async move {
+        fake.script([Action::NeverRespond]);
         let long = 2 * MAX_BLOCK;
         let config = ClientConfig { buffer_memory: 1_500, request_timeout: long, delivery_timeout: long, ..config(1) };
         let producer = Producer::new(&env, config).like_java(true);
@@ -49,10 +49,10 @@ fn the_wait_for_room_ends_after_max_block() {
 }
 
 #[test]
-fn the_delivery_timeout_does_not_wait_for_a_request_in_flight() {
+fn delivery_timeout_expires_in_flight_batches_only_in_java_mode() {
     for is_like_java in [false, true] {
-        against(1, move |env, fake| async move {
-            fake.script([Act::RespondLate(800)]);
+        with_fake_cluster(1, move |env, fake| async move {
+            fake.script([Action::RespondLate(800)]);
             let config = ClientConfig { delivery_timeout: Duration::from_millis(500), ..config(1) };
             let producer = Producer::new(&env, config).like_java(is_like_java);
             let outcome = producer.send(record(1)).await.outcome;
@@ -66,9 +66,9 @@ fn the_delivery_timeout_does_not_wait_for_a_request_in_flight() {
 }
 
 #[test]
-fn a_request_takes_along_the_batches_that_still_linger() {
+fn request_includes_lingering_batches_only_in_java_mode() {
     for (is_like_java, requests) in [(false, 2), (true, 1)] {
-        against(1, move |env, fake| async move {
+        with_fake_cluster(1, move |env, fake| async move {
             fake.with(|state| {
                 state.topics.get_mut("t").expect("the topic").1.push(Log { leader: 1, ..Log::default() })
             });
@@ -84,17 +84,17 @@ fn a_request_takes_along_the_batches_that_still_linger() {
 }
 
 #[test]
-fn repeated_batches_leave_room_for_other_partitions_like_java_or_under_a_quota() {
+fn retries_leave_in_flight_slots_for_other_partitions_in_java_mode_or_when_throttled() {
     for (is_like_java, first, repeated, others) in
-        [(false, Act::Accept, 5, 0), (true, Act::Accept, 1, 1), (false, Act::Throttle(1), 1, 1)]
+        [(false, Action::Accept, 5, 0), (true, Action::Accept, 1, 1), (false, Action::Throttle(1), 1, 1)]
     {
-        against(1, move |env, fake| async move {
+        with_fake_cluster(1, move |env, fake| async move {
             fake.with(|state| {
                 state.topics.get_mut("t").expect("the topic").1.push(Log { leader: 1, ..Log::default() })
             });
             fake.script([first]);
-            fake.script([Act::Refuse(ErrorCode::NotEnoughReplicas); 5]);
-            fake.script([Act::RespondLate(600)]);
+            fake.script([Action::Refuse(ErrorCode::NotEnoughReplicas); 5]);
+            fake.script([Action::RespondLate(600)]);
             let config = ClientConfig { batch_size: 0, max_in_flight_requests_per_connection: 5, ..config(1) };
             let producer = Producer::new(&env, config).like_java(is_like_java);
             assert_eq!(producer.send(record(1)).await.offset(), Some(Offset(0)));
@@ -116,10 +116,10 @@ fn repeated_batches_leave_room_for_other_partitions_like_java_or_under_a_quota()
 }
 
 #[test]
-fn one_request_takes_all_that_became_due_during_a_throttle() {
-    against(1, |env, fake| async move {
+fn batches_that_became_due_during_a_throttle_share_one_request() {
+    with_fake_cluster(1, |env, fake| async move {
         fake.with(|state| state.topics.get_mut("t").expect("the topic").1.push(Log { leader: 1, ..Log::default() }));
-        fake.script([Act::Throttle(500)]);
+        fake.script([Action::Throttle(500)]);
         let producer = Producer::new(&env, ClientConfig { max_in_flight_requests_per_connection: 5, ..config(1) });
         assert_eq!(producer.send(record(1)).await.offset(), Some(Offset(0)));
         let first = producer.send(record(1));
@@ -131,14 +131,14 @@ fn one_request_takes_all_that_became_due_during_a_throttle() {
 }
 
 #[test]
-fn a_partition_for_which_a_request_had_no_room_comes_first_in_the_next() {
-    against(1, |env, fake| async move {
+fn partition_that_did_not_fit_into_a_request_is_first_in_the_next() {
+    with_fake_cluster(1, |env, fake| async move {
         let more = [1; 5].map(|leader| Log { leader, ..Log::default() });
         fake.with(|state| state.topics.get_mut("t").expect("the topic").1.extend(more));
         let config = ClientConfig { batch_size: 0, max_request_size: 3_500, ..config(1) };
         let producer = Producer::new(&env, ClientConfig { max_in_flight_requests_per_connection: 1, ..config });
         assert_eq!(producer.send(record(1)).await.offset(), Some(Offset(0)));
-        fake.script([Act::Throttle(500); 18]);
+        fake.script([Action::Throttle(500); 18]);
         let sends = Vec::from_iter((0..18).map(|number| producer.send(record(1_000).to(number % 6))));
         for send in sends.into_iter().take(6) {
             assert!(send.await.offset().is_some());
@@ -149,8 +149,8 @@ fn a_partition_for_which_a_request_had_no_room_comes_first_in_the_next() {
 }
 
 #[test]
-fn the_sticky_partition_holds_for_a_batch() {
-    against(3, |env, _| async move {
+fn sticky_partitioner_keeps_its_partition_for_batch_size_bytes() {
+    with_fake_cluster(3, |env, _| async move {
         let producer = Producer::new(&env, ClientConfig { batch_size: 10_000, ..config(3) });
         let topic = Str::from("t");
         let chosen: Vec<i32> = (0..300).map(|_| producer.sticky_partition(&topic, 1_000, 2)).collect();
@@ -160,9 +160,9 @@ fn the_sticky_partition_holds_for_a_batch() {
 }
 
 #[test]
-fn a_batch_that_is_reserved_whole_blocks_the_records_of_other_partitions() {
+fn reserving_whole_batches_in_a_small_buffer_blocks_other_partitions() {
     for (reserves_whole_batches, requests) in [(false, 1), (true, 2)] {
-        against(1, move |env, fake| async move {
+        with_fake_cluster(1, move |env, fake| async move {
             fake.with(|state| {
                 state.topics.get_mut("t").expect("the topic").1.push(Log { leader: 1, ..Log::default() });
             });
@@ -184,9 +184,9 @@ fn a_batch_that_is_reserved_whole_blocks_the_records_of_other_partitions() {
 }
 
 #[test]
-fn the_older_partitioner_leaves_a_partition_when_its_batch_is_sent() {
+fn per_batch_sticky_partitioner_switches_partition_after_each_sent_batch() {
     for switches_with_each_batch in [false, true] {
-        against(3, move |env, _| async move {
+        with_fake_cluster(3, move |env, _| async move {
             let mut limits = ProducerLimits::default();
             limits.switches_with_each_batch = switches_with_each_batch;
             let producer = Producer::new(&env, config(3)).with_limits(limits);

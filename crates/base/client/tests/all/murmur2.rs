@@ -13,7 +13,7 @@ fn directory() -> PathBuf {
 }
 
 #[test]
-fn keys_have_the_hashes_of_kafkas_clients() {
+fn key_hashes_match_those_of_kafka_clients() {
     let path = directory().join("tables/murmur2.csv");
     let mut reader = csv::Reader::from_path(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let mut done = 0;

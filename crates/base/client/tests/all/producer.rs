@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::fake::{Act, against, config};
+use crate::fake::{Action, config, with_fake_cluster};
 use client::{Acks, ClientConfig, Outcome, Partitioner, Producer, ProducerRecord, SendError};
 use protocol::batch::Codec;
 use protocol::{ApiKey, ErrorCode, Offset};
@@ -30,7 +30,7 @@ fn unknown(code: ErrorCode) -> Outcome {
 #[test]
 fn acknowledged_records_have_their_offsets() {
     for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
-        against(1, move |env, fake| async move {
+        with_fake_cluster(1, move |env, fake| async move {
             let producer = Producer::new(&env, ClientConfig { compression: codec, batch_size: 200, ..config(1) });
             let sends: Vec<_> = (0..50).map(|index| producer.send(record(index))).collect();
             for (index, send) in sends.into_iter().enumerate() {
@@ -48,7 +48,7 @@ fn acknowledged_records_have_their_offsets() {
 
 #[test]
 fn records_that_linger_together_share_a_request() {
-    against(1, |env, _| async move {
+    with_fake_cluster(1, |env, _| async move {
         let producer = Producer::new(&env, config(1));
         let sends: Vec<_> = (0..100).map(|index| producer.send(record(index))).collect();
         for send in sends {
@@ -59,10 +59,10 @@ fn records_that_linger_together_share_a_request() {
 }
 
 #[test]
-fn errors_that_prove_absence_are_definite_failures() {
+fn errors_that_rule_out_an_append_are_definite_failures() {
     for code in [ErrorCode::MessageTooLarge, ErrorCode::InvalidRecord, ErrorCode::InvalidTimestamp] {
-        against(1, move |env, fake| async move {
-            fake.script([Act::Refuse(code)]);
+        with_fake_cluster(1, move |env, fake| async move {
+            fake.script([Action::Refuse(code)]);
             assert_eq!(outcome(&env, config(1)).await, failed(code));
             assert!(fake.log("t", 0, |log| log.batches.is_empty()));
         });
@@ -70,17 +70,17 @@ fn errors_that_prove_absence_are_definite_failures() {
 }
 
 #[test]
-fn an_error_after_a_lost_response_is_unknown() {
-    for lost in [Act::AppendAndClose, Act::Close, Act::Silence] {
-        against(1, move |env, fake| async move {
-            fake.script([lost, Act::Refuse(ErrorCode::InvalidRecord)]);
+fn outcome_is_unknown_if_an_error_follows_a_lost_response() {
+    for lost in [Action::AppendAndClose, Action::Close, Action::NeverRespond] {
+        with_fake_cluster(1, move |env, fake| async move {
+            fake.script([lost, Action::Refuse(ErrorCode::InvalidRecord)]);
             assert_eq!(outcome(&env, config(1)).await, unknown(ErrorCode::InvalidRecord), "{lost:?}");
         });
     }
 }
 
 #[test]
-fn codes_that_may_follow_an_append_prove_nothing() {
+fn outcome_is_unknown_if_an_earlier_error_may_have_followed_an_append() {
     // A leader can append a batch and then respond with NOT_LEADER_OR_FOLLOWER only if it waited for other replicas.
     for (first, acks, certain) in [
         (ErrorCode::NotEnoughReplicasAfterAppend, Acks::All, false),
@@ -90,8 +90,8 @@ fn codes_that_may_follow_an_append_prove_nothing() {
         (ErrorCode::NotEnoughReplicas, Acks::All, true),
         (ErrorCode::KafkaStorageError, Acks::Leader, false),
     ] {
-        against(1, move |env, fake| async move {
-            fake.script([Act::AppendAndRefuse(first), Act::Refuse(ErrorCode::InvalidRecord)]);
+        with_fake_cluster(1, move |env, fake| async move {
+            fake.script([Action::AppendAndRefuse(first), Action::Refuse(ErrorCode::InvalidRecord)]);
             let outcome = outcome(&env, ClientConfig { acks, ..config(1) }).await;
             let last = ErrorCode::InvalidRecord;
             assert_eq!(outcome, if certain { failed(last) } else { unknown(last) }, "{first:?} with {acks:?}");
@@ -101,13 +101,13 @@ fn codes_that_may_follow_an_append_prove_nothing() {
 
 #[test]
 fn retries_keep_the_order() {
-    against(1, |env, fake| async move {
+    with_fake_cluster(1, |env, fake| async move {
         fake.script([
-            Act::Refuse(ErrorCode::NotEnoughReplicas),
-            Act::Accept,
-            Act::Close,
-            Act::Silence,
-            Act::Refuse(ErrorCode::LeaderNotAvailable),
+            Action::Refuse(ErrorCode::NotEnoughReplicas),
+            Action::Accept,
+            Action::Close,
+            Action::NeverRespond,
+            Action::Refuse(ErrorCode::LeaderNotAvailable),
         ]);
         let producer = Producer::new(&env, ClientConfig { batch_size: 0, ..config(1) });
         let sends: Vec<_> = (0..5).map(|index| producer.send(record(index))).collect();
@@ -121,14 +121,14 @@ fn retries_keep_the_order() {
 
 #[test]
 fn a_leader_named_in_a_response_is_used_at_once() {
-    against(2, |env, fake| async move {
+    with_fake_cluster(2, |env, fake| async move {
         let producer = Producer::new(&env, ClientConfig { linger: Duration::ZERO, ..config(2) });
         assert!(producer.send(record("a")).await.offset().is_some());
         fake.log("t", 0, |log| {
             log.leader = 2;
             log.epoch = 1;
         });
-        fake.with(|state| state.hints = true);
+        fake.with(|state| state.sends_leader_hints = true);
         let refreshes = producer.counters().refreshes;
         let delivered = producer.send(record("b")).await;
         assert_eq!((delivered.offset(), delivered.attempts), (Some(Offset(1)), 2));
@@ -138,7 +138,7 @@ fn a_leader_named_in_a_response_is_used_at_once() {
 
 #[test]
 fn a_new_leader_is_found_by_metadata() {
-    against(2, |env, fake| async move {
+    with_fake_cluster(2, |env, fake| async move {
         let producer = Producer::new(&env, config(2));
         assert!(producer.send(record("a")).await.offset().is_some());
         fake.log("t", 0, |log| {
@@ -146,13 +146,13 @@ fn a_new_leader_is_found_by_metadata() {
             log.epoch = 1;
         });
         assert_eq!(producer.send(record("b")).await.offset(), Some(Offset(1)));
-        assert!(fake.asked(2, ApiKey::Produce) > 0);
+        assert!(fake.request_count(2, ApiKey::Produce) > 0);
     });
 }
 
 #[test]
 fn unsent_records_fail_definitely_after_the_timeout() {
-    against(1, |env, _| async move {
+    with_fake_cluster(1, |env, _| async move {
         let nobody = ClientConfig::fast("test", vec![Address::new("b1", 1)]);
         let before = env.now().mono;
         let error = SendError::TimedOut;
@@ -163,17 +163,17 @@ fn unsent_records_fail_definitely_after_the_timeout() {
 
 #[test]
 fn unanswered_records_are_unknown_after_the_timeout() {
-    against(1, |env, fake| async move {
-        fake.script(std::iter::repeat_n(Act::Silence, 100));
+    with_fake_cluster(1, |env, fake| async move {
+        fake.script(std::iter::repeat_n(Action::NeverRespond, 100));
         let outcome = outcome(&env, ClientConfig { delivery_timeout: Duration::from_secs(4), ..config(1) }).await;
         assert!(matches!(outcome, Outcome::Unknown { error: SendError::Connection(_) }), "{outcome:?}");
-        assert!(fake.asked(1, ApiKey::Produce) >= 2, "a connection whose request timed out is made anew");
+        assert!(fake.request_count(1, ApiKey::Produce) >= 2, "a connection whose request timed out is made anew");
     });
 }
 
 #[test]
 fn full_buffers_and_large_records_are_refused() {
-    against(1, |env, _| async move {
+    with_fake_cluster(1, |env, _| async move {
         let producer = Producer::new(&env, ClientConfig { buffer_memory: 150, ..config(1) });
         let kept = producer.send(record("x"));
         let refused = [
@@ -190,8 +190,8 @@ fn full_buffers_and_large_records_are_refused() {
 }
 
 #[test]
-fn without_acks_only_the_send_is_confirmed() {
-    against(1, |env, fake| async move {
+fn record_with_acks_0_succeeds_without_an_offset() {
+    with_fake_cluster(1, |env, fake| async move {
         let config = ClientConfig { acks: Acks::None, ..config(1) };
         let outcome = outcome(&env, config).await;
         assert!(matches!(outcome, Outcome::Ok { offset: Offset::NONE, .. }), "{outcome:?}");
@@ -201,8 +201,8 @@ fn without_acks_only_the_send_is_confirmed() {
 }
 
 #[test]
-fn without_acks_a_closed_connection_reveals_a_new_leader() {
-    against(2, |env, fake| async move {
+fn producer_with_acks_0_finds_the_new_leader_after_a_disconnect() {
+    with_fake_cluster(2, |env, fake| async move {
         let producer = Producer::new(&env, ClientConfig { acks: Acks::None, linger: Duration::ZERO, ..config(2) });
         producer.send(record("a")).await;
         env.sleep(Duration::from_millis(50)).await;
@@ -220,7 +220,7 @@ fn without_acks_a_closed_connection_reveals_a_new_leader() {
 
 #[test]
 fn partitioners_choose_as_configured() {
-    against(3, |env, fake| async move {
+    with_fake_cluster(3, |env, fake| async move {
         let spread = async |partitioner, keyed: bool| {
             let producer = Producer::new(&env, ClientConfig { partitioner, ..config(3) });
             for index in 0..30u8 {
@@ -248,8 +248,8 @@ fn partitioners_choose_as_configured() {
 
 #[test]
 fn a_sink_receives_every_outcome_with_its_tag() {
-    against(1, |env, fake| async move {
-        fake.script([Act::Refuse(ErrorCode::MessageTooLarge)]);
+    with_fake_cluster(1, |env, fake| async move {
+        fake.script([Action::Refuse(ErrorCode::MessageTooLarge)]);
         let (post, mut inbox) = runtime::inbox(usize::MAX);
         let producer = Producer::with_sink(&env, ClientConfig { batch_size: 0, ..config(1) }, move |it| post.post(it));
         for tag in 0..3 {
@@ -266,8 +266,8 @@ fn a_sink_receives_every_outcome_with_its_tag() {
 
 #[test]
 fn a_dropped_producer_gives_every_record_an_outcome() {
-    against(1, |env, fake| async move {
-        fake.script([Act::Silence]);
+    with_fake_cluster(1, |env, fake| async move {
+        fake.script([Action::NeverRespond]);
         let producer = Producer::new(&env, ClientConfig { batch_size: 0, linger: Duration::ZERO, ..config(1) });
         let sent = producer.send(record("sent"));
         env.sleep(Duration::from_millis(50)).await;
@@ -280,7 +280,7 @@ fn a_dropped_producer_gives_every_record_an_outcome() {
 
 #[test]
 fn records_wait_until_their_topic_exists() {
-    against(1, |env, fake| async move {
+    with_fake_cluster(1, |env, fake| async move {
         let producer = Producer::new(&env, config(1));
         let send = producer.send(ProducerRecord::new("later", "x"));
         env.sleep(Duration::from_secs(2)).await;

@@ -1,4 +1,4 @@
-//! A coordinator for a group of one member, which refuses what its script says.
+//! A coordinator for a group of one member, which responds with scripted errors.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -33,7 +33,7 @@ impl Group {
         let version = context.api_version;
         let code = self.refusals.get_mut(&context.api_key).and_then(VecDeque::pop_front).unwrap_or(ErrorCode::None);
         Some(match context.api_key {
-            ApiKey::FindCoordinator => context.respond(&found(node, code)),
+            ApiKey::FindCoordinator => context.respond(&find_coordinator_response(node, code)),
             ApiKey::JoinGroup => context.respond(&self.join(&request.decode(version).expect("a request"), code)),
             ApiKey::SyncGroup => {
                 let request: SyncGroupRequest = request.decode(version).expect("a request");
@@ -46,7 +46,7 @@ impl Group {
             }
             ApiKey::Heartbeat => context.respond(&HeartbeatResponse { error_code: code.code(), ..Default::default() }),
             ApiKey::ConsumerGroupHeartbeat => {
-                context.respond(&self.beat(&request.decode(version).expect("a request"), code))
+                context.respond(&self.heartbeat(&request.decode(version).expect("a request"), code))
             }
             ApiKey::OffsetCommit => context.respond(&self.commit(request.decode(version).expect("a request"), code)),
             ApiKey::OffsetFetch => context.respond(&self.fetch(request.decode(version).expect("a request"), code)),
@@ -74,7 +74,11 @@ impl Group {
         response
     }
 
-    fn beat(&mut self, request: &ConsumerGroupHeartbeatRequest, code: ErrorCode) -> ConsumerGroupHeartbeatResponse {
+    fn heartbeat(
+        &mut self,
+        request: &ConsumerGroupHeartbeatRequest,
+        code: ErrorCode,
+    ) -> ConsumerGroupHeartbeatResponse {
         let joins = code.is_ok() && request.member_epoch == 0;
         self.generation += i32::from(joins);
         let all = TopicPartitions { topic_id: self.topic, partitions: self.partitions.clone(), ..Default::default() };
@@ -133,7 +137,7 @@ impl Group {
     }
 }
 
-fn found(node: i32, code: ErrorCode) -> FindCoordinatorResponse {
+fn find_coordinator_response(node: i32, code: ErrorCode) -> FindCoordinatorResponse {
     let coordinator = Coordinator {
         node_id: node,
         host: super::host(node),

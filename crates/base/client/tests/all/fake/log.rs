@@ -13,11 +13,11 @@ pub struct Log {
     pub start: i64,
     pub batches: Vec<Batch>,
     /// The epoch and the last five batches of each idempotent producer.
-    pub producers: BTreeMap<i64, (i16, VecDeque<Numbered>)>,
+    pub producers: BTreeMap<i64, (i16, VecDeque<BatchMetadata>)>,
 }
 
 /// The first and last sequence number of a batch, and its first offset.
-type Numbered = (i32, i32, i64);
+type BatchMetadata = (i32, i32, i64);
 
 impl Log {
     pub fn end(&self) -> i64 {
@@ -40,7 +40,7 @@ impl Log {
     }
 
     /// Appends a batch by the rules for idempotent producers.
-    pub fn judge(&mut self, batch: &Batch) -> Result<i64, ErrorCode> {
+    pub fn validate_and_append(&mut self, batch: &Batch) -> Result<i64, ErrorCode> {
         let header = &batch.header;
         if header.producer_id < 0 {
             return Ok(self.append(batch));
@@ -48,7 +48,7 @@ impl Log {
         let first = header.base_sequence;
         let last = (i64::from(first) + i64::from(header.count) - 1).rem_euclid(1 << 31) as i32;
         if let Some((epoch, window)) = self.producers.get(&header.producer_id) {
-            let due = window.back().map_or(0, |(_, last, _)| if *last == i32::MAX { 0 } else { last + 1 });
+            let expected = window.back().map_or(0, |(_, last, _)| if *last == i32::MAX { 0 } else { last + 1 });
             if header.producer_epoch < *epoch {
                 return Err(ErrorCode::InvalidProducerEpoch);
             }
@@ -56,7 +56,7 @@ impl Log {
                 if let Some((_, _, base)) = window.iter().find(|known| (known.0, known.1) == (first, last)) {
                     return Ok(*base);
                 }
-                if first != due {
+                if first != expected {
                     return Err(ErrorCode::OutOfOrderSequenceNumber);
                 }
             } else if first != 0 {

@@ -32,8 +32,8 @@ pub use log::Log;
 
 /// What a broker does with the next Produce (all its partitions) or CreateTopics.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Act {
-    /// It appends the batch and responses.
+pub enum Action {
+    /// It appends the batch and responds.
     Accept,
     /// It appends nothing and responds with this code.
     Refuse(ErrorCode),
@@ -44,7 +44,7 @@ pub enum Act {
     /// It appends the batch and closes the connection.
     AppendAndClose,
     /// It appends nothing and never responds.
-    Silence,
+    NeverRespond,
     /// It closes the connection, and appends the batch this many milliseconds later.
     CloseAndAppendLate(u64),
     /// It appends the batch, and responds after this many milliseconds.
@@ -56,17 +56,17 @@ pub enum Act {
 #[derive(Default)]
 pub struct State {
     pub topics: BTreeMap<Str, (Uuid, Vec<Log>)>,
-    pub script: VecDeque<Act>,
-    /// Whether refusals name the leader.
-    pub hints: bool,
+    pub script: VecDeque<Action>,
+    /// Whether NOT_LEADER_OR_FOLLOWER responses name the current leader (KIP-951).
+    pub sends_leader_hints: bool,
     /// For each base offset, how many more times its batch is sent with a flipped bit.
     pub corrupt: BTreeMap<i64, usize>,
     pub diverging: Option<Diverging>,
     /// The number of requests, by node and API.
-    pub asked: BTreeMap<(i32, ApiKey), usize>,
+    pub request_count: BTreeMap<(i32, ApiKey), usize>,
     pub brokers: Vec<i32>,
-    /// The number of producer ids assigned.
-    pub ids: i64,
+    /// The number of InitProducerId requests so far.
+    pub producer_id_requests: i64,
     pub group: Group,
 }
 
@@ -80,9 +80,9 @@ pub struct Diverging {
 
 /// The brokers' shared state.
 #[derive(Clone, Default)]
-pub struct Fake(pub Arc<Mutex<State>>);
+pub struct FakeCluster(pub Arc<Mutex<State>>);
 
-impl Fake {
+impl FakeCluster {
     /// Starts brokers 1 to `count` on the hosts `b1`, `b2` and so on. Each leads one partition of `topic`.
     pub fn start(world: &World, count: i32, topic: &'static str) -> Self {
         let fake = Self::default();
@@ -113,35 +113,35 @@ impl Fake {
         f(&mut self.0.lock().expect("no panic before"))
     }
 
-    pub fn script(&self, acts: impl IntoIterator<Item = Act>) {
-        self.with(|state| state.script.extend(acts));
+    pub fn script(&self, actions: impl IntoIterator<Item = Action>) {
+        self.with(|state| state.script.extend(actions));
     }
 
     pub fn log<R>(&self, topic: &str, partition: usize, f: impl FnOnce(&mut Log) -> R) -> R {
         self.with(|state| f(&mut state.topics.get_mut(topic).expect("the topic").1[partition]))
     }
 
-    pub fn asked(&self, node: i32, key: ApiKey) -> usize {
-        self.with(|state| state.asked.get(&(node, key)).copied().unwrap_or(0))
+    pub fn request_count(&self, node: i32, key: ApiKey) -> usize {
+        self.with(|state| state.request_count.get(&(node, key)).copied().unwrap_or(0))
     }
 }
 
 struct Broker {
     node: i32,
     env: Env,
-    fake: Fake,
+    fake: FakeCluster,
 }
 
 impl Service for Broker {
     fn call(&self, context: RequestContext, request: RequestFrame) -> ServiceResponse {
-        self.fake.with(|state| *state.asked.entry((self.node, context.api_key)).or_default() += 1);
+        self.fake.with(|state| *state.request_count.entry((self.node, context.api_key)).or_default() += 1);
         let version = context.api_version;
         match context.api_key {
             ApiKey::ApiVersions => context.respond(&api_versions()),
             ApiKey::Metadata => context.respond(&self.metadata(&request.decode(version).expect("a request"))),
             ApiKey::DescribeCluster => context.respond(&self.describe()),
             ApiKey::Produce => self.produce(&context, request.decode(version).expect("a request")),
-            ApiKey::InitProducerId => context.respond(&self.identify()),
+            ApiKey::InitProducerId => context.respond(&self.init_producer_id()),
             ApiKey::CreateTopics => self.create(&context, &request.decode(version).expect("a request")),
             ApiKey::ListOffsets => context.respond(&self.list(&request.decode(version).expect("a request"))),
             ApiKey::Fetch => self.fetch(context, request.decode(version).expect("a request")),
@@ -224,36 +224,36 @@ impl Broker {
         }
     }
 
-    /// Tells the first client after a start to wait, as Kafka does.
-    fn identify(&self) -> InitProducerIdResponse {
+    /// Fails the first request with COORDINATOR_LOAD_IN_PROGRESS, as a freshly started Kafka broker does.
+    fn init_producer_id(&self) -> InitProducerIdResponse {
         self.fake.with(|state| {
-            state.ids += 1;
-            let wait = state.ids == 1;
+            state.producer_id_requests += 1;
+            let wait = state.producer_id_requests == 1;
             InitProducerIdResponse {
                 error_code: if wait { ErrorCode::CoordinatorLoadInProgress } else { ErrorCode::None }.code(),
-                producer_id: if wait { -1 } else { state.ids },
+                producer_id: if wait { -1 } else { state.producer_id_requests },
                 ..Default::default()
             }
         })
     }
 
     fn produce(&self, context: &RequestContext, request: ProduceRequest) -> ServiceResponse {
-        let act = self.fake.with(|state| state.script.pop_front().unwrap_or(Act::Accept));
+        let action = self.fake.with(|state| state.script.pop_front().unwrap_or(Action::Accept));
         let version = context.api_version;
-        match act {
-            Act::CloseAndAppendLate(after) => {
+        match action {
+            Action::CloseAndAppendLate(after) => {
                 let fake = self.fake.clone();
                 let env = self.env.clone();
                 let node = self.node;
                 self.env.spawn_detached("late", async move {
                     env.sleep(Duration::from_millis(after)).await;
-                    fake.with(|state| carry_out(state, node, Act::Accept, &request, version));
+                    fake.with(|state| apply_produce(state, node, Action::Accept, &request, version));
                 });
                 ServiceResponse::CLOSE
             }
-            act => {
-                let response = self.fake.with(|state| carry_out(state, self.node, act, &request, version));
-                match act {
+            action => {
+                let response = self.fake.with(|state| apply_produce(state, self.node, action, &request, version));
+                match action {
                     _ if request.acks == 0 => {
                         let refused = |topic: &TopicProduceResponse| {
                             topic.partition_responses.iter().any(|result| result.error_code != 0)
@@ -265,10 +265,10 @@ impl Broker {
                             ServiceResponse::NO_RESPONSE
                         }
                     }
-                    Act::Close | Act::AppendAndClose => ServiceResponse::CLOSE,
-                    Act::Silence => ServiceResponse::later(std::future::pending()),
-                    Act::Throttle(ms) => context.respond(&ProduceResponse { throttle_time_ms: ms, ..response }),
-                    Act::RespondLate(after) => {
+                    Action::Close | Action::AppendAndClose => ServiceResponse::CLOSE,
+                    Action::NeverRespond => ServiceResponse::later(std::future::pending()),
+                    Action::Throttle(ms) => context.respond(&ProduceResponse { throttle_time_ms: ms, ..response }),
+                    Action::RespondLate(after) => {
                         let env = self.env.clone();
                         let context = context.clone();
                         ServiceResponse::later(async move {
@@ -283,17 +283,17 @@ impl Broker {
     }
 
     fn create(&self, context: &RequestContext, request: &CreateTopicsRequest) -> ServiceResponse {
-        let act = self.fake.with(|state| state.script.pop_front().unwrap_or(Act::Accept));
+        let action = self.fake.with(|state| state.script.pop_front().unwrap_or(Action::Accept));
         let mut response = CreateTopicsResponse::default();
         self.fake.with(|state| {
             for topic in &request.topics {
-                let code = match act {
-                    Act::Refuse(code) => code,
+                let code = match action {
+                    Action::Refuse(code) => code,
                     _ if state.topics.contains_key(topic.name.as_str()) => ErrorCode::TopicAlreadyExists,
                     _ => ErrorCode::None,
                 };
                 let id = Uuid::from_halves(9, state.topics.len() as u64);
-                if code.is_ok() && act != Act::Close {
+                if code.is_ok() && action != Action::Close {
                     let logs = (0..topic.num_partitions).map(|_| Log { leader: self.node, ..Log::default() }).collect();
                     state.topics.insert(topic.name.detached(), (id, logs));
                 }
@@ -305,8 +305,8 @@ impl Broker {
                 });
             }
         });
-        match act {
-            Act::Close | Act::AppendAndClose => ServiceResponse::CLOSE,
+        match action {
+            Action::Close | Action::AppendAndClose => ServiceResponse::CLOSE,
             _ => context.respond(&response),
         }
     }
@@ -343,8 +343,8 @@ impl Broker {
         ServiceResponse::later(async move {
             let deadline = env.now().mono + Duration::from_millis(request.max_wait_ms as u64);
             loop {
-                let (response, news) = fake.with(|state| respond(state, node, &request));
-                if news || env.now().mono >= deadline {
+                let (response, has_content) = fake.with(|state| build_fetch_response(state, node, &request));
+                if has_content || env.now().mono >= deadline {
                     return context.reply(&response);
                 }
                 env.sleep(Duration::from_millis(5)).await;
@@ -354,8 +354,14 @@ impl Broker {
 }
 
 /// Carries out one item of the script for a Produce, and responds to it.
-fn carry_out(state: &mut State, node: i32, act: Act, request: &ProduceRequest, version: i16) -> ProduceResponse {
-    let append = !matches!(act, Act::Refuse(_) | Act::Close | Act::Silence);
+fn apply_produce(
+    state: &mut State,
+    node: i32,
+    action: Action,
+    request: &ProduceRequest,
+    version: i16,
+) -> ProduceResponse {
+    let append = !matches!(action, Action::Refuse(_) | Action::Close | Action::NeverRespond);
     let mut response = ProduceResponse::default();
     for topic in &request.topic_data {
         let known = state.topics.iter_mut().find(|(name, (id, _))| **name == topic.name || *id == topic.topic_id);
@@ -365,16 +371,16 @@ fn carry_out(state: &mut State, node: i32, act: Act, request: &ProduceRequest, v
             let log = &mut logs[data.index as usize];
             let batch = single(data.records.clone().expect("records"), version).expect("a batch");
             batch.verify_crc().expect("a whole batch");
-            let appended = match act {
+            let appended = match action {
                 _ if log.leader != node => Err(ErrorCode::NotLeaderOrFollower),
-                _ if append => log.judge(&batch),
+                _ if append => log.validate_and_append(&batch),
                 _ => Ok(-1),
             };
-            let code = match (act, appended) {
-                (_, Err(code)) | (Act::Refuse(code) | Act::AppendAndRefuse(code), Ok(_)) => code,
+            let code = match (action, appended) {
+                (_, Err(code)) | (Action::Refuse(code) | Action::AppendAndRefuse(code), Ok(_)) => code,
                 _ => ErrorCode::None,
             };
-            let hint = state.hints && code == ErrorCode::NotLeaderOrFollower;
+            let hint = state.sends_leader_hints && code == ErrorCode::NotLeaderOrFollower;
             let leader = LeaderIdAndEpoch { leader_id: log.leader, leader_epoch: log.epoch, ..Default::default() };
             responses.push(PartitionProduceResponse {
                 index: data.index,
@@ -391,7 +397,7 @@ fn carry_out(state: &mut State, node: i32, act: Act, request: &ProduceRequest, v
             ..Default::default()
         });
     }
-    if state.hints {
+    if state.sends_leader_hints {
         let node = |node: &i32| NodeEndpoint { node_id: *node, host: host(*node), port: 9092, ..Default::default() };
         response.node_endpoints = state.brokers.iter().map(node).collect();
     }
@@ -399,8 +405,8 @@ fn carry_out(state: &mut State, node: i32, act: Act, request: &ProduceRequest, v
 }
 
 /// The response to a Fetch, and whether it has any content.
-fn respond(state: &mut State, node: i32, request: &FetchRequest) -> (FetchResponse, bool) {
-    let mut news = false;
+fn build_fetch_response(state: &mut State, node: i32, request: &FetchRequest) -> (FetchResponse, bool) {
+    let mut has_content = false;
     let mut response = FetchResponse::default();
     for topic in &request.topics {
         let known = state.topics.iter().find(|(name, (id, _))| **name == topic.topic || *id == topic.topic_id);
@@ -441,7 +447,7 @@ fn respond(state: &mut State, node: i32, request: &FetchRequest) -> (FetchRespon
                     data.records = Some(bytes.into());
                 }
             }
-            news |=
+            has_content |=
                 !code.is_ok() || diverges.is_some() || data.records.as_ref().is_some_and(|records| !records.is_empty());
             partitions.push(data);
         }
@@ -452,27 +458,31 @@ fn respond(state: &mut State, node: i32, request: &FetchRequest) -> (FetchRespon
             ..Default::default()
         });
     }
-    (response, news)
+    (response, has_content)
 }
 
 /// Runs `client` on a host of its own, with brokers that each lead one partition of the topic `t`, and returns its
 /// result.
-pub fn against<F, R>(brokers: i32, client: impl FnOnce(Env, Fake) -> F + Send + 'static) -> R
+pub fn with_fake_cluster<F, R>(brokers: i32, client: impl FnOnce(Env, FakeCluster) -> F + Send + 'static) -> R
 where
     F: Future<Output = R> + Send + 'static,
     R: Send + 'static,
 {
-    against_seeded(1, brokers, client)
+    with_seeded_fake_cluster(1, brokers, client)
 }
 
 /// Like [`against`], in a world with this seed.
-pub fn against_seeded<F, R>(seed: u64, brokers: i32, client: impl FnOnce(Env, Fake) -> F + Send + 'static) -> R
+pub fn with_seeded_fake_cluster<F, R>(
+    seed: u64,
+    brokers: i32,
+    client: impl FnOnce(Env, FakeCluster) -> F + Send + 'static,
+) -> R
 where
     F: Future<Output = R> + Send + 'static,
     R: Send + 'static,
 {
     World::run(seed, move |world| async move {
-        let fake = Fake::start(&world, brokers, "t");
+        let fake = FakeCluster::start(&world, brokers, "t");
         let host = world.add_host("c");
         let env = world.start(host);
         match env.spawn("test", client(env.clone(), fake)).join().await {
