@@ -1,4 +1,4 @@
-//! Reads what the disk contains of the quorum, and starts its task.
+//! Loads the metadata log, its snapshots and `quorum-state` from disk, and starts the quorum's task.
 
 use std::sync::{Arc, Mutex};
 
@@ -91,7 +91,7 @@ pub enum OpenError {
     },
 }
 
-/// A quorum whose disk was read and whose task has not started.
+/// A quorum whose state has been loaded, but whose task has not started.
 pub struct Opened {
     env: Env,
     config: raft::Config,
@@ -105,7 +105,7 @@ pub struct Opened {
     snapshot_store: SnapshotStore,
     /// The content of the newest snapshot.
     state: Option<State>,
-    /// The records that `kafka-storage format` wrote, if the log has yet to begin with them.
+    /// The bootstrap records from `kafka-storage format`, if they have yet to be written to the log.
     formatted: Option<Vec<MetadataRecord>>,
     voters: History,
     post: Post<Message>,
@@ -119,8 +119,8 @@ impl std::fmt::Debug for Opened {
     }
 }
 
-/// Opens the metadata log in `log_dir`, or creates it, and reads `quorum-state`. `properties` names the cluster and the
-/// directory. `has_partitions` tells whether the node has found logs of topics.
+/// Opens or creates the metadata log in `log_dir`, and reads `quorum-state`. `properties` has the cluster id and the
+/// directory id. `has_partitions` tells whether the node has found logs of topics.
 pub async fn open(
     env: &Env,
     config: &Config,
@@ -132,9 +132,10 @@ pub async fn open(
     let partition = TopicPartition::new(METADATA_TOPIC, 0);
     let dir = log_dir.create_partition(&partition, Uuid::METADATA_TOPIC).await?;
     protect_credentials(log_dir, &dir);
+
     let file = QuorumStateFile::new(log_dir.disk().clone(), &dir);
     let state = match file.read().await {
-        // No other node relies on this node's vote, and the log contains the epoch.
+        // The file can be rebuilt if no other node relies on this node's vote, because the log has the epoch.
         Err(storage::OpenError::Malformed { path, why }) if !votes_with_others(config) => {
             let why = why.lines().next().unwrap_or_default();
             tracing::warn!(%path, why, "rebuilt from the metadata log");
@@ -143,6 +144,7 @@ pub async fn open(
         read => read?,
     };
     let election = state.map(|state| election_of(&state));
+
     let mut log_config = LogConfig {
         segment_bytes: u64::try_from(config.numbers.metadata_log_segment_bytes).unwrap_or(1 << 30),
         ..LogConfig::default()
@@ -152,18 +154,23 @@ pub async fn open(
         let post = post.clone();
         move |token, result| post.post(Message::Disk(token, result))
     };
-    // All batches are checked at every start, as after an unclean stop. The node with the latest epoch wins elections,
-    // so a damaged epoch must not count: a node stores each epoch in `quorum-state` before it appends records in it.
+
+    // Every start validates all batches, as after an unclean shutdown. The latest epoch wins elections, so a corrupt
+    // epoch must be detected. A node stores each epoch in `quorum-state` before it appends records in it, so no valid
+    // batch has a higher one.
     let epoch_max = election.map_or(OpenHow::UNKNOWN.epoch_max, |election: Election| election.epoch);
     let mut opening = Opening::new(OpenHow { epoch_max, ..OpenHow::UNKNOWN }, Vec::new());
     opening.is_never_compacted = true;
     opening.refuses_corruption = config.is_controller;
+
     let files = SnapshotFiles::new(log_dir.disk().clone(), &dir);
     let (snapshots, newest) = snapshots::open(&files).await.map_err(storage::OpenError::from)?;
     let reach = if config.is_controller { Some(Reach::read(log_dir.disk().clone(), &dir).await) } else { None };
-    // A crash may interrupt the replacement of the log by a leader's snapshot.
+    // The log must reach its last known committed offset, unless a snapshot covers that offset: a crash may have
+    // interrupted the replacement of the log by a leader's snapshot.
     let snapshot_end = newest.as_ref().map_or(Offset::ZERO, |whole| whole.state.snapshot.id.end);
     opening.required_end = reach.as_ref().map(Reach::end).filter(|end| *end > snapshot_end).unwrap_or(Offset::ZERO);
+
     let opened = Log::open_partition(log_dir.disk().clone(), &dir, log_config, &opening, completions).await;
     let (mut log, recovery) = opened.map_err(|error| match error {
         storage::OpenError::Corrupt { path, position, why } => {
@@ -172,12 +179,14 @@ pub async fn open(
         }
         error => error.into(),
     })?;
-    // The descriptors are its own, so that it never waits for the logs of partitions.
+
+    // The metadata log has its own file descriptors, so that it never waits for the logs of partitions.
     let budget = FileBudget::of(config);
     log.limit_files(&Descriptors::new(budget.segments.div_ceil(8), budget.at_once));
     for warning in recovery.warnings() {
         tracing::warn!(partition = %partition, "{warning}");
     }
+
     let start = log.log_start_offset();
     let end = log.log_end_offset();
     env.observe(Observation::QuorumOpened { start, end });
@@ -186,6 +195,9 @@ pub async fn open(
     if restored_log.lacks_snapshot() {
         return Err(OpenError::NoSnapshot { dir, start });
     }
+
+    // The voter set starts as the configured one. Bootstrap voters, the newest snapshot and the log override it, in
+    // this order.
     let directory = properties.directory_id.unwrap_or(Uuid::ZERO);
     let mut voters = History::new(Voters::InFiles(config.voters.clone()));
     if let Some(first) = snapshots::founders(&files).await.map_err(storage::OpenError::from)? {
@@ -194,33 +206,38 @@ pub async fn open(
         && newest.is_none()
         && let Some(first) = initial(config, directory)
     {
-        // Refused before it is stored, so that removing the property is enough.
+        // Refuse before the voters are stored, so that removing the property is enough to correct the mistake.
         if has_partitions && first.voters.len() == 1 {
             return Err(OpenError::Forgotten { dir });
         }
         snapshots::write_founders(&files, first.clone(), env.now().wall).await.map_err(storage::OpenError::from)?;
         voters.note(Offset::NONE, first);
     }
+
     let mut state = None;
-    let mut has_level = false;
-    let mut from = start;
+    let mut has_metadata_version = false;
+    let mut scan_from = start;
     let unknown = |what| OpenError::Unknown { dir: dir.clone(), what };
     if let Some(whole) = newest {
         let last = whole.state.snapshot.id.end.plus(-1);
-        has_level = check_snapshot(last, &whole.state.records).map_err(unknown)?;
+        has_metadata_version = check_snapshot(last, &whole.state.records).map_err(unknown)?;
         if let Some(named) = whole.voters {
             voters.note(last, named);
         }
-        from = from.max(last.plus(1));
+        scan_from = scan_from.max(last.plus(1));
         state = Some(whole.state);
     }
+
+    // The CRC of the first batch identifies this log. The scan below starts after the snapshot, and would miss it.
     let mut origin = Origin { cluster_exists: has_partitions, ..Origin::default() };
-    if start == Offset::ZERO && from > start && end > start {
+    if start == Offset::ZERO && scan_from > start && end > start {
         origin.first_batch = read_first_crc(&mut log, &mut inbox).await;
         origin.is_committed = true;
     }
-    has_level |= survey(&mut log, &mut inbox, from, &mut voters, &mut origin).await.map_err(unknown)?;
-    let formatted = if has_level || !config.is_controller { None } else { formatted(log_dir).await? };
+    has_metadata_version |= survey(&mut log, &mut inbox, scan_from, &mut voters, &mut origin).await.map_err(unknown)?;
+    let formatted = if has_metadata_version || !config.is_controller { None } else { formatted(log_dir).await? };
+
+    // A sole voter elects itself, so it must not start with the wrong directory or with lost metadata.
     let own = VoterKey { id: config.node_id, directory };
     if config.is_controller
         && let [only] = voters.latest().keys()[..]
@@ -238,6 +255,7 @@ pub async fn open(
     {
         return Err(OpenError::Forgotten { dir });
     }
+
     let restored = Restored { election, log: restored_log };
     let snapshot_store = SnapshotStore {
         files,
@@ -259,6 +277,7 @@ pub async fn open(
         identity: Arc::clone(&identity),
         origin: Arc::new(Mutex::new(origin)),
     };
+
     Ok(Opened {
         env: env.clone(),
         compatibility_mode: config.conduct(),
@@ -299,6 +318,7 @@ async fn formatted(log_dir: &LogDir) -> Result<Option<Vec<MetadataRecord>>, Open
         Err(error) => return Err(OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why: error.to_string() }),
     };
     let damaged = |why: String| OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why };
+
     let values =
         snapshots::read(SnapshotId::NOTHING, bytes).map_err(|damage| damaged(damage.to_string()))?.state.records;
     match check_snapshot(Offset::NONE, &values) {
@@ -309,31 +329,32 @@ async fn formatted(log_dir: &LogDir) -> Result<Option<Vec<MetadataRecord>>, Open
 }
 
 impl Opened {
-    /// The interface to the quorum. Messages that are posted before the start wait.
+    /// The interface to the quorum. Messages sent before the task starts are queued.
     pub fn handle(&self) -> Handle {
         self.handle.clone()
     }
 
-    /// The records that `kafka-storage format` wrote, if the cluster has yet to begin with them.
+    /// Takes the bootstrap records from `kafka-storage format`, if they have yet to be written to the log.
     pub fn take_formatted(&mut self) -> Option<Vec<MetadataRecord>> {
         self.formatted.take()
     }
 
-    /// Whether an operator has said that the log lacks its latest committed changes.
+    /// Whether an operator has accepted that the log lacks its latest committed changes.
     pub fn has_lost_changes(&self) -> bool {
         self.reach.as_ref().is_some_and(Reach::has_lost_changes)
     }
 
-    /// Starts the task. It ends when the process stops it, or when the process must end.
+    /// Starts the task. It ends when it is stopped, or after a fatal error.
     pub fn run(self, host: Option<HostCallback>, image: ImageCallback) -> Task<Ended> {
         let env = self.env;
-        let mut out = Vec::new();
+        let mut effects = Vec::new();
         let backoff = self.config.retry_backoff;
         let random = env.rng("quorum");
-        let patience = self.config.fetch_timeout;
+        let fetch_timeout = self.config.fetch_timeout;
         let start = if self.is_controller { Quorum::of_controller } else { Quorum::new };
-        let machine = start(self.config, self.restored, random, env.now(), &mut out);
+        let machine = start(self.config, self.restored, random, env.now(), &mut effects);
         let machine = if self.compatibility_mode.is_kafka() { machine.like_kafka() } else { machine };
+
         let peers = Peers::new(
             &env,
             (*self.identity).clone(),
@@ -357,10 +378,10 @@ impl Opened {
             origin: self.handle.origin,
             feed: Feed::new(host, image, self.state),
             snapshots: self.snapshot_store,
-            patience,
+            patience: fetch_timeout,
         });
         driver.report_voters();
-        env.spawn("quorum", driver.run(out))
+        env.spawn("quorum", driver.run(effects))
     }
 }
 

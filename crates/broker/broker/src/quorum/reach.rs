@@ -1,6 +1,7 @@
-//! Remembers how far a controller's metadata log has reached, so that a start can tell lost records from a torn tail.
+//! Stores the committed offset that a controller's metadata log has reached, so that recovery can tell lost committed
+//! records from an incomplete last write.
 //!
-//! The file is never fsynced. Any older value is still true, and a torn or corrupt one is ignored.
+//! Updates need no fsync: any older value is still a valid lower bound, and a torn or corrupt one is ignored.
 
 use std::io;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use runtime::{Disk, OpenMode};
 
 /// Kafka deletes files with this suffix at startup, so the value cannot outlive changes that Kafka makes to the log.
 const REACH_FILE: &str = "committed-offset.deleted";
-/// An operator creates this file to accept that the log no longer reaches that far.
+/// An operator creates this file to accept that the log ends before the stored offset.
 pub const LOST_CHANGES_FILE: &str = "lost-changes";
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -22,7 +23,7 @@ pub struct Reach {
     end: Offset,
     next_write_at: Monotonic,
     has_lost_changes: bool,
-    /// The first end that this process has committed.
+    /// The first offset that this process has passed to [`Self::advance`].
     first_end: Option<Offset>,
 }
 
@@ -45,7 +46,7 @@ impl Reach {
         self.end
     }
 
-    /// Notes a new end. Returns whether it is time to [write](Self::write) it.
+    /// Records a new committed offset. Returns whether it is time to [write](Self::write) it.
     pub fn advance(&mut self, end: Offset, now: Monotonic) -> bool {
         self.end = end;
         self.first_end.get_or_insert(end);
@@ -56,13 +57,14 @@ impl Reach {
         is_due
     }
 
-    /// A failure is ignored, because the log itself reports the disk's errors.
+    /// Writes the file. A failure is ignored, because the log itself reports the disk's errors.
     pub async fn write(self) {
         let _: io::Result<()> = async {
             let file = self.disk.open(&format!("{}/{REACH_FILE}", self.dir), OpenMode::Create).await?;
             self.disk.write_at(&file, 0, format_content(self.end).into_bytes().into()).await?;
 
-            // The controller's first records, which make up for the lost changes, follow the leader's first batch.
+            // The operator's file is needed until the controller's records that compensate for the lost changes are
+            // committed. They follow the leader's first batch, so wait for a second advance.
             if self.has_lost_changes && self.first_end.is_some_and(|first| first < self.end) {
                 self.disk.sync(&file).await?;
                 self.disk.remove(&format!("{}/{LOST_CHANGES_FILE}", self.dir)).await?;

@@ -1,7 +1,7 @@
-//! Decides when the logs of a shard open: a few at a time, and only with a descriptor for each.
+//! Decides when the logs of a shard are opened: a few at a time, and only if a file descriptor is available for each.
 //!
-//! A log for which there is no descriptor, or no room on the disk, is postponed. Its partition is offline on this
-//! broker until another attempt succeeds.
+//! If there is no descriptor or the disk is full, the log is postponed. Its partition is offline on this broker until a
+//! retry succeeds.
 
 use std::collections::VecDeque;
 use std::fmt::Display;
@@ -14,16 +14,16 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::allowance::Allowance;
 use super::directories::Directories;
 use super::message::owner;
-use super::opening::{Opening, RETRY};
+use super::opening::{Opening, RETRY_BACKOFF};
 use crate::quorum::METADATA_TOPIC;
 use crate::throttle::Throttle;
 
-/// The logs of one shard that are not open yet, and the descriptors of all.
+/// The logs of one shard that wait to be opened, and the file descriptors reserved for all its logs.
 pub struct Admission {
     allowance: Allowance,
-    /// For each log directory, the logs of the last process that were neither opened nor removed since.
-    stored: Vec<SortedMap<TopicPartition, Stored>>,
-    /// The descriptor of each log, by the number of its opening.
+    /// For each log directory, the logs found at startup that have been neither opened nor removed.
+    stored: Vec<SortedMap<TopicPartition, StoredLog>>,
+    /// The descriptor of each log, by [`Opening::opening`].
     descriptors: SortedMap<u64, OwnedSemaphorePermit>,
     queue: VecDeque<Opening>,
     running: usize,
@@ -33,16 +33,16 @@ pub struct Admission {
     warning: Throttle,
 }
 
-struct Stored {
+struct StoredLog {
     topic_id: Option<Uuid>,
-    /// Whether that process has closed the log.
+    /// Whether the previous process shut down cleanly.
     is_clean: bool,
-    /// It is taken before any shard runs, so that no new log displaces one that was served.
+    /// Reserved before any shard runs, so that a new log cannot take the descriptor of an existing one.
     descriptor: Option<OwnedSemaphorePermit>,
 }
 
 impl Admission {
-    /// For the shard `index` of `count`.
+    /// Reserves descriptors for the existing logs of the shard `index` of `count`.
     pub fn new(allowance: Allowance, directories: &Directories, index: usize, count: usize) -> Self {
         let is_own =
             |name: &TopicPartition| name.topic != METADATA_TOPIC && owner(&name.topic, name.partition, count) == index;
@@ -52,7 +52,7 @@ impl Admission {
             let is_clean = startup.clean.is_some();
             let mut logs = SortedMap::new();
             for found in startup.partitions.iter().filter(|found| is_own(&found.partition)) {
-                let log = Stored { topic_id: found.topic_id, is_clean, descriptor: allowance.descriptor() };
+                let log = StoredLog { topic_id: found.topic_id, is_clean, descriptor: allowance.reserve_descriptor() };
                 logs.insert(found.partition.clone(), log);
             }
             if !is_clean {
@@ -60,6 +60,7 @@ impl Admission {
             }
             stored.push(logs);
         }
+
         Self {
             allowance,
             stored,
@@ -72,35 +73,35 @@ impl Admission {
         }
     }
 
-    /// Whether the last process has left a log of this name and topic.
+    /// Whether a log with this name and topic id was found at startup.
     pub fn is_stored(&self, name: &TopicPartition, directory: usize, topic_id: Uuid) -> bool {
         self.stored[directory].get(name).is_some_and(|stored| stored.topic_id == Some(topic_id))
     }
 
-    /// Notes that the directory of this name is no longer as the last process has left it.
-    pub fn taken_over(&mut self, name: &TopicPartition, directory: usize) {
+    /// Forgets a log found at startup, once it has been opened or removed and so needs no recovery.
+    pub fn forget_stored_log(&mut self, name: &TopicPartition, directory: usize) {
         if self.stored[directory].remove(name).is_some_and(|stored| !stored.is_clean) {
             self.allowance.unrecovered.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
-    /// Forgets the logs of a directory that has failed. It gets no mark of a clean stop anyway.
-    pub fn give_up(&mut self, directory: usize) {
+    /// Forgets the logs of a failed directory. It gets no clean shutdown marker, so they need not count as unrecovered.
+    pub fn forget_directory(&mut self, directory: usize) {
         let unrecovered = std::mem::take(&mut self.stored[directory]).values().filter(|it| !it.is_clean).count();
         self.allowance.unrecovered.fetch_sub(unrecovered, Ordering::Relaxed);
     }
 
-    /// Queues an opening. Returns `false` if there is no descriptor for the log.
+    /// Queues a log to be opened. Returns `false` if no descriptor is available for it.
     pub fn admit(&mut self, opening: Opening) -> bool {
-        let kept =
+        let reserved =
             self.stored[opening.place.directory].get_mut(&opening.name).and_then(|stored| stored.descriptor.take());
-        let Some(descriptor) = kept.or_else(|| self.allowance.descriptor()) else { return false };
+        let Some(descriptor) = reserved.or_else(|| self.allowance.reserve_descriptor()) else { return false };
         self.descriptors.insert(opening.opening, descriptor);
         self.queue.push_back(opening);
         true
     }
 
-    /// The next opening that may start. [`Self::ended`] must follow.
+    /// Takes the next log to open, if the concurrency limit allows it. [`Self::finish_opening`] must follow.
     pub fn next_opening(&mut self) -> Option<Opening> {
         if self.running == self.allowance.at_once {
             return None;
@@ -110,38 +111,38 @@ impl Admission {
         Some(opening)
     }
 
-    pub const fn ended(&mut self) {
+    pub const fn finish_opening(&mut self) {
         self.running -= 1;
     }
 
-    /// Whether no opening is under way or queued.
+    /// Whether no log is being opened or queued.
     pub fn is_idle(&self) -> bool {
         self.running == 0 && self.queue.is_empty()
     }
 
-    /// Returns the descriptor of a log that was not opened, or is gone.
+    /// Releases the descriptor of a log that was not opened, or is no longer hosted.
     pub fn release(&mut self, opening: u64) {
         self.descriptors.remove(&opening);
     }
 
-    /// Notes a log for another attempt.
+    /// Schedules a retry for a log that could not be opened.
     pub fn postpone(&mut self, now: Monotonic, id: TopicIdPartition, name: TopicPartition, why: impl Display) {
         if self.warning.allows(now) {
             let others = self.postponed.len();
             tracing::error!(partition = %name, others, "this partition is offline until resources are free; the others are served: {why}");
         }
         self.postponed.push_back((id, name));
-        self.retry_at = self.retry_at.min(now + RETRY);
+        self.retry_at = self.retry_at.min(now + RETRY_BACKOFF);
     }
 
     /// Takes the postponed log that has waited longest.
     pub fn next_postponed(&mut self, now: Monotonic) -> Option<(TopicIdPartition, TopicPartition)> {
         let next = self.postponed.pop_front();
-        self.retry_at = if self.postponed.is_empty() { Monotonic::NEVER } else { now + RETRY };
+        self.retry_at = if self.postponed.is_empty() { Monotonic::NEVER } else { now + RETRY_BACKOFF };
         next
     }
 
-    /// Gives up the openings that have not started, and returns them.
+    /// Cancels all retries, and returns the queued logs, which will not be opened.
     pub fn stop(&mut self) -> VecDeque<Opening> {
         self.postponed.clear();
         self.retry_at = Monotonic::NEVER;

@@ -22,34 +22,41 @@ use super::state::{MoveStage, ReplicaMove, Shard, Slot};
 use crate::image::ImageChanged;
 
 impl Shard {
+    /// Applies a new metadata image: first brokers and configurations, then deleted topics, then partitions.
     pub fn image_changed(&mut self, changed: &ImageChanged) {
         if self.stopping.is_some() {
             return;
         }
+
         let image = Arc::clone(&changed.image);
         let before = self.image.replace(Arc::clone(&image));
-        let first = before.is_none();
+        let is_first = before.is_none();
+        // A new `metadata.version` may be the first that stores the directories of replicas.
         if before.is_some_and(|before| before.version() != image.version()) {
-            self.align_all();
+            self.sync_directory_assignments();
         }
-        if first {
+
+        // The first image tells which of the logs found at startup belong to this broker.
+        if is_first {
             self.ctx.directories.configure(&image, &self.ctx.config);
             self.choose_copies(&image);
             for directory in 0..self.ctx.directories.all.len() {
-                self.sweep(&image, directory);
+                self.remove_stray_logs(&image, directory);
             }
         }
-        if first || changed.delta.brokers().next().is_some() {
+
+        if is_first || changed.delta.brokers().next().is_some() {
             self.brokers_changed(&image);
         }
+
         if changed.delta.changes.iter().any(|changed| matches!(changed.change, Change::Config { .. })) {
             self.configs_changed(&image);
             self.ctx.directories.configure(&image, &self.ctx.config);
             if self.ctx.directories.is_cordoned(0) {
-                self.align_all();
+                self.sync_directory_assignments();
             }
-            inject!(defaults_replace_overrides if !first, {
-                // From the second change of the brokers' values on, open logs lose the values of their topics.
+            inject!(defaults_replace_overrides if !is_first, {
+                // From the second change of a broker configuration on, open logs lose their topics' overrides.
                 let of_brokers = changed.delta.changes.iter().any(|it| match &it.change {
                     Change::Config { resource, .. } => resource.kind == ResourceKind::Broker,
                     _ => false,
@@ -64,6 +71,8 @@ impl Shard {
                 }
             });
         }
+
+        // A new partition may be throttled, too, because a topic can list its throttled replicas as `*`.
         if changed
             .delta
             .changes
@@ -71,20 +80,23 @@ impl Shard {
             .any(|it| matches!(it.change, Change::Config { .. } | Change::Partition { old: None, .. }))
         {
             self.ctx.leader_throttle.configure(&image, &self.ctx.config);
-            // Kafka checks the quota before each fetch, so a rest must not outlast the limit that caused it.
+            // Kafka checks the quota before each fetch, so a throttled partition resumes once its limit is relaxed.
             for partition in self.ctx.follower_throttle.configure(&image, &self.ctx.config) {
                 for source in self.sources.values_mut() {
                     source.fetcher.wake(partition);
                 }
             }
         }
+
         for (topic_id, name, partitions) in changed.delta.removed_topics() {
             for partition in partitions.keys() {
                 let id = TopicIdPartition { topic_id, partition: *partition };
-                self.placement.wishes.remove(&id);
+                self.placement.requested_moves.remove(&id);
                 self.remove(id, name);
             }
         }
+
+        // Coordinators need the new image, too, for example to drop the offsets of deleted topics.
         let mut removed: Vec<_> = changed.delta.removed_topics().map(|(id, name, _)| (id, name.clone())).collect();
         inject!(offsets_of_deleted_topic_stay, removed.clear());
         for topic in [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC]
@@ -98,6 +110,7 @@ impl Shard {
                 }
             }
         }
+
         // Leaders are updated before followers.
         let changes = changed.delta.partitions();
         for leads in [true, false] {
@@ -115,17 +128,21 @@ impl Shard {
             fenced: broker.fenced,
             shutting_down: broker.in_controlled_shutdown,
         };
+
         self.brokers = Arc::new(image.brokers().map(|broker| (broker.id, state(broker))).collect());
         for slot in self.slots.values_mut() {
             if let Slot::Open(hosted, _) = slot {
                 hosted.run(&mut self.ctx, Event::Brokers(Arc::clone(&self.brokers)));
             }
         }
+
+        // A leader may have registered with a new address.
         for ((node, _), source) in &self.sources {
             source.moved(address(image, &self.ctx.config, *node));
         }
     }
 
+    /// Applies the current topic and broker configurations to all open partitions.
     pub fn configs_changed(&mut self, image: &Image) {
         for slot in self.slots.values_mut() {
             if let Slot::Open(hosted, _) = slot {
@@ -144,6 +161,7 @@ impl Shard {
         }
     }
 
+    /// Opens, updates or removes this broker's replica to match the partition's new state.
     pub fn partition_changed(&mut self, id: TopicIdPartition, topic: &Str, registration: &PartitionRegistration) {
         if owner(topic, id.partition, self.count) != self.index {
             return;
@@ -158,6 +176,7 @@ impl Shard {
                 return;
             }
         });
+
         match self.slots.get_mut(&id) {
             _ if self.placement.missing.contains(&id) => {
                 self.update_missing(id, TopicPartition::new(topic.clone(), id.partition), registration);
@@ -165,10 +184,12 @@ impl Shard {
             Some(Slot::Open(hosted, _)) => {
                 inject!(leaderless_state_ignored if registration.leader.is_none(), {
                     if hosted.view.role == replication::Role::Follower {
-                        return self.align(id);
+                        return self.sync_directory_assignment(id);
                     }
                 });
                 hosted.log.set_redundancy(redundancy(registration));
+
+                // A follower on a failed log directory cannot join the ISR, so the high watermark must not wait for it.
                 for node in registration.replicas.iter().filter(|node| !registration.isr.contains(node)) {
                     let is_offline =
                         self.image.as_ref().is_some_and(|image| image.is_in_offline_directory(*node, registration));
@@ -182,23 +203,29 @@ impl Shard {
                         hosted.machine.note_offline(*node);
                     }
                 }
+
                 hosted.machine.note_elr(&registration.elr);
-                hosted.run(&mut self.ctx, Event::Metadata(state(registration)));
+                hosted.run(&mut self.ctx, Event::Metadata(partition_state(registration)));
             }
             Some(Slot::Opening { .. } | Slot::Failed) => {}
             None => self.open(id, TopicPartition::new(topic.clone(), id.partition)),
         }
-        self.align(id);
+
+        self.sync_directory_assignment(id);
     }
 
+    /// Starts to open or create the log of a replica. [`Self::on_log_opened`] gets the result.
     pub fn open(&mut self, id: TopicIdPartition, name: TopicPartition) {
         self.openings += 1;
         let opening = self.openings;
-        if let Some(leaving) = self.leaving.get_mut(&name) {
-            leaving.waiting = Some(id);
+
+        // An earlier log of the same name must be renamed first. `on_directory_released` then calls this again.
+        if let Some(removal) = self.pending_removals.get_mut(&name) {
+            removal.waiting = Some(id);
             self.slots.insert(id, Slot::Opening { opening, name, place: None, waiting: Vec::new() });
             return;
         }
+
         let directory = self.directory_for(id, &name);
         if self.ctx.directories.is_offline(directory) {
             return self.take_offline(id, &name);
@@ -206,26 +233,30 @@ impl Shard {
         let place = self.ctx.directories.place_in(directory);
         self.slots
             .insert(id, Slot::Opening { opening, name: name.clone(), place: Some(place.clone()), waiting: Vec::new() });
+
         let image = self.image.as_ref().expect("an image assigned the partition");
         let future = self.placement.promotions.get(&name).cloned();
-        let again = self.reopenings.get(&id).map(|reopening| reopening.opening.clone());
-        let is_named = self.admission.is_stored(&name, directory, id.topic_id) || future.is_some() || again.is_some();
-        let found = is_named || self.named.contains(&name) && !self.spent.contains(&name);
+        let after_repair = self.reopenings.get(&id).map(|reopening| reopening.opening.clone());
+        let has_topic_id =
+            self.admission.is_stored(&name, directory, id.topic_id) || future.is_some() || after_repair.is_some();
+        let existed_at_startup =
+            has_topic_id || self.recovered_topic_ids.contains(&name) && !self.removed_names.contains(&name);
         let config = rules::log_config(image, &self.ctx.config, &name.topic);
         if self.admission.admit(Opening {
             partition: id,
             name: name.clone(),
             opening,
             config,
-            found,
-            is_named,
+            existed_at_startup,
+            has_topic_id,
             place,
             future,
             redundancy: image.partition(id).map_or(Redundancy::OnlyReplica, |state| redundancy(state)),
-            again,
+            after_repair,
         }) {
             return self.start_openings();
         }
+
         let limit = self.ctx.config.descriptors_max;
         let why = format_args!(
             "replicas and connections use up the limit of {limit} open files; raise it (`ulimit -Hn`, `LimitNOFILE`) and \
@@ -241,7 +272,7 @@ impl Shard {
         }
     }
 
-    /// Tries again to open the postponed log that has waited longest.
+    /// Retries the postponed log that has waited longest.
     pub fn open_postponed(&mut self) {
         while let Some((id, name)) = self.admission.next_postponed(self.ctx.now.mono) {
             if matches!(self.slots.get(&id), Some(Slot::Failed)) && !self.placement.offline.contains(&id) {
@@ -250,10 +281,12 @@ impl Shard {
         }
     }
 
-    pub fn opened(&mut self, opened: Opened) {
+    /// Handles the result of opening a log. On success the replica takes up its role as leader or follower.
+    pub fn on_log_opened(&mut self, opened: Opened) {
         let Opened { partition: id, opening, result } = opened;
-        self.admission.ended();
+        self.admission.finish_opening();
         self.start_openings();
+
         let (name, place, waiting) = match self.slots.get_mut(&id) {
             Some(Slot::Opening { opening: current, name, place: Some(place), waiting }) if *current == opening => {
                 (name.clone(), place.clone(), std::mem::take(waiting))
@@ -262,13 +295,14 @@ impl Shard {
             _ => {
                 drop(result);
                 self.admission.release(opening);
-                if let Some(name) = self.doomed.remove(&id) {
-                    self.take_out(name.clone(), false);
-                    self.removed(&name, None);
+                if let Some(name) = self.removed_while_opening.remove(&id) {
+                    self.remove_log(name.clone(), false);
+                    self.on_directory_released(&name, None);
                 }
                 return;
             }
         };
+
         let directory = place.directory;
         let (mut log, high_watermark) = match result {
             _ if self.ctx.directories.is_offline(directory) => {
@@ -279,14 +313,16 @@ impl Shard {
             Ok(opened) => opened,
             Err(error) => {
                 self.admission.release(opening);
-                self.not_opened(id, name, directory, &error);
+                self.on_open_failed(id, name, directory, &error);
                 return self.again(waiting);
             }
         };
+
         log.limit_files(&self.ctx.allowance.descriptors);
-        self.admission.taken_over(&name, directory);
+        self.admission.forget_stored_log(&name, directory);
         self.placement.promotions.remove(&name);
         self.report_place(id, &name, directory);
+
         let image = Arc::clone(self.image.as_ref().expect("an image assigned the partition"));
         let config = rules::partition_config(&image, &self.ctx.config, &name.topic);
         let upkeep = rules::log_upkeep(&image, &self.ctx.config, &name.topic);
@@ -296,13 +332,15 @@ impl Shard {
         let mut hosted = HostedPartition::new(id, name, opening, (log, place), upkeep, make, high_watermark);
         let how = self.ctx.directories.all[directory].storage.startup.how(&hosted.name);
         hosted.assess_opened_log(&how, image.version());
-        // The configuration may have changed since the opening began.
+        // The configuration may have changed while the log was being opened.
         hosted.log.configure(rules::log_config(&image, &self.ctx.config, &hosted.name.topic));
+
+        // Restore the progress of compaction: from before a repair, or else from the cleaner's checkpoint.
         if let Some(reopening) = self.reopenings.remove(&id) {
             hosted.cleaning.cleaned = reopening.cleaned;
             hosted.machine.note_dropped_below(reopening.dropped_below);
             hosted.resume_repair(&self.ctx);
-        } else if !self.spent.contains(&hosted.name) {
+        } else if !self.removed_names.contains(&hosted.name) {
             let cleaned = self.ctx.directories.all[directory].storage.startup.cleaned.as_ref();
             let cleaned = cleaned.and_then(|cleaned| cleaned.offsets.get(&hosted.name)).copied();
             let active = hosted.log.segment_bases().last().expect("a log has a segment");
@@ -313,22 +351,27 @@ impl Shard {
         if hosted.log.config().compacted {
             self.cleaner.configure(&image);
         }
+
         hosted.machine.note_elr(image.partition(id).map_or(&[], |registration| &registration.elr));
         self.slots.insert(id, Slot::Open(Box::new(hosted), waiting));
         if let Some(stopping) = &mut self.stopping {
             return stopping.close(id);
         }
+
         if let Some(registration) = image.partition(id) {
-            self.notify(id, Event::Metadata(state(registration)));
+            self.notify(id, Event::Metadata(partition_state(registration)));
         }
-        self.align(id);
-        self.follow_wish(id);
-        // There may be room for others, too. With two for each success they soon open side by side.
+        self.sync_directory_assignment(id);
+        self.start_requested_move(id);
+
+        // Resources may be free for postponed logs, too. Two retries per success soon get them opening in parallel.
         self.open_postponed();
         self.open_postponed();
     }
 
-    fn not_opened(&mut self, id: TopicIdPartition, name: TopicPartition, directory: usize, error: &OpenError) {
+    /// Retries later if the disk is full. Any other disk error fails the log directory, and all other errors fail only
+    /// this replica.
+    fn on_open_failed(&mut self, id: TopicIdPartition, name: TopicPartition, directory: usize, error: &OpenError) {
         self.slots.insert(id, Slot::Failed);
         if matches!(error, OpenError::Disk(error) if error.is_full()) {
             instrument::sometimes!("log_open_full");
@@ -347,27 +390,29 @@ impl Shard {
                 "offline, the other partitions are served: {error}\n  repair it and start again, or move the directory away if other replicas have \
                  the partition"
             );
-            self.give_up(id, &name);
+            self.fail_replica(id, &name);
         }
     }
 
-    /// A log cannot be opened before the next start. A broker with several directories outlives the failure of one, so
-    /// the controller must learn that this replica cannot lead.
-    fn give_up(&mut self, id: TopicIdPartition, name: &TopicPartition) {
+    /// Fails a replica until the next start. A broker with several log directories survives the failure of one, so it
+    /// must also tell the controller that this replica cannot lead.
+    fn fail_replica(&mut self, id: TopicIdPartition, name: &TopicPartition) {
         self.slots.insert(id, Slot::Failed);
         if self.ctx.directories.are_several {
             self.take_offline(id, name);
         }
     }
 
-    /// Puts out of service every directory that the metadata does not assign to this broker.
-    pub fn sweep(&mut self, image: &Image, directory: usize) {
+    /// Renames as a stray every log in this log directory that the metadata does not assign to this broker, or that has
+    /// the wrong topic id. Also resumes deletions that the previous process did not finish.
+    pub fn remove_stray_logs(&mut self, image: &Image, directory: usize) {
         let storage = self.ctx.directories.all[directory].storage.clone();
         for found in &storage.startup.partitions {
             let is_chosen = self.placement.places.get(&found.partition) == Some(&directory);
             if !is_chosen || self.placement.promotions.contains_key(&found.partition) {
                 continue;
             }
+
             let is_here = |topic: &&Arc<TopicImage>| {
                 let registration = topic.partitions.get(&found.partition.partition);
                 registration.is_some_and(|registration| registration.replicas.contains(&self.ctx.node))
@@ -379,12 +424,13 @@ impl Shard {
             });
             inject!(strays_inverted, {
                 if assigned.is_some() {
-                    self.take_out(found.partition.clone(), true);
+                    self.remove_log(found.partition.clone(), true);
                 }
                 continue;
             });
+
             match assigned {
-                Some(topic_id) if found.is_nameless => self.name(image, found, topic_id),
+                Some(topic_id) if found.is_nameless => self.recover_topic_id(image, found, topic_id),
                 Some(_) if assigned == found.topic_id => {}
                 _ => {
                     inject!(stray_log_adopted if assigned.is_some(), continue);
@@ -394,10 +440,12 @@ impl Shard {
                         None => "the metadata does not assign it to this broker",
                     };
                     tracing::warn!(partition = %found.partition, "log renamed as a stray: {why}");
-                    self.take_out(found.partition.clone(), true);
+                    self.remove_log(found.partition.clone(), true);
                 }
             }
         }
+
+        // One shard deletes the `-delete` directories for all shards.
         if self.index == 0 {
             for dir in storage.startup.to_delete.clone() {
                 if self.may_prove_unseen_copy(image, &dir) {
@@ -409,6 +457,7 @@ impl Shard {
         }
     }
 
+    /// Deletes an already renamed partition directory after `log.segment.delete.delay.ms`.
     pub fn delete_later(&self, directory: usize, dir: String) {
         let log_dir = self.ctx.directories.dir(directory).clone();
         let allowance = self.ctx.allowance.clone();
@@ -417,29 +466,33 @@ impl Shard {
         self.ctx.env.spawn_detached("remove-deleted", deletion);
     }
 
-    /// Handles a log whose `partition.metadata` does not say to which topic it belongs. If this node was in sync last,
-    /// its records belong to the present topic. Otherwise they may belong to an older topic of the same name, whose
-    /// epochs would be taken for those of the new one: the log is set aside if other replicas have the records, and
-    /// otherwise the partition stays offline until the operator decides. (Kafka always sets such a log aside, and
-    /// serves an empty one.)
-    pub fn name(&mut self, image: &Image, found: &FoundPartition, topic_id: Uuid) {
+    /// Handles a log whose `partition.metadata` has no valid topic id. Its records may belong to an older topic of the
+    /// same name, whose leader epochs would be mistaken for those of the current topic.
+    ///
+    /// 1. If this node is in the ISR, the ELR or the last known ELR, the log belongs to the current topic.
+    /// 2. Otherwise, if other replicas have the records, the log is renamed as a stray and replicated again.
+    /// 3. Otherwise the partition stays offline until the operator decides.
+    ///
+    /// Kafka always renames such a log as a stray, and serves an empty one.
+    pub fn recover_topic_id(&mut self, image: &Image, found: &FoundPartition, topic_id: Uuid) {
         let FoundPartition { dir, partition: name, damage, .. } = found;
         let why = damage.as_deref().unwrap_or("it is missing");
         let id = TopicIdPartition { topic_id, partition: name.partition };
         let Some(registration) = image.partition(id) else { return };
         let PartitionRegistration { isr, elr, last_known_elr, .. } = &**registration;
+
         if isr.iter().chain(elr).chain(last_known_elr).any(|node| *node == self.ctx.node) {
             tracing::warn!(%topic_id, "rewrote {dir}/partition.metadata from the cluster metadata: {why}");
             if isr.iter().chain(elr).all(|node| *node == self.ctx.node) {
                 instrument::guards::acted("missing-topic-id", name);
             }
-            self.named.insert(name.clone());
+            self.recovered_topic_ids.insert(name.clone());
         } else if !isr.is_empty() || !elr.is_empty() {
             tracing::warn!(
                 partition = %name,
                 "log renamed as a stray and replicated again: {dir}/partition.metadata has no valid topic id: {why}"
             );
-            self.take_out(name.clone(), true);
+            self.remove_log(name.clone(), true);
         } else {
             tracing::error!(
                 partition = %name,
@@ -447,52 +500,54 @@ impl Shard {
                  if the log belongs to the current topic, write the lines `version: 0` and `topic_id: {topic_id}` to \
                  that file and restart; otherwise move the directory away"
             );
-            self.give_up(id, name);
+            self.fail_replica(id, name);
         }
     }
 
+    /// Removes a replica and its log, because the topic was deleted or the partition was reassigned.
     pub fn remove(&mut self, id: TopicIdPartition, topic: &Str) {
         let name = TopicPartition::new(topic.clone(), id.partition);
         let Some(slot) = self.slots.remove(&id) else { return };
         self.placement.offline.remove(&id);
         self.placement.missing.remove(&id);
         self.placement.copying.remove(&id);
-        self.placement.wishes.remove(&id);
+        self.placement.requested_moves.remove(&id);
         if self.reopenings.remove(&id).is_some() {
             self.ctx.lifecycle.report_corruption(id, false);
         }
         self.cancel_move(id);
+
         match slot {
-            Slot::Failed => self.take_out_after_move(id, name),
+            Slot::Failed => self.remove_log_after_move(id, name),
             Slot::Opening { waiting, place: None, .. } => {
-                // This partition waited for its name to become free, and waits no longer.
-                self.leaving.entry(name.clone()).or_default().waiting = None;
+                // The partition was waiting for an earlier log of the same name to be renamed, so it has no open log.
+                self.pending_removals.entry(name.clone()).or_default().waiting = None;
                 let is_in_use = || {
                     self.placement.moves.values().any(|it| it.name == name)
-                        || self.doomed.values().any(|it| *it == name)
+                        || self.removed_while_opening.values().any(|it| *it == name)
                 };
                 if self.placement.places.contains_key(&name) && !is_in_use() {
-                    self.take_out(name, false);
+                    self.remove_log(name, false);
                 }
                 self.again(waiting);
             }
             Slot::Opening { waiting, .. } => {
-                // The directory is removed once its log is open.
-                self.leaving.entry(name.clone()).or_default().tasks += 1;
-                self.doomed.insert(id, name);
+                // The task that opens the log still uses the directory, which is removed when that task ends.
+                self.pending_removals.entry(name.clone()).or_default().tasks += 1;
+                self.removed_while_opening.insert(id, name);
                 self.again(waiting);
             }
             Slot::Open(mut hosted, waiting) => {
                 self.unhost(&mut hosted, Event::Deleted);
                 self.ctx.past.has_removal = true;
                 drop(hosted);
-                self.take_out_after_move(id, name);
+                self.remove_log_after_move(id, name);
                 self.again(waiting);
             }
         }
     }
 
-    /// Ends all work of a partition that has left its slot. `event` tells its machine why.
+    /// Ends all work of a partition that has been taken out of its slot. `event` tells its state machine why.
     pub fn unhost(&mut self, hosted: &mut HostedPartition, event: Event) {
         self.gone += hosted.traffic;
         hosted.run(&mut self.ctx, event);
@@ -502,6 +557,7 @@ impl Shard {
         }
         hosted.forget_deletions();
         hosted.refuse_reads(&mut self.ctx);
+
         if let Some(source) = hosted.following.and_then(|from| self.sources.get_mut(&from)) {
             source.step(self.ctx.now, FetcherEvent::Unfollow { partition: hosted.id });
         }
@@ -511,60 +567,66 @@ impl Shard {
         self.admission.release(hosted.opening);
     }
 
-    fn take_out_after_move(&mut self, id: TopicIdPartition, name: TopicPartition) {
+    /// Removes a log. If a move is renaming its directories, the removal waits until the move has ended.
+    fn remove_log_after_move(&mut self, id: TopicIdPartition, name: TopicPartition) {
         if let Some(ReplicaMove { stage: MoveStage::Switching { is_removed }, .. }) = self.placement.moves.get_mut(&id)
         {
             *is_removed = true;
-            self.leaving.entry(name).or_default().tasks += 1;
+            self.pending_removals.entry(name).or_default().tasks += 1;
         } else {
-            self.take_out(name, false);
+            self.remove_log(name, false);
         }
     }
 
-    /// Takes the log of this name out of service. In an offline directory it stays until a start finds it.
-    pub fn take_out(&mut self, name: TopicPartition, stray: bool) {
-        self.spent.insert(name.clone());
+    /// Renames the log of this name as a stray or for deletion. A log in an offline directory stays until the next
+    /// start.
+    pub fn remove_log(&mut self, name: TopicPartition, is_stray: bool) {
+        self.removed_names.insert(name.clone());
         self.placement.promotions.remove(&name);
-        let disposal = if stray { Disposal::Stray } else { Disposal::After(self.delete_delay()) };
+        let disposal = if is_stray { Disposal::Stray } else { Disposal::After(self.delete_delay()) };
         let place = self.placement.places.remove(&name);
-        self.ctx.directories.recount(place, None);
-        // A replica without a place was never opened, because it was not clear which copy is its log.
+        self.ctx.directories.update_replica_counts(place, None);
+
+        // A replica has no known directory if it was unclear which copy is its log. Then all copies are removed.
         let directories = place.map_or(0..self.ctx.directories.all.len(), |place| place..place + 1);
         self.ctx.env.observe(Observation::LogRemoved { partition: name.clone() });
         for directory in directories {
-            self.admission.taken_over(&name, directory);
-            self.discard(name.clone(), directory, storage::partition_dir(&name), disposal);
+            self.admission.forget_stored_log(&name, directory);
+            self.remove_directory(name.clone(), directory, storage::partition_dir(&name), disposal);
         }
     }
 
-    /// Takes `dir` in a log directory out of service. No log of this name is opened meanwhile.
-    pub fn discard(&mut self, name: TopicPartition, directory: usize, dir: String, disposal: Disposal) {
+    /// Renames `dir` in a log directory, and deletes it as `disposal` says. No log of this name is opened before the
+    /// rename.
+    pub fn remove_directory(&mut self, name: TopicPartition, directory: usize, dir: String, disposal: Disposal) {
         let (done, forgotten) = oneshot::channel();
         if self.placement.places.get(&name) != Some(&directory) {
             self.checkpoints[directory].post(Report::Gone(name.clone(), done));
         }
-        self.leaving.entry(name.clone()).or_default().tasks += 1;
-        let removal = Removal { name, id: self.fresh_id(), directory, dir, disposal, forgotten };
+        self.pending_removals.entry(name.clone()).or_default().tasks += 1;
+        let removal = Removal { name, id: self.random_id(), directory, dir, disposal, forgotten };
         let directories = Arc::clone(&self.ctx.directories);
         removal.start(&self.ctx.env, directories, self.ctx.allowance.clone(), self.ctx.post.clone());
     }
 
-    /// An id that makes the name of a directory unique.
-    pub fn fresh_id(&mut self) -> Uuid {
+    /// A random id that makes the name of a renamed directory unique.
+    pub fn random_id(&mut self) -> Uuid {
         let mut id = [0; 16];
         self.random.fill_bytes(&mut id);
         Uuid(id)
     }
 
-    /// One of the tasks that use a directory of this name has ended.
-    pub fn removed(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {
+    /// Records that a task no longer uses a directory of this name. After the last one, a waiting log of the same name
+    /// is opened.
+    pub fn on_directory_released(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {
         if let Some(error) = error {
             self.ctx.fatal.get_or_insert(format!("directory of {name}: {error}"));
         }
-        let Some(leaving) = self.leaving.get_mut(name) else { return };
-        leaving.tasks -= 1;
-        if leaving.tasks == 0
-            && let Some(id) = self.leaving.remove(name).and_then(|leaving| leaving.waiting)
+
+        let Some(removal) = self.pending_removals.get_mut(name) else { return };
+        removal.tasks -= 1;
+        if removal.tasks == 0
+            && let Some(id) = self.pending_removals.remove(name).and_then(|removal| removal.waiting)
             && let Some(Slot::Opening { waiting, .. }) = self.slots.remove(&id)
         {
             if self.stopping.is_none() {
@@ -579,7 +641,7 @@ fn redundancy(registration: &PartitionRegistration) -> Redundancy {
     if registration.replicas.len() > 1 { Redundancy::OtherReplicas } else { Redundancy::OnlyReplica }
 }
 
-fn state(registration: &PartitionRegistration) -> PartitionState {
+fn partition_state(registration: &PartitionRegistration) -> PartitionState {
     PartitionState {
         leader: registration.leader,
         leader_epoch: registration.leader_epoch,

@@ -1,7 +1,7 @@
-//! Divides large requests, so that none keeps a shard from the others.
+//! Splits large requests, so that one request cannot block a shard for long.
 //!
-//! A request gets as much of the shard's present [`Slice`] as is left, and a little in any case. Its other partitions
-//! wait in the [`Backlog`], which gets a slice after each batch of messages.
+//! A request may use the rest of the shard's current time [`Slice`], and always gets a few partitions served. Its other
+//! partitions wait in the [`Backlog`], which gets a slice of its own after each batch of messages.
 
 use std::collections::VecDeque;
 use std::vec;
@@ -15,14 +15,13 @@ use super::requests::RequestId;
 use super::requests::fetch::{Fetch, FetchPart, ReplyTo};
 use super::requests::produce::{ProducePart, ProduceReply};
 
-/// The most partitions of requests in a slice, however fast the machine is.
-const PARTS_MAX: usize = 4096;
-/// So many partitions of a request do not wait for a slice, except with large batches.
-pub const PARTS_AT_ONCE: usize = 4;
-/// From this size on a batch is large.
-pub const LARGE_BATCH: usize = 64 << 10;
+/// The maximum number of partitions served in one slice, however fast the machine is.
+const SLICE_PARTITIONS_MAX: usize = 4096;
+/// This many partitions of a request are served even if the slice is used up, unless their batches are large.
+pub const GUARANTEED_PARTITIONS: usize = 4;
+pub const LARGE_BATCH_BYTES: usize = 64 << 10;
 
-/// How much a shard does before it looks at its timers, and lets other tasks run.
+/// The amount of work that a shard does before it checks its timers and yields to other tasks.
 pub struct Slice {
     pub turn: Turn,
     parts: usize,
@@ -30,16 +29,17 @@ pub struct Slice {
 
 impl Slice {
     pub fn begin(env: &Env) -> Self {
-        Self { turn: Turn::begin(env), parts: Scale::TurnItems.limit(PARTS_MAX) }
+        Self { turn: Turn::begin(env), parts: Scale::TurnItems.limit(SLICE_PARTITIONS_MAX) }
     }
 
-    /// A slice for a backlog while messages wait. It must not start reads faster than they are completed.
+    /// A smaller slice, used for the backlog while messages wait in the inbox. Those include disk completions, and the
+    /// backlog must not start reads faster than they complete.
     pub fn short(env: &Env) -> Self {
-        Self { parts: Scale::TurnItems.limit(PARTS_MAX / 64), ..Self::begin(env) }
+        Self { parts: Scale::TurnItems.limit(SLICE_PARTITIONS_MAX / 64), ..Self::begin(env) }
     }
 
-    /// Whether a further partition may be served.
-    pub fn takes_part(&mut self, env: &Env) -> bool {
+    /// Counts one partition against the slice. Returns whether the slice has room for it.
+    pub fn admit_partition(&mut self, env: &Env) -> bool {
         self.parts = self.parts.saturating_sub(1);
         self.parts > 0 && !self.turn.is_over(env)
     }
@@ -52,32 +52,32 @@ pub struct Append {
     pub reply: Post<ProduceReply>,
 }
 
-/// A fetch with the partitions that have not been read.
-pub struct Reading {
+/// A fetch, with the partitions that it has yet to read.
+pub struct PendingFetch {
     pub fetch: Fetch<ReplyTo>,
     pub parts: vec::IntoIter<FetchPart>,
-    /// The bytes that they may return.
-    pub left: usize,
-    /// Whether an earlier partition has returned any.
-    pub given: bool,
+    /// The number of bytes that these partitions may still return.
+    pub remaining_bytes: usize,
+    /// Whether an earlier partition has returned records.
+    pub has_records: bool,
 }
 
-/// The rest of requests. Partitions that are appended to, and fetches, are served in turn.
+/// The unserved partitions of requests. Appends are served round-robin by partition, and reads by fetch.
 #[derive(Default)]
 pub struct Backlog {
     /// Invariant: no queue is empty.
     appends: SortedMap<TopicIdPartition, VecDeque<Append>>,
     /// Invariant: the keys of `appends`.
     order: VecDeque<TopicIdPartition>,
-    pub readings: VecDeque<Reading>,
+    pub fetches: VecDeque<PendingFetch>,
 }
 
 impl Backlog {
     pub fn is_empty(&self) -> bool {
-        self.order.is_empty() && self.readings.is_empty()
+        self.order.is_empty() && self.fetches.is_empty()
     }
 
-    /// Whether batches wait for this partition. A later one must not overtake them.
+    /// Whether batches are queued for this partition. A later batch must not overtake them.
     pub fn has_appends(&self, partition: TopicIdPartition) -> bool {
         self.appends.contains_key(&partition)
     }
@@ -103,8 +103,8 @@ impl Backlog {
         append
     }
 
-    /// Forgets a fetch that has ended, so that it places no further watches.
+    /// Drops a fetch that has ended, so that it sets no further watches.
     pub fn cancel(&mut self, request: RequestId) {
-        self.readings.retain(|reading| reading.fetch.request != request);
+        self.fetches.retain(|pending| pending.fetch.request != request);
     }
 }

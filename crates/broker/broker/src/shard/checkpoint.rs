@@ -1,4 +1,4 @@
-//! One task writes the checkpoints of a log directory for all shards.
+//! Writes the checkpoint files of a log directory. One task per directory does this for all shards.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,9 +16,9 @@ use super::directories::{Directories, Storage};
 use super::mail::{Mail, ShardPost};
 use super::message::ShardMessage;
 
-/// A new log start that the checkpoint does not have yet.
+/// A new log start offset that has yet to be checkpointed.
 pub struct LogStart {
-    /// The partition, and which opening of its log.
+    /// The partition, and the number of the attempt that opened its log.
     pub of: (protocol::TopicIdPartition, u64),
     pub name: protocol::TopicPartition,
     pub start: Offset,
@@ -27,40 +27,41 @@ pub struct LogStart {
 
 /// The offsets of one log that the checkpoints record.
 #[derive(Clone, Debug)]
-pub struct Ends {
+pub struct LogOffsets {
     pub partition: TopicIdPartition,
     pub name: TopicPartition,
     pub high_watermark: Offset,
     /// The first dirty offset, if the log is compacted and was cleaned.
     pub cleaned: Option<Offset>,
-    /// The recovery point and the log start, if this report also concerns their checkpoints. The log start is
-    /// [`Offset::NONE`] if the first segment implies it.
+    /// The recovery point and the log start offset, if their checkpoints are to be updated, too. The log start offset
+    /// is [`Offset::NONE`] if the first segment implies it.
     pub recovery_point: Option<(Offset, Offset)>,
-    /// They come with the recovery point, below which a start trusts the index files.
+    /// The checksums of the index files. They accompany the recovery point, below which recovery trusts those files.
     pub checksums: Option<Vec<SegmentChecksums>>,
 }
 
+/// A request to the checkpoint writer.
 pub enum Report {
     /// The offsets of a shard's logs. If they contain recovery points, the writer responds with
     /// [`Mail::Checkpointed`].
-    Ends { ends: Vec<Ends>, shard: ShardPost },
-    /// New log starts. The writer responds to each with [`ShardMessage::StartStored`].
+    LogOffsets { offsets: Vec<LogOffsets>, shard: ShardPost },
+    /// New log start offsets. The writer responds to each with [`ShardMessage::StartStored`].
     Starts { starts: Vec<LogStart>, shard: ShardPost },
-    /// The report before has lowered the first dirty offsets of these logs. The writer responds with
-    /// [`Mail::CleanerCheckpointStored`] when that is durable, which on a full disk takes until a later report finds
-    /// room.
+    /// The previous report lowered the first dirty offsets of these logs. The writer responds with
+    /// [`Mail::CleanerCheckpointStored`] once that is durable. On a full disk, this waits until a later write succeeds.
     Lowered { logs: Vec<LogId>, shard: ShardPost },
-    /// A log is about to be removed. The writer responds once the checkpoints no longer mention it (or the disk has no
-    /// room to write them): an old entry must not apply to the next log of the same name.
+    /// A log is about to be removed, and its entries must not apply to the next log of the same name. The writer
+    /// responds once it has removed them from the files, or has failed to because the disk is full.
     Gone(TopicPartition, oneshot::Sender<()>),
-    /// A log is about to move here. The writer responds if its offsets are durable.
-    Adopt(Ends, oneshot::Sender<()>),
-    /// Write the high watermarks even if there are none.
+    /// A log is about to move to this directory. The writer responds only if its offsets are durable.
+    Adopt(LogOffsets, oneshot::Sender<()>),
+    /// Write the high watermark checkpoint even if it is empty, to show that the directory is in use.
     InUse,
     /// Write everything, then respond. A full disk is then a failure, since no later attempt follows.
     Stop(oneshot::Sender<()>),
 }
 
+/// Starts the writer of a log directory, and returns the sender for its requests.
 pub fn start(env: &Env, directories: &Arc<Directories>, directory: usize) -> Post<Report> {
     let storage = &directories.all[directory].storage;
     let (post, inbox) = inbox(usize::MAX);
@@ -79,8 +80,9 @@ pub fn start(env: &Env, directories: &Arc<Directories>, directory: usize) -> Pos
         directories: Arc::clone(directories),
         directory,
     };
-    // Only a cleaning may claim the directory, since the recovery points must be written before. So forgetting a log
-    // must not cause a write of the cleaner's checkpoint.
+
+    // Writing the cleaner's checkpoint claims the directory (see `is_claimed`). Only a compaction may do that, because
+    // the recovery points must be written first. So drop stale entries here, where it causes no write.
     if !writer.is_claimed {
         for name in names_without_log(storage) {
             writer.cleaned.remove(&name);
@@ -91,11 +93,12 @@ pub fn start(env: &Env, directories: &Arc<Directories>, directory: usize) -> Pos
             post.post(Report::Gone(name, oneshot::channel().0));
         }
     });
+
     env.spawn_detached("checkpoints", writer.run(inbox));
     post
 }
 
-/// The logs that the checkpoints of a directory listed at the start, although the directory did not have them.
+/// The logs that a directory's checkpoints listed at startup, but that the directory did not contain.
 pub fn names_without_log(storage: &Storage) -> SortedSet<TopicPartition> {
     let startup = &storage.startup;
     let checkpoints = [&startup.high_watermarks, &startup.recovery_points, &startup.log_starts];
@@ -113,6 +116,11 @@ pub fn names_without_log(storage: &Storage) -> SortedSet<TopicPartition> {
     names
 }
 
+const HIGH_WATERMARKS: usize = 0;
+const RECOVERY_POINTS: usize = 1;
+const LOG_STARTS: usize = 2;
+const CLEANED: usize = 3;
+
 struct Writer {
     env: Env,
     storage: Storage,
@@ -121,14 +129,15 @@ struct Writer {
     recovery_points: BTreeMap<TopicPartition, Offset>,
     log_starts: BTreeMap<TopicPartition, Offset>,
     cleaned: BTreeMap<TopicPartition, Offset>,
-    /// Whether gaps between segments cannot come from Kafka any more: see [`storage::LogDir::claim_cleaner`].
+    /// Whether this broker has taken over compaction in the directory, so that gaps between segments cannot come from
+    /// Kafka's cleaner. See [`storage::LogDir::claim_cleaner`].
     is_claimed: bool,
-    /// Which of the four maps differ from their files, in this order.
+    /// Which of the four maps differ from their files, indexed by [`HIGH_WATERMARKS`] and the following constants.
     changed: [bool; 4],
     checksums: IndexChecksums,
     has_new_checksums: bool,
     directories: Arc<Directories>,
-    /// The index of its own.
+    /// The index of this writer's log directory.
     directory: usize,
 }
 
@@ -138,22 +147,25 @@ impl Writer {
         while let Some(first) = inbox.recv().await {
             let mut next = Some(first);
             let mut is_last = false;
-            let mut durable = Vec::new();
-            let mut begun = Vec::new();
+            let mut recovery_points_to_confirm = Vec::new();
+            let mut starts_to_confirm = Vec::new();
             let mut waiting = Vec::new();
             let mut adopted = Vec::new();
+
+            // Apply all queued reports first, so that one write covers them.
             while let Some(report) = next {
                 match report {
-                    Report::Ends { ends, shard } => {
-                        let points: Vec<_> = ends.into_iter().filter_map(|ends| self.take(ends)).collect();
+                    Report::LogOffsets { offsets, shard } => {
+                        let points: Vec<_> =
+                            offsets.into_iter().filter_map(|offsets| self.record_offsets(offsets)).collect();
                         if !points.is_empty() {
-                            durable.push((shard, points));
+                            recovery_points_to_confirm.push((shard, points));
                         }
                     }
                     Report::Starts { starts, shard } => {
                         for LogStart { of, name, start, .. } in starts {
-                            self.changed[2] |= self.log_starts.insert(name, start) != Some(start);
-                            begun.push((shard.clone(), of, start));
+                            self.changed[LOG_STARTS] |= self.log_starts.insert(name, start) != Some(start);
+                            starts_to_confirm.push((shard.clone(), of, start));
                         }
                     }
                     Report::Lowered { logs, shard } => lowered.push((shard, logs)),
@@ -161,12 +173,12 @@ impl Writer {
                         self.forget_log(&name);
                         waiting.push(done);
                     }
-                    Report::Adopt(ends, done) => {
-                        self.changed[3] |= self.cleaned.remove(&ends.name).is_some();
-                        self.take(ends);
+                    Report::Adopt(offsets, done) => {
+                        self.changed[CLEANED] |= self.cleaned.remove(&offsets.name).is_some();
+                        self.record_offsets(offsets);
                         adopted.push(done);
                     }
-                    Report::InUse => self.changed[0] = true,
+                    Report::InUse => self.changed[HIGH_WATERMARKS] = true,
                     Report::Stop(done) => {
                         is_last = true;
                         waiting.push(done);
@@ -174,16 +186,17 @@ impl Writer {
                 }
                 next = inbox.try_recv();
             }
+
             if self.directories.is_offline(self.directory) {
                 continue;
             }
             let written = self.write().await;
-            for (shard, of, start) in begun {
+            for (shard, of, start) in starts_to_confirm {
                 shard.post(ShardMessage::StartStored { of, start, done: written.is_ok() });
             }
             match written {
                 Ok(()) => {
-                    for (shard, points) in durable {
+                    for (shard, points) in recovery_points_to_confirm {
                         shard.0.post(Mail::Checkpointed(self.directory, points));
                     }
                     for (shard, logs) in lowered.drain(..) {
@@ -203,14 +216,14 @@ impl Writer {
         }
     }
 
-    /// Takes a log that was removed out of all checkpoints.
+    /// Removes the entries of a log from all checkpoints.
     fn forget_log(&mut self, name: &TopicPartition) {
         self.set_checksums(name, Vec::new());
-        self.changed[0] |= self.high_watermarks.remove(name).is_some();
-        self.changed[2] |= self.log_starts.remove(name).is_some();
-        self.changed[3] |= self.cleaned.remove(name).is_some();
+        self.changed[HIGH_WATERMARKS] |= self.high_watermarks.remove(name).is_some();
+        self.changed[LOG_STARTS] |= self.log_starts.remove(name).is_some();
+        self.changed[CLEANED] |= self.cleaned.remove(name).is_some();
         inject!(checkpoint_keeps_removed, return);
-        self.changed[1] |= self.recovery_points.remove(name).is_some();
+        self.changed[RECOVERY_POINTS] |= self.recovery_points.remove(name).is_some();
     }
 
     fn set_checksums(&mut self, name: &TopicPartition, checksums: Vec<SegmentChecksums>) {
@@ -221,7 +234,8 @@ impl Writer {
         }
     }
 
-    /// A full disk fails no stop here, since a start does not need the checksums. They lie beside the metadata log.
+    /// A full disk is tolerated even at shutdown, because a start does not need the checksums. Other errors are fatal,
+    /// because the file is stored beside the metadata log.
     async fn write_checksums(&mut self) {
         if !self.has_new_checksums {
             return;
@@ -233,27 +247,31 @@ impl Writer {
         }
     }
 
-    pub fn take(&mut self, ends: Ends) -> Option<(TopicIdPartition, Offset)> {
-        if let Some(checksums) = ends.checksums {
-            self.set_checksums(&ends.name, checksums);
+    /// Records the offsets of a log for the next write. Returns its recovery point, if there is one.
+    pub fn record_offsets(&mut self, offsets: LogOffsets) -> Option<(TopicIdPartition, Offset)> {
+        if let Some(checksums) = offsets.checksums {
+            self.set_checksums(&offsets.name, checksums);
         }
+
         let mut put = |index: usize, map: &mut BTreeMap<TopicPartition, Offset>, offset: Offset| {
-            self.changed[index] |= map.insert(ends.name.clone(), offset) != Some(offset);
+            self.changed[index] |= map.insert(offsets.name.clone(), offset) != Some(offset);
         };
-        put(0, &mut self.high_watermarks, ends.high_watermark);
-        if let Some(cleaned) = ends.cleaned {
-            put(3, &mut self.cleaned, cleaned);
+        put(HIGH_WATERMARKS, &mut self.high_watermarks, offsets.high_watermark);
+        if let Some(cleaned) = offsets.cleaned {
+            put(CLEANED, &mut self.cleaned, cleaned);
         }
-        let (point, log_start) = ends.recovery_point?;
-        put(1, &mut self.recovery_points, point);
+
+        let (point, log_start) = offsets.recovery_point?;
+        put(RECOVERY_POINTS, &mut self.recovery_points, point);
         if log_start.is_none() {
-            self.changed[2] |= self.log_starts.remove(&ends.name).is_some();
+            self.changed[LOG_STARTS] |= self.log_starts.remove(&offsets.name).is_some();
         } else {
-            put(2, &mut self.log_starts, log_start);
+            put(LOG_STARTS, &mut self.log_starts, log_start);
         }
-        Some((ends.partition, point))
+        Some((offsets.partition, point))
     }
 
+    /// Writes the checkpoint files that have changed.
     pub async fn write(&mut self) -> Result<(), DiskError> {
         for (index, (which, map)) in [
             (Checkpoint::Replication, &self.high_watermarks),

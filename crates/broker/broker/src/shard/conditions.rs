@@ -1,4 +1,4 @@
-//! The conditions under which some injected bugs act. No correct code asks for them.
+//! The conditions that trigger some injected bugs. Only injected code uses them.
 
 use config::Config;
 use metadata::{Image, LeaderRecovery};
@@ -9,7 +9,7 @@ pub fn is_expiration_short(config: &Config) -> bool {
     config.numbers.producer_id_expiration_ms < 3_600_000
 }
 
-/// Whether the wall clock was moved against the monotonic one. In a world both begin at a whole minute.
+/// Whether the wall clock has jumped relative to the monotonic clock. In a simulation both start at a whole minute.
 pub fn is_stepped(now: Now) -> bool {
     (now.wall.0 - (now.mono.0 / 1_000_000).cast_signed()) % 60_000 != 0
 }
@@ -19,7 +19,7 @@ pub fn is_recovering(image: &Image, partition: &TopicPartition) -> bool {
     image.partition_named(partition).is_some_and(|it| it.recovery == LeaderRecovery::Recovering)
 }
 
-/// What has happened to the replicas of a shard.
+/// Events that have happened to any replica of a shard.
 #[derive(Clone, Copy, Default)]
 pub struct Past {
     pub has_removal: bool,

@@ -1,4 +1,4 @@
-//! What a shard lends to its partitions during a step.
+//! The parts of a shard that its partitions use while they handle an event.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub trait Lifecycle: Send + Sync + 'static {
     /// The epoch of this broker's registration; [`BrokerEpoch::NONE`] before it has one.
     fn broker_epoch(&self) -> BrokerEpoch;
 
-    /// An id that no producer has; `None` if none is available yet.
+    /// An unused producer id, or `None` if none is available yet.
     fn take_producer_id(&self) -> Option<i64> {
         None
     }
@@ -38,10 +38,10 @@ pub trait Lifecycle: Send + Sync + 'static {
     /// Asks the controller to change an ISR.
     fn alter_partition(&self, alter: IsrChange);
 
-    /// Tells the controller that the log of a replica is corrupt, or is no longer.
+    /// Tells the controller whether the log of a replica is corrupt.
     fn report_corruption(&self, _replica: TopicIdPartition, _is_corrupt: bool) {}
 
-    /// Tells the controller the state of a log. `None` if no election needs it.
+    /// Tells the controller the state of a log, for use in leader elections. `None` if no election needs it.
     fn report_log(&self, _replica: TopicIdPartition, _report: Option<LogReport>) {}
 
     /// Reports that all logs which the first image assigns are open.
@@ -74,39 +74,40 @@ impl Lifecycle for controller_link::Handle {
     }
 }
 
-/// What a shard lends to its partitions.
+/// The state that all partitions of a shard share.
 pub struct Context {
     pub env: Env,
     pub node: NodeId,
     pub config: Arc<Config>,
     pub lifecycle: Arc<dyn Lifecycle>,
+    /// Sends messages to this shard.
     pub post: ShardPost,
     /// The index of this shard in `shards`.
     pub shard: usize,
     pub shards: Arc<[ShardPost]>,
-    /// The replies of this shard's partitions to the fetches that it keeps.
+    /// Replies from this shard's partitions to this shard's delayed fetches, which bypass the inbox.
     pub replies: VecDeque<QueuedReply>,
     pub directories: Arc<Directories>,
     pub allowance: Allowance,
     pub now: Now,
     pub next_token: u64,
-    /// A buffer for the effects of one step; empty between steps.
+    /// A reusable buffer for the effects of one state machine step. It is empty between steps.
     pub effects: Effects,
-    /// Partitions that took a step since the last call of `look_after`.
+    /// Partitions that have handled an event since the last call of `finish_batch`.
     pub touched: Vec<TopicIdPartition>,
-    /// New watches, which the shard adds to its list of watches by request.
+    /// Watches that have yet to be added to the shard's index by request.
     pub watches: Vec<NewWatch>,
     /// Whether this node coordinates transactions.
     pub transactions: bool,
-    /// Markers for the leaders of partitions, from the coordinators of transactions.
+    /// Transaction markers that the transaction coordinators want sent to partition leaders.
     pub markers: Vec<Markers>,
-    /// Requests for the coordinators of transactions, from partitions that got transactional batches.
+    /// Requests to verify transactional batches with their transaction coordinators (KIP-890).
     pub verifications: Vec<Verify>,
-    /// Coordinators that have loaded their groups.
+    /// Group coordinators whose loaded groups may belong to another partition of `__consumer_offsets`.
     pub moves: Vec<Move>,
-    /// Look-ups by time that come back from another thread. Each wakes the shard with a ListOffsets without parts.
+    /// Timestamp lookups that return from another thread. Each wakes the shard with an empty ListOffsets message.
     pub scans: (Post<Unfinished>, Inbox<Unfinished>),
-    /// New log starts for the checkpoint.
+    /// New log start offsets that have yet to be sent to the checkpoint writers.
     pub starts: Vec<LogStart>,
     /// The reason why the broker must stop, if there is one.
     pub fatal: Option<String>,
@@ -121,7 +122,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// Takes a log directory offline, or else ends the broker.
+    /// Takes a log directory offline, or stops the broker if it cannot run without that directory.
     pub fn fail_directory(&mut self, directory: usize, why: String) {
         if !self.directories.take_offline(directory, &why) {
             self.fatal.get_or_insert(why);
@@ -138,7 +139,7 @@ impl Context {
         }
     }
 
-    /// Like [`Sessions::changed`].
+    /// Like [`Sessions::changed`], but a delayed fetch of this shard is woken without a message.
     pub fn session_changed(&mut self, place: SessionEntry, wakes: bool) {
         if let Some(waiting) = self.sessions.mark(place, wakes) {
             self.reply(&waiting, FetchReply::Changed);
@@ -151,7 +152,7 @@ impl Context {
     }
 }
 
-/// The reply of a partition to a fetch that its own shard keeps.
+/// The reply of a partition to a delayed fetch of the same shard.
 pub struct QueuedReply {
     pub cause: Cause,
     pub ticket: FetchTicket,

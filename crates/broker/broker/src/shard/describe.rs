@@ -35,16 +35,18 @@ impl Shard {
         self.slots.values().filter_map(size).collect()
     }
 
-    /// The logs and the future logs, each with its directory.
+    /// Lists the logs and future logs with their log directories, for DescribeLogDirs.
     pub fn placed_logs(&self) -> Vec<PlacedLog> {
         let mut logs = Vec::new();
         for size in self.log_sizes() {
-            // A log that waits for its name has no place yet, unless there is only one.
+            // A log that waits for an earlier log of its name to be removed has no directory yet, unless the broker has
+            // only one.
             let only = (self.ctx.directories.all.len() == 1).then_some(0);
             if let Some(directory) = self.placement.places.get(&size.name).copied().or(only) {
                 logs.push(PlacedLog { directory, is_future: false, size });
             }
         }
+
         for (id, moving) in &self.placement.moves {
             if let Some(Slot::Open(hosted, _)) = self.slots.get(id)
                 && !matches!(moving.stage, MoveStage::Cancelled)
@@ -57,6 +59,7 @@ impl Shard {
         logs
     }
 
+    /// Collects the metrics of this shard and its partitions.
     pub fn vitals(&self) -> ShardVitals {
         let mut vitals = ShardVitals {
             isr_shrinks: self.ctx.isr_shrinks,
@@ -64,8 +67,9 @@ impl Shard {
             gone: self.gone,
             ..ShardVitals::default()
         };
-        // Kafka allows five minutes beyond the longest timeout.
-        let late = self.ctx.now.wall.0 - self.ctx.config.numbers.transaction_max_timeout_ms - 300_000;
+
+        // As in Kafka, a transaction is late five minutes after `transaction.max.timeout.ms`.
+        let late_before = self.ctx.now.wall.0 - self.ctx.config.numbers.transaction_max_timeout_ms - 300_000;
         for (id, slot) in &self.slots {
             let hosted = match slot {
                 Slot::Open(hosted, _) => hosted,
@@ -75,6 +79,7 @@ impl Shard {
                     continue;
                 }
             };
+
             if let Some(coordinator) = &hosted.coordinator {
                 vitals.coordinators += 1;
                 vitals.groups += &coordinator.machine.census();
@@ -82,6 +87,7 @@ impl Shard {
             for phase in hosted.transactions.iter().flat_map(|coordinator| coordinator.machine.phases()) {
                 vitals.transactions[phase as usize] += 1;
             }
+
             let mut open = hosted.log.producers().iter().filter(|(_, producer)| !producer.transaction_start.is_none());
             let view = &hosted.view;
             let registered = self.image.as_ref().and_then(|image| image.partition(*id));
@@ -93,7 +99,7 @@ impl Shard {
                 log_end_offset: view.log_end_offset,
                 high_watermark: view.high_watermark,
                 last_stable_offset: view.last_stable_offset,
-                has_late_transaction: open.any(|(_, producer)| producer.last_timestamp.0 < late),
+                has_late_transaction: open.any(|(_, producer)| producer.last_timestamp.0 < late_before),
                 isr: view.isr.len(),
                 replicas: registered.map_or(view.isr.len(), |partition| partition.replicas.len()),
                 min_isr: view.min_isr,

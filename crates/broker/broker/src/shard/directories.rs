@@ -1,4 +1,4 @@
-//! [`Directories`]: the log directories that all shards of a broker share, and which of them have failed (KIP-112).
+//! The log directories that all shards of a broker share, and which of them have failed (KIP-112).
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -30,42 +30,43 @@ pub struct Storage {
 /// An entry of `log.dirs` that the process has opened.
 #[derive(Clone)]
 pub struct Directory {
-    /// As the configuration has it.
+    /// The path as it is written in the configuration.
     pub name: String,
     pub id: Uuid,
     pub storage: Storage,
 }
 
 impl Directory {
-    /// Whether it got its id at this start.
+    /// Whether the directory had no id before this start.
     pub fn has_new_id(&self) -> bool {
         self.storage.startup.properties.as_ref().is_none_or(|found| found.directory_id.is_none())
     }
 
-    /// Whether it had the log of a partition at the start.
+    /// Whether the directory contained the log of any topic partition at startup.
     pub fn had_logs(&self) -> bool {
         self.storage.startup.partitions.iter().any(|log| log.partition.topic != METADATA_TOPIC)
     }
 
-    /// Whether it is unused, and had no metadata log either, or only one that a start has created after it found the
-    /// directory empty.
+    /// Whether the directory is unused and has no metadata log either. A metadata log does not count if an earlier
+    /// start created it after finding the directory empty.
     pub fn is_empty(&self) -> bool {
         let has_metadata_log = self.storage.startup.partitions.iter().any(|log| log.topic_id.is_some());
         self.is_unused() && (!has_metadata_log || self.storage.dir.was_found_empty())
     }
 
-    /// Whether no broker has served with it yet, so that it may be the empty mount point of another disk.
+    /// Whether no broker has used the directory yet. It may then be the empty mount point of a disk that is not
+    /// mounted.
     pub fn is_unused(&self) -> bool {
         !self.storage.dir.had_checkpoint() && !self.had_logs()
     }
 }
 
-/// Where a replica is.
+/// The log directory of a replica, and the disk through which its log is accessed.
 #[derive(Clone)]
 pub struct Place {
     /// An index of [`Directories::all`].
     pub directory: usize,
-    /// `None` if the broker has no other directory.
+    /// Redirects `disk` when the log moves. `None` if the broker has no other directory.
     pub movable: Option<MovableDisk>,
     /// The disk for all operations on the files of its log.
     pub disk: Disk,
@@ -77,10 +78,10 @@ pub struct Directories {
     pub are_several: bool,
     /// How many entries of `log.dirs` could not be opened.
     pub unopened: usize,
-    /// The turns of the logs that are being copied to another directory.
-    pub copies: Semaphore,
-    /// The index of the directory that also has the metadata log.
-    home: Option<usize>,
+    /// Limits how many logs are copied between directories at a time.
+    pub copy_permits: Semaphore,
+    /// The index of the directory that also contains the metadata log.
+    metadata_directory: Option<usize>,
     failure_timeout: Duration,
     env: Env,
     link: Option<controller_link::Handle>,
@@ -92,17 +93,17 @@ pub struct Directories {
 #[derive(Default)]
 struct State {
     /// In the order of [`Directories::all`].
-    uses: Vec<Use>,
+    usages: Vec<Usage>,
     /// The offset of the image whose settings are in force.
     configured_at: i64,
-    /// The bytes a second that all moves together may copy.
+    /// The limit for all moves between directories together, in bytes per second.
     move_rate: Option<u64>,
-    /// Until when they have used that up.
+    /// The time until which moves must pause to stay within that limit.
     throttled_until: Monotonic,
 }
 
 #[derive(Clone, Copy, Default)]
-struct Use {
+struct Usage {
     is_offline: bool,
     is_cordoned: bool,
     replicas: usize,
@@ -118,17 +119,18 @@ impl Directories {
         fatal: FatalCallback,
     ) -> Self {
         let layout = config.layout();
+
         Self {
             are_several: layout.for_replicas.len() > 1,
             unopened: layout.for_replicas.len().saturating_sub(all.len()),
-            copies: Semaphore::new(all.len()),
-            home: all.iter().position(|directory| directory.name == layout.for_metadata),
+            copy_permits: Semaphore::new(all.len()),
+            metadata_directory: all.iter().position(|directory| directory.name == layout.for_metadata),
             failure_timeout: layout.failure_timeout,
             env: env.clone(),
             link,
             shards,
             fatal,
-            state: Mutex::new(State { uses: vec![Use::default(); all.len()], ..State::default() }),
+            state: Mutex::new(State { usages: vec![Usage::default(); all.len()], ..State::default() }),
             all,
         }
     }
@@ -138,15 +140,15 @@ impl Directories {
     }
 
     pub fn is_offline(&self, index: usize) -> bool {
-        lock(&self.state).uses[index].is_offline
+        lock(&self.state).usages[index].is_offline
     }
 
     pub fn offline_count(&self) -> usize {
-        self.unopened + lock(&self.state).uses.iter().filter(|it| it.is_offline).count()
+        self.unopened + lock(&self.state).usages.iter().filter(|it| it.is_offline).count()
     }
 
     pub fn is_cordoned(&self, index: usize) -> bool {
-        lock(&self.state).uses[index].is_cordoned
+        lock(&self.state).usages[index].is_cordoned
     }
 
     pub fn with_id(&self, id: Uuid) -> Option<usize> {
@@ -158,29 +160,30 @@ impl Directories {
         self.all.iter().position(|directory| directory.name == name).filter(|index| !self.is_offline(*index))
     }
 
-    /// Counts a new replica in the directory that is `wanted`, or else in the one with the fewest. A cordoned directory
-    /// gets it only if there is no other.
+    /// Chooses the directory for a new replica, and counts the replica there. It prefers `wanted`, then the directory
+    /// with the fewest replicas. A cordoned directory is chosen only if there is no other.
     pub fn place_new(&self, wanted: Option<usize>) -> usize {
-        let uses = &mut lock(&self.state).uses;
-        let online = (0..uses.len()).filter(|index| !uses[*index].is_offline);
-        let best = online.min_by_key(|index| (uses[*index].is_cordoned, Some(*index) != wanted, uses[*index].replicas));
+        let usages = &mut lock(&self.state).usages;
+        let online = (0..usages.len()).filter(|index| !usages[*index].is_offline);
+        let best =
+            online.min_by_key(|index| (usages[*index].is_cordoned, Some(*index) != wanted, usages[*index].replicas));
         let best = best.expect("the last directory is never taken offline");
-        uses[best].replicas += 1;
+        usages[best].replicas += 1;
         best
     }
 
-    /// Counts a replica that has left a directory, or has come to one.
-    pub fn recount(&self, from: Option<usize>, to: Option<usize>) {
-        let uses = &mut lock(&self.state).uses;
+    /// Updates the replica counts when a replica leaves one directory, enters another, or both.
+    pub fn update_replica_counts(&self, from: Option<usize>, to: Option<usize>) {
+        let usages = &mut lock(&self.state).usages;
         if let Some(from) = from {
-            uses[from].replicas -= 1;
+            usages[from].replicas -= 1;
         }
         if let Some(to) = to {
-            uses[to].replicas += 1;
+            usages[to].replicas += 1;
         }
     }
 
-    /// The place for a log that is opened in this directory.
+    /// Creates the [`Place`] for a log that is opened in this directory.
     pub fn place_in(&self, directory: usize) -> Place {
         let disk = self.dir(directory).disk().clone();
         if self.all.len() == 1 {
@@ -190,7 +193,8 @@ impl Directories {
         Place { directory, disk: Disk(Arc::new(movable.clone())), movable: Some(movable) }
     }
 
-    /// Takes the settings of an image, unless another shard has given a later one.
+    /// Applies the move throttle and the cordoned directories of an image, unless another shard has applied a newer
+    /// one.
     pub fn configure(&self, image: &Image, config: &Config) {
         let values = BrokerValues::new(image, config);
         let mut state = lock(&self.state);
@@ -198,14 +202,16 @@ impl Directories {
             return;
         }
         state.configured_at = image.offset().0;
+
         let rate = [values.own, values.cluster].into_iter().flatten().find_map(|configs| configs.get(MOVE_RATE));
         let rate = rate.and_then(|rate| rate.trim().parse().ok());
         if std::mem::replace(&mut state.move_rate, rate) != rate {
             state.throttled_until = Monotonic::default();
         }
-        let had_cordoned = state.uses.iter().any(|it| it.is_cordoned);
+
+        let had_cordoned = state.usages.iter().any(|it| it.is_cordoned);
         let mut cordoned = Vec::new();
-        for (directory, used) in self.all.iter().zip(&mut state.uses) {
+        for (directory, used) in self.all.iter().zip(&mut state.usages) {
             used.is_cordoned = is_cordoned(values.value(CORDONED).unwrap_or_default(), &directory.name);
             if used.is_cordoned {
                 cordoned.push(directory.id);
@@ -222,17 +228,17 @@ impl Directories {
         lock(&self.state).move_rate
     }
 
-    /// Counts bytes that a move has copied. Returns when it may go on.
+    /// Counts copied bytes against the move throttle. Returns the time at which the move may continue.
     pub fn charge_move(&self, now: Monotonic, bytes: u64) -> Monotonic {
         let mut state = lock(&self.state);
         let Some(rate) = state.move_rate else { return now };
-        // The piece may have been sized for a higher rate.
+        // Pause for at most a second, because the chunk may have been sized for a higher rate.
         let cost = Duration::from_secs_f64((bytes as f64 / rate.max(1) as f64).min(1.0));
         state.throttled_until = state.throttled_until.max(now) + cost;
         state.throttled_until
     }
 
-    /// Whether there is a controller that can learn of directories.
+    /// Whether there is a controller, and `metadata.version` lets it store the directories of replicas (KIP-858).
     pub fn can_assign(&self, image: &Image) -> bool {
         self.link.is_some() && image.version().has_directories()
     }
@@ -244,30 +250,34 @@ impl Directories {
         }
     }
 
-    /// Takes a directory offline, or else ends the broker.
+    /// Takes a directory offline, or stops the broker if it cannot run without that directory.
     pub fn fail(&self, index: usize, why: String) {
         if !self.take_offline(index, &why) {
             (self.fatal)(why);
         }
     }
 
-    /// Takes a directory out of service until the next start. Returns `false` if the broker cannot do without it,
-    /// because it has the metadata log or is the last one.
+    /// Takes a directory offline until the next start. Returns `false` if the broker cannot run without it, because it
+    /// contains the metadata log or is the last online directory.
     pub fn take_offline(&self, index: usize, why: &str) -> bool {
         let mut state = lock(&self.state);
-        if state.uses[index].is_offline {
+        if state.usages[index].is_offline {
             return true;
         }
-        if self.home == Some(index) || state.uses.iter().filter(|it| !it.is_offline).count() == 1 {
+        if self.metadata_directory == Some(index) || state.usages.iter().filter(|it| !it.is_offline).count() == 1 {
             return false;
         }
-        state.uses[index].is_offline = true;
+        state.usages[index].is_offline = true;
         drop(state);
+
         let Directory { name, id, .. } = &self.all[index];
         announce_offline(&self.env, name, why);
         for shard in self.shards.iter() {
             shard.0.post(Mail::DirectoryFailed(index));
         }
+
+        // Only the controller can move leadership away from the failed replicas. If it cannot be told in time, the
+        // broker stops.
         let Some(link) = &self.link else { return true };
         let (reported, is_reported) = oneshot::channel();
         link.directory_failed(*id, reported);
@@ -285,7 +295,7 @@ impl Directories {
     }
 }
 
-/// Tells the operator and observers that the broker goes on without a directory.
+/// Logs and reports that the broker continues without a directory.
 pub fn announce_offline(env: &Env, directory: &str, why: &str) {
     instrument::sometimes!("directory_offline");
     tracing::error!(directory, "log directory offline until the next start, the others are served: {why}");

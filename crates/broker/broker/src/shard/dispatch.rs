@@ -1,10 +1,11 @@
-//! Passes requests to their partitions. A request waits if its partition is about to serve.
+//! Passes requests to their partitions. A request waits while the log is being opened, or while a new leader is making
+//! its epoch durable.
 
 use instrument::{Scale, inject};
 use protocol::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 use runtime::Post;
 
-use super::backlog::{Append, LARGE_BATCH, PARTS_AT_ONCE, Reading};
+use super::backlog::{Append, GUARANTEED_PARTITIONS, LARGE_BATCH_BYTES, PendingFetch};
 use super::context::NewWatch;
 use super::requests::RequestId;
 use super::requests::deletions::{Deletion, DeletionReply};
@@ -14,12 +15,13 @@ use super::requests::produce::{Produce, ProducePart, ProduceReply};
 use super::state::{Shard, Slot, Waiting};
 
 impl Shard {
+    /// Appends as many batches as the current slice allows, and queues the others in the backlog.
     pub fn produce(&mut self, produce: Produce) {
         for (index, part) in produce.parts.into_iter().enumerate() {
-            let is_large = part.batch.as_ref().is_ok_and(|batch| batch.bytes.len() >= LARGE_BATCH);
-            let is_due =
-                index < Scale::TurnItems.limit(PARTS_AT_ONCE) && !is_large || self.slice.takes_part(&self.ctx.env);
-            if is_due && !self.backlog.has_appends(part.partition) {
+            let is_large = part.batch.as_ref().is_ok_and(|batch| batch.bytes.len() >= LARGE_BATCH_BYTES);
+            let fits_in_slice = index < Scale::TurnItems.limit(GUARANTEED_PARTITIONS) && !is_large
+                || self.slice.admit_partition(&self.ctx.env);
+            if fits_in_slice && !self.backlog.has_appends(part.partition) {
                 self.produce_part(produce.acks, part, &produce.reply);
             } else {
                 self.backlog.push_append(Append { acks: produce.acks, part, reply: produce.reply.clone() });
@@ -27,17 +29,17 @@ impl Shard {
         }
     }
 
-    /// Goes on with the requests of the backlog, for one slice.
-    pub fn work_off(&mut self) {
+    /// Serves the backlog for one slice, alternating between appends and reads.
+    pub fn serve_backlog(&mut self) {
         while !self.backlog.is_empty() {
             if let Some(Append { acks, part, reply }) = self.backlog.pop_append() {
                 self.produce_part(acks, part, &reply);
             }
-            if let Some(mut reading) = self.backlog.readings.pop_front() {
-                self.read_next(&mut reading);
-                self.backlog.readings.extend(Some(reading).filter(|reading| reading.parts.len() > 0));
+            if let Some(mut pending) = self.backlog.fetches.pop_front() {
+                self.read_next(&mut pending);
+                self.backlog.fetches.extend(Some(pending).filter(|pending| pending.parts.len() > 0));
             }
-            if !self.slice.takes_part(&self.ctx.env) {
+            if !self.slice.admit_partition(&self.ctx.env) {
                 return;
             }
         }
@@ -49,13 +51,15 @@ impl Shard {
             Some(Slot::Opening { waiting, .. }) => {
                 return waiting.push(Waiting::Produce { acks, part, reply: reply.clone() });
             }
-            // Those that have waited go on only after the present messages, and must not be overtaken.
+            // Requests that have waited are retried only after the current batch of messages, and must not be
+            // overtaken.
             Some(Slot::Open(hosted, waiting)) if hosted.is_about_to_lead() || !waiting.is_empty() => {
                 return waiting.push(Waiting::Produce { acks, part, reply: reply.clone() });
             }
             Some(Slot::Open(hosted, _)) => return hosted.produce(&mut self.ctx, acks, part, reply),
             Some(Slot::Failed) | None => {}
         }
+
         let error = self.absent(part.partition);
         reply.post(ProduceReply {
             part: part.part,
@@ -76,28 +80,39 @@ impl Shard {
         }
     }
 
+    /// Reads as many partitions as the current slice allows, and queues the others in the backlog.
     pub fn fetch(&mut self, mut fetch: Fetch<ReplyTo>) {
+        // A repeated read ends the watches that the first read has set.
         if !fetch.arrives {
             self.unwatch(fetch.request);
         }
+
         let parts = std::mem::take(&mut fetch.parts).into_iter();
-        let mut reading = Reading { left: fetch.max_bytes, given: false, parts, fetch };
-        for index in 0..reading.parts.len() {
-            if index >= Scale::TurnItems.limit(PARTS_AT_ONCE) && !self.slice.takes_part(&self.ctx.env) {
-                return self.backlog.readings.push_back(reading);
+        let mut pending = PendingFetch { remaining_bytes: fetch.max_bytes, has_records: false, parts, fetch };
+        for index in 0..pending.parts.len() {
+            if index >= Scale::TurnItems.limit(GUARANTEED_PARTITIONS) && !self.slice.admit_partition(&self.ctx.env) {
+                return self.backlog.fetches.push_back(pending);
             }
-            self.read_next(&mut reading);
+            self.read_next(&mut pending);
         }
     }
 
-    fn read_next(&mut self, reading: &mut Reading) {
-        let Some(part) = reading.parts.next() else { return };
-        let taken = self.fetch_part(&reading.fetch, &part, reading.left, !reading.given);
-        reading.given |= taken > 0;
-        reading.left = reading.left.saturating_sub(taken);
+    fn read_next(&mut self, pending: &mut PendingFetch) {
+        let Some(part) = pending.parts.next() else { return };
+        let bytes = self.fetch_part(&pending.fetch, &part, pending.remaining_bytes, !pending.has_records);
+        pending.has_records |= bytes > 0;
+        pending.remaining_bytes = pending.remaining_bytes.saturating_sub(bytes);
     }
 
-    pub fn fetch_part(&mut self, fetch: &Fetch<ReplyTo>, part: &FetchPart, left: usize, min_one: bool) -> usize {
+    /// Reads one partition, and returns the number of bytes that count against the fetch's limit. With `min_one`, the
+    /// first batch is returned even if it exceeds the limit.
+    pub fn fetch_part(
+        &mut self,
+        fetch: &Fetch<ReplyTo>,
+        part: &FetchPart,
+        remaining_bytes: usize,
+        min_one: bool,
+    ) -> usize {
         match self.slots.get_mut(&part.partition) {
             _ if self.stopping.is_some() => {}
             Some(Slot::Opening { waiting, .. }) => {
@@ -111,22 +126,23 @@ impl Shard {
                 return 0;
             }
             Some(Slot::Open(hosted, _)) => {
-                let (taken, watch) = hosted.fetch(&mut self.ctx, fetch, part, left, min_one);
+                let (bytes, watch) = hosted.fetch(&mut self.ctx, fetch, part, remaining_bytes, min_one);
                 if let Some(token) = watch {
                     self.ctx.watches.push(NewWatch { request: fetch.request, partition: part.partition, token });
                 }
-                self.list_watches();
-                return taken;
+                self.index_watches();
+                return bytes;
             }
             Some(Slot::Failed) | None => {}
         }
+
         let data = PartData { error: self.absent(part.partition), ..PartData::unread(part) };
         self.ctx.reply(&fetch.reply, FetchReply::Read(data));
         0
     }
 
-    /// Adds new watches to the list of the request that they belong to.
-    pub fn list_watches(&mut self) {
+    /// Moves new watches into the index by request, from which [`Self::unwatch`] removes them.
+    pub fn index_watches(&mut self) {
         if self.ctx.watches.is_empty() {
             return;
         }
@@ -136,7 +152,7 @@ impl Shard {
     }
 
     pub fn unwatch(&mut self, request: RequestId) {
-        self.list_watches();
+        self.index_watches();
         let Some(watches) = self.watching.remove(&request) else { return };
         for (partition, token) in watches {
             if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
@@ -145,7 +161,7 @@ impl Shard {
         }
     }
 
-    /// Goes on with the look-ups by time that have examined a batch on another thread.
+    /// Resumes the timestamp lookups that have examined a batch on another thread.
     pub fn resume_scans(&mut self) {
         while let Some(((partition, opening), scan)) = self.ctx.scans.1.try_recv() {
             match self.slots.get_mut(&partition) {
@@ -193,6 +209,7 @@ impl Shard {
         }
     }
 
+    /// Makes all partitions respond to a DeleteRecords request that has timed out.
     pub fn end_deletions(&mut self, request: RequestId) {
         for slot in self.slots.values_mut() {
             if let Slot::Open(hosted, _) = slot {
@@ -201,6 +218,7 @@ impl Shard {
         }
     }
 
+    /// Retries requests that have waited for their partition.
     pub fn again(&mut self, waiting: Vec<Waiting>) {
         for waiting in waiting {
             match waiting {

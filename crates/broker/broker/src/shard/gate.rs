@@ -1,4 +1,4 @@
-//! [`Gate`]: keeps the shards idle until a controller has recorded which logs this broker lacks.
+//! Keeps the shards idle until a controller has recorded which logs this broker lacks.
 //!
 //! The evidence of a missing log is on the disks: a checkpoint lists a log that is gone, or a directory is empty. Any
 //! work of a shard may destroy that evidence, because shards write checkpoints, create logs and remove strays. If the
@@ -52,10 +52,10 @@ impl Gate {
         Self { env, node, directories, state: State::BeforeFirstImage }
     }
 
-    /// Takes the next image, and returns what the shards may see.
+    /// Takes the next image. Returns the image for the shards, or `None` while the gate is closed.
     pub fn admit(&mut self, changed: &ImageChanged) -> Option<ImageChanged> {
         if matches!(self.state, State::BeforeFirstImage) {
-            self.state = self.examine(&changed.image);
+            self.state = self.find_missing_logs(&changed.image);
         }
         let (unmarked, held) = match &mut self.state {
             State::Marking { unmarked, held } => (unmarked, held),
@@ -66,7 +66,8 @@ impl Gate {
         held.changes.extend_from_slice(&changed.delta.changes);
         let assigned = |id: TopicIdPartition| changed.image.partition(id)?.directory_of(self.node);
         unmarked.retain(|id| assigned(*id).is_some_and(|directory| !is_missing(directory)));
-        // The first image has all partitions among its changes. A later change may have replaced the mark.
+        // Request the mark whenever an unmarked partition changes, because the change may have replaced it. The changes
+        // of the first image include all partitions.
         for (id, (_, partition)) in changed.delta.partitions() {
             if unmarked.contains(&id)
                 && let Some(directory) = assigned(id)
@@ -84,7 +85,7 @@ impl Gate {
     }
 
     /// Looks for missing logs among the replicas that the first image assigns to this broker.
-    fn examine(&self, image: &Image) -> State {
+    fn find_missing_logs(&self, image: &Image) -> State {
         let can_mark = self.directories.can_assign(image);
         let mut found = self.directories.found_copies(&|_| true);
         let mut unmarked = SortedSet::new();
@@ -98,7 +99,7 @@ impl Gate {
                 if can_mark && self.lacks_log(&name, topic.id, assigned, copies.as_slice()) {
                     unmarked.insert(TopicIdPartition { topic_id: topic.id, partition: *index });
                 }
-                // Any folder of that name will do, so that an operator can accept the loss.
+                // Any directory with that name is accepted, so that an operator can create one to accept the loss.
                 if !image.version().has_directories()
                     && partition.isr == [self.node]
                     && copies.is_empty()
@@ -125,10 +126,10 @@ impl Gate {
         if unmarked.is_empty() { State::Open } else { State::Marking { unmarked, held: Delta::default() } }
     }
 
-    /// Whether a replica may have had records that none of these folders of its name has.
+    /// Whether a replica may have had records that none of the `copies` with its name contains.
     fn lacks_log(&self, name: &TopicPartition, topic_id: Uuid, assigned: Uuid, copies: &[Found]) -> bool {
         let directories = &self.directories;
-        // The replica stays offline in any case, and the metadata keep the id of its directory for the next start.
+        // The replica stays offline in any case, and the metadata keeps the id of its directory for the next start.
         if directories.unseen(assigned) == Unseen::AssignedDirectory {
             return false;
         }
@@ -137,12 +138,12 @@ impl Gate {
         if own.iter().any(|copy| copy.kind != CopyKind::Future) {
             return false;
         }
-        // Only the copy of an unfinished move is left.
+        // Only the future log of an unfinished move is left.
         if let Ok(Some(_)) = directories.choose_among(&own, assigned) {
             return true;
         }
         // The shard decides whether a log without a topic id belongs to this replica.
-        if directories.named_by(assigned).is_some() && copies.iter().any(|copy| copy.is_nameless) {
+        if directories.index_of_assigned(assigned).is_some() && copies.iter().any(|copy| copy.is_nameless) {
             return false;
         }
         self.may_have_had_log(name, assigned, copies)
@@ -160,7 +161,7 @@ impl Gate {
         }
 
         match assigned {
-            // Only a broker with several directories gets these ids, so one was dropped from `log.dirs`.
+            // Only a broker with several directories gets these ids, so a directory was removed from `log.dirs`.
             LOST | UNASSIGNED if !directories.are_several => true,
             // The controller marks such a replica if a directory was replaced by one with another id.
             UNASSIGNED => directories.all.iter().any(|it| it.is_unused() && it.storage.dir.was_found_empty()),

@@ -31,7 +31,7 @@ use crate::controller_link;
 use crate::file_budget::FileBudget;
 use crate::image::Subscriber;
 
-/// The most look-ups by time that are under way. Each has up to a megabyte of its log in memory.
+/// The maximum number of concurrent timestamp lookups. Each holds up to a megabyte of its log in memory.
 const LOOK_UPS_MAX: usize = 16;
 
 /// What the shards are started with.
@@ -44,7 +44,7 @@ pub struct Settings<L = controller_link::Handle> {
     pub lifecycle: L,
     /// Called when a log fails, or cannot be closed.
     pub fatal: FatalCallback,
-    /// Whether this node coordinates transactions. Otherwise those that Kafka left in its directory stay as they are.
+    /// Whether this node coordinates transactions. If not, transaction state that Kafka left on disk stays unchanged.
     pub transactions: bool,
 }
 
@@ -93,9 +93,9 @@ impl Shards {
         Self::start_within(settings, vec![only], None, &room, Arc::new([Arc::default()]))
     }
 
-    /// Like [`start`](Self::start). Each log takes a descriptor from `room`. The logs are in `directories`, about
-    /// which `link` tells the controller. `is_disk_full` has a flag for each: while it is set, files in that directory
-    /// are deleted without delay.
+    /// Like [`start`](Self::start), for several log directories. `link` reports their state to the controller, and each
+    /// log takes a file descriptor permit from `room`. `is_disk_full` has a flag for each directory: while it is set,
+    /// obsolete files there are deleted without delay.
     pub(crate) fn start_within(
         settings: Settings<impl Lifecycle>,
         directories: Vec<Directory>,
@@ -107,20 +107,24 @@ impl Shards {
         let lifecycle: Arc<dyn Lifecycle> = Arc::new(lifecycle);
         let count = usize::try_from(config.numbers.shards).unwrap_or(1).max(1);
         let unready = Arc::new(AtomicUsize::new(count));
-        // The inboxes need no bound: connections limit their requests in flight, and these limit completions and
-        // responses.
+
+        // The inboxes need no bound: connections limit their requests in flight, which in turn limits disk completions
+        // and responses.
         let (posts, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
         let posts: Arc<[ShardPost]> = posts.into_iter().map(ShardPost).collect();
+
         let directories = Directories::new(&env, &config, directories, link, Arc::clone(&posts), Arc::clone(&fatal));
         let directories = Arc::new(directories);
         let checkpoints: Arc<[_]> =
             (0..directories.all.len()).map(|index| checkpoint::start(&env, &directories, index)).collect();
+
         let slots = usize::try_from(config.numbers.max_incremental_fetch_session_cache_slots).unwrap_or(usize::MAX);
         let sessions = Sessions::of_shards(slots, env.rng("fetch-sessions"), Arc::clone(&posts));
         let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), posts.to_vec()));
         let allowance = Allowance::new(FileBudget::of(&config), room, count, is_disk_full);
         let [leader, follower] = ["leader", "follower"].map(|side| ReplicationThrottle::new(&config, side));
-        // All shards take the descriptors of their logs before the first one gets an image.
+
+        // `Shard::new` reserves descriptors for existing logs, so all shards have theirs before any gets an image.
         for (index, inbox) in inboxes.into_iter().enumerate() {
             let shard = Shard::new(Start {
                 index,
@@ -143,6 +147,7 @@ impl Shards {
             });
             env.spawn_detached("shard", shard.run(inbox));
         }
+
         let requests = AtomicU64::new(0);
         let look_ups = Semaphore::new(LOOK_UPS_MAX);
         let shared = Shared {
@@ -209,17 +214,17 @@ impl Shards {
         self.shared.posts[index].0.post(Mail::CoordinateShareState { partition, request, reply });
     }
 
-    /// Gives a fetch to the shard of its ticket.
+    /// Hands a fetch to the shard named in its ticket, which keeps it until it completes.
     pub(crate) fn keep(&self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
         self.shared.posts[ticket.shard].0.post(Mail::KeepFetch(ticket, fetch));
     }
 
-    /// Has the shard with this index read partitions.
+    /// Asks the shard with this index to read the partitions of a fetch.
     pub(crate) fn read(&self, index: usize, fetch: Fetch<ReplyTo>) {
         self.shared.posts[index].0.post(Mail::ReadPartitions(fetch));
     }
 
-    /// Ends a kept fetch without a response.
+    /// Drops a delayed fetch without a response.
     pub(crate) fn abandon(&self, ticket: FetchTicket) {
         self.shared.posts[ticket.shard].0.post(Mail::AbandonFetch(ticket));
     }
@@ -232,7 +237,7 @@ impl Shards {
         self.shared.posts[index].0.post(Mail::Directory(request));
     }
 
-    /// What the cleaner of compacted logs has done.
+    /// The metrics of the log cleaner.
     pub fn cleaner(&self) -> CleanerVitals {
         self.shared.cleaner.vitals()
     }
@@ -245,23 +250,23 @@ impl Shards {
         &self.sessions
     }
 
-    /// Waits until `count` look-ups by time may begin. They count as under way until the permit is dropped.
+    /// Waits until `count` timestamp lookups may start. They count as running until the permit is dropped.
     pub(crate) async fn may_look_up(&self, count: usize) -> SemaphorePermit<'_> {
         let count = count.min(LOOK_UPS_MAX) as u32;
         self.shared.look_ups.acquire_many(count).await.expect("the semaphore is never closed")
     }
 
-    /// A new number for a request.
+    /// A new id that is unique among this broker's requests.
     pub fn request_id(&self) -> RequestId {
         RequestId(self.shared.requests.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Whether no log is as a crash has left it. A broker opens its logs only after it has registered.
+    /// Whether every log that needed recovery has been recovered. A broker opens its logs only after it has registered.
     pub fn has_recovered(&self) -> bool {
         self.shared.allowance.has_recovered()
     }
 
-    /// Stops in good order: the shards refuse requests, flush and close their logs, and write the checkpoints.
+    /// Shuts down cleanly: the shards refuse requests, flush and close their logs, and write the checkpoints.
     /// Afterwards the caller may call [`storage::LogDir::mark_clean`], if they [had recovered](Self::has_recovered) and
     /// [`Settings::fatal`] was not called.
     pub async fn stop(&self) {
@@ -274,6 +279,8 @@ impl Shards {
         for receiver in stopped {
             drop(receiver.await);
         }
+
+        // The shards have reported their final offsets, so the last checkpoints can be written.
         for writer in self.shared.checkpoints.iter() {
             let (sender, receiver) = oneshot::channel();
             writer.post(checkpoint::Report::Stop(sender));

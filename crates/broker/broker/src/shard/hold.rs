@@ -1,4 +1,4 @@
-//! Lets a simulated run read logs and disks while neither retention nor compaction changes them.
+//! Pauses retention and compaction, so that a simulation can inspect logs and disks while they do not change.
 
 use runtime::Env;
 
@@ -6,7 +6,7 @@ struct Hold {
     is_held: bool,
 }
 
-/// While logs are held, the broker of this process removes no record by itself. A server never calls this.
+/// Pauses or resumes retention and compaction in the broker of this process. Only simulations call this.
 pub fn hold_logs(env: &Env, is_held: bool) {
     if let Some(locals) = env.locals() {
         locals.set(Hold { is_held });

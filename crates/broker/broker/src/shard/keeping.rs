@@ -1,7 +1,7 @@
-//! Keeps fetches until their responses are due.
+//! Delayed fetches: the equivalent of Kafka's fetch purgatory.
 //!
-//! A fetch stays with one of its shards. That shard reads, waits and reads again, and the connection is woken once.
-//! Partitions of other shards send their replies to it.
+//! One of the shards that a fetch involves keeps it. That shard reads, waits and reads again, so the connection is
+//! woken only once. Partitions of other shards send their replies to it.
 //!
 //! The connection encodes the response, because a broker has one shard by default while its connections use all cores.
 
@@ -13,8 +13,8 @@ use super::mail::Mail;
 use super::requests::fetch::{FetchEvent, FetchTicket, KeptFetch};
 use super::state::Shard;
 
-/// After so many replies the shard looks whether its turn is over.
-const REPLIES_AT_ONCE: usize = 64;
+/// The shard checks after this many replies whether it must yield to other tasks.
+const REPLIES_PER_YIELD_CHECK: usize = 64;
 
 impl Shard {
     pub fn keep(&mut self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
@@ -23,7 +23,8 @@ impl Shard {
         self.step_fetch(ticket, FetchEvent::Arrived);
     }
 
-    /// Gives the kept fetches their deadlines and the replies of partitions.
+    /// Expires the delayed fetches whose deadline has passed, and passes the queued replies of partitions to the
+    /// others.
     pub fn serve_fetches(&mut self) {
         let now = self.ctx.now.mono;
         if self.next_fetch_deadline <= now {
@@ -33,24 +34,27 @@ impl Shard {
                 self.step_fetch(ticket, FetchEvent::Deadline);
             }
         }
+
         let before = cause::current();
         for count in 1.. {
             let Some(QueuedReply { cause, ticket, reply }) = self.ctx.replies.pop_front() else { break };
             cause::set(cause);
             self.step_fetch(ticket, FetchEvent::Reply(reply));
-            if count % REPLIES_AT_ONCE == 0 && self.slice.turn.is_over(&self.ctx.env) {
+            if count % REPLIES_PER_YIELD_CHECK == 0 && self.slice.turn.is_over(&self.ctx.env) {
                 break;
             }
         }
         cause::set(before);
     }
 
+    /// Passes an event to a delayed fetch. Responds if the fetch is complete, and starts the reads that it asks for.
     pub fn step_fetch(&mut self, ticket: FetchTicket, event: FetchEvent) {
         let Some(fetch) = self.kept.get_mut(&ticket) else { return };
         if fetch.step(self.ctx.now, event, &mut self.reads) {
             self.unwatch(ticket.request);
             self.kept.remove(&ticket).expect("it was just there").respond();
         }
+
         while let Some((shard, read)) = self.reads.pop() {
             if shard == self.index {
                 self.fetch(read)

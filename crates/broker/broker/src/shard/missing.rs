@@ -19,7 +19,7 @@ use runtime::Fact;
 use super::checkpoint::Report;
 use super::state::{Shard, Slot};
 
-/// The mark for a missing replica of this partition, which the metadata assign to this directory or mark.
+/// The mark that a missing replica should have. `assigned` is its current directory id or mark in the metadata.
 pub fn wanted_mark(partition: &PartitionRegistration, assigned: Uuid) -> Uuid {
     if partition.leader.is_none() { mark_missing(assigned) } else { COPYING }
 }
@@ -59,7 +59,7 @@ impl Shard {
         }
         let Some(Slot::Open(hosted, _)) = self.slots.get(&id) else { return };
 
-        // There is a position only while no append or truncation is under way.
+        // The fetch position is known only while no append or truncation is in progress.
         let has_caught_up = match (hosted.fetch_position(), hosted.leader_high_watermark) {
             (Some(position), Some(high_watermark)) => position.offset >= high_watermark,
             _ => false,
@@ -67,13 +67,13 @@ impl Shard {
         // An operator may have elected the replica. Kafka's controllers also admit it to the ISR despite its mark.
         if has_caught_up || hosted.view.isr.contains(&self.ctx.node) {
             self.placement.copying.remove(&id);
-            self.align(id);
-            self.follow_wish(id);
+            self.sync_directory_assignment(id);
+            self.start_requested_move(id);
         }
     }
 
     /// Writes a checkpoint into unused directories, so that the next start can tell them from empty mount points. A
-    /// node's only directory needs none if the metadata have its id and its metadata log proves that it is in use.
+    /// node's only directory needs none if the metadata has its id and its metadata log proves that it is in use.
     pub fn mark_directories_used(&self) {
         let is_only = self.ctx.config.layout().all().count() == 1;
         let is_identified = is_only && self.image.as_ref().is_some_and(|image| image.version().has_directories());
@@ -85,7 +85,8 @@ impl Shard {
     }
 }
 
-/// Only a replica that the controller would have elected can keep its partition offline.
+/// Logs an error if the controller could have elected this replica, because only then can it keep its partition
+/// offline. Otherwise logs a warning.
 fn log_missing(name: &TopicPartition, is_candidate: bool) {
     if !is_candidate {
         return tracing::warn!(partition = %name, "log missing or outdated: it will be copied from the next leader");

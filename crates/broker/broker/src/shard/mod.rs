@@ -1,35 +1,37 @@
-//! The owners of partitions. A broker has a few shards (`wavetank.shards`). Each is one task with one inbox, and owns
-//! the machines and logs of its partitions, one timer queue, and the fetchers of what it copies.
+//! The shards, which own the partitions of a broker (`wavetank.shards`). Each shard is one task with one inbox. It owns
+//! the replication state machines and logs of its partitions, one timer queue, and their replica fetchers.
 //!
-//! [`Shards`] is the way to them: a request posts at most one message to each shard, and metadata comes through
-//! [`Shards::subscriber`]. A partition responds at once and keeps watches; a shard keeps each waiting fetch.
+//! The rest of the broker uses [`Shards`]: a request sends at most one message to each shard, and metadata arrives
+//! through [`Shards::subscriber`]. A partition replies to a fetch at once, and sets a watch if it has too few bytes.
+//! The shard keeps the delayed fetch, as Kafka's purgatory does.
 //!
-//! | file | has |
+//! | file | contents |
 //! |---|---|
 //! | `handle` | [`Shards`], for the rest of the process |
-//! | `task` | the loop of a shard |
-//! | `assignment` | partitions that the metadata assigns to this broker or takes from it |
+//! | `task` | the event loop of a shard |
+//! | `assignment` | partitions that the metadata assigns to this broker or removes from it |
 //! | `directories`, `found`, `placement` | the log directories, their failures, and which one has a replica |
 //! | `gate`, `missing` | replicas whose log is gone at startup: before and after a controller has recorded that |
-//! | `moves`, `mover` | replicas on their way to another log directory |
+//! | `moves`, `mover` | moves of replicas between log directories |
 //! | `admission`, `stopping`, `allowance` | when logs open and close: a few at a time, within the limit of open files |
-//! | `dispatch`, `describe` | requests on the way to their partition |
-//! | `keeping` | fetches until their responses are due |
-//! | `backlog` | the rest of requests that are too large to be served at once |
-//! | `tails` | the memory that the newest batches of all logs take |
-//! | `throttles` | the rates at which replicas outside the ISR are copied |
-//! | `upkeep` | what is due from time to time: retention, checkpoints |
-//! | `conditions` | when some injected bugs act |
-//! | `copying/` | what is copied from other brokers |
-//! | `partition/` | one partition: its machine, its log, and the requests that wait for them |
-//! | `cleaning/` | the compaction of logs |
-//! | `repair/` | the search for corruption, and corrupt logs until they are whole again |
+//! | `dispatch`, `describe` | the routing of requests to partitions |
+//! | `keeping` | delayed fetches |
+//! | `backlog` | the remaining partitions of requests that are too large to serve at once |
+//! | `tails` | the memory limit for the cached newest batches of all logs |
+//! | `throttles` | replication quotas |
+//! | `upkeep` | periodic work: retention, producer expiration, checkpoints |
+//! | `conditions` | the conditions that trigger some injected bugs |
+//! | `copying/` | replica fetchers |
+//! | `partition/` | one partition: its state machine, its log, and the requests that wait for them |
+//! | `cleaning/` | log compaction |
+//! | `repair/` | the detection and repair of corrupt logs |
 //! | `coordinator/` | the groups and transactional ids whose records are in a partition that this broker leads |
 //! | `opening`, `checkpoint` | tasks that wait for the disk |
 //! | `state`, `context` | the fields that these files work with |
 //! | `mail`, `message`, `requests/` | the requests of the handlers, and the responses |
 //!
-//! Deliberately absent: locks on the state of a partition, a task for each partition, and any wait for a disk.
+//! By design, the state of a partition needs no lock, a partition has no task of its own, and a shard never waits for a
+//! disk.
 
 mod admission;
 mod allowance;

@@ -1,4 +1,4 @@
-//! A shard's part in the moves of its replicas between log directories. `mover` has the order of the steps.
+//! The shard's side of moving a replica between log directories. [`mover`](super::mover) lists the steps.
 
 use std::sync::Arc;
 
@@ -17,12 +17,12 @@ impl Shard {
         match request {
             DirectoryRequest::Describe(reply) => reply.post(self.placed_logs()),
             DirectoryRequest::Move { wishes, reply } => {
-                reply.post(wishes.into_iter().map(|wish| (wish, self.wish(wish.partition, wish.to))).collect());
+                reply.post(wishes.into_iter().map(|wish| (wish, self.request_move(wish.partition, wish.to))).collect());
             }
             DirectoryRequest::Step(id, MoveStep::CaughtUp(reply)) => {
                 if let Some(ReplicaMove { stage: stage @ MoveStage::Copying, .. }) = self.placement.moves.get_mut(&id) {
                     *stage = MoveStage::Announced(Some(reply));
-                    self.align(id);
+                    self.sync_directory_assignment(id);
                 }
             }
             DirectoryRequest::Step(id, MoveStep::Complete(reply)) => self.begin_switch(id, reply),
@@ -30,73 +30,83 @@ impl Shard {
         }
     }
 
-    fn wish(&mut self, id: TopicIdPartition, to: usize) -> ErrorCode {
+    /// Records the directory that AlterReplicaLogDirs asks for. As in Kafka, it is remembered even if the replica does
+    /// not exist yet.
+    fn request_move(&mut self, id: TopicIdPartition, to: usize) -> ErrorCode {
         let outcome = match self.slots.get(&id) {
             Some(Slot::Failed) => return ErrorCode::KafkaStorageError,
             Some(_) if self.stopping.is_none() => ErrorCode::None,
             _ => ErrorCode::ReplicaNotAvailable,
         };
-        self.placement.wishes.insert(id, to);
-        if self.placement.moves.get(&id).is_some_and(|present| present.to != to) {
+
+        self.placement.requested_moves.insert(id, to);
+        if self.placement.moves.get(&id).is_some_and(|current| current.to != to) {
             self.cancel_move(id);
         }
-        self.follow_wish(id);
+        self.start_requested_move(id);
         outcome
     }
 
-    /// Begins the move that a client has asked for, once the log is open and no other move of it is under way. A
-    /// missing log is copied from its leader first, because a move would replace its mark.
-    pub fn follow_wish(&mut self, id: TopicIdPartition) {
+    /// Starts the move that a client has requested, once the log is open and no other move of it is running. A missing
+    /// log is first copied from its leader, because a move would replace its mark in the metadata.
+    pub fn start_requested_move(&mut self, id: TopicIdPartition) {
         if self.stopping.is_some() || self.placement.moves.contains_key(&id) || self.placement.copying.contains(&id) {
             return;
         }
         let Some(Slot::Open(hosted, _)) = self.slots.get(&id) else { return };
-        let Some(to) = self.placement.wishes.remove(&id) else { return };
+        let Some(to) = self.placement.requested_moves.remove(&id) else { return };
         let Some(disk) = hosted.place.movable.clone() else { return };
         let from = hosted.place.directory;
         if from == to || self.ctx.directories.is_offline(to) {
             return;
         }
+
         let name = hosted.name.clone();
-        let suffix = self.fresh_id();
+        let suffix = self.random_id();
         let (cancel, cancelled) = oneshot::channel();
         let stage = MoveStage::Copying;
-        let begun =
+        let replica_move =
             ReplicaMove { name: name.clone(), disk: disk.clone(), from, to, id: suffix, stage, cancel: Some(cancel) };
-        self.placement.moves.insert(id, begun);
+        self.placement.moves.insert(id, replica_move);
+
         let env = self.ctx.env.clone();
         let directories = Arc::clone(&self.ctx.directories);
         let shard = self.ctx.post.clone();
         Mover { env, directories, shard, partition: id, name, disk, from, to, id: suffix }.start(cancelled);
     }
 
-    /// Calls a move off, unless its renames may have begun.
+    /// Cancels a move, unless its renames may have begun.
     pub fn cancel_move(&mut self, id: TopicIdPartition) {
         let assigned = self.assigned_directory(id);
-        let Some(present) = self.placement.moves.get_mut(&id) else { return };
-        // Kafka would take an empty future log for the replica if the metadata named its directory.
-        let is_unannounced = assigned == Some(self.ctx.directories.all[present.from].id);
-        let how = match present.stage {
+        let Some(current) = self.placement.moves.get_mut(&id) else { return };
+
+        // An empty future log may stay only while the metadata names the source directory. Otherwise Kafka would
+        // mistake it for the replica.
+        let is_unannounced = assigned == Some(self.ctx.directories.all[current.from].id);
+        let how = match current.stage {
             MoveStage::Copying if self.stopping.is_some() && is_unannounced => Cancel::UntilNextStart,
             MoveStage::Copying | MoveStage::Announced(_) => Cancel::ForGood,
             MoveStage::Switching { .. } | MoveStage::Cancelled => return,
         };
-        if let Some(cancel) = present.cancel.take() {
+
+        if let Some(cancel) = current.cancel.take() {
             _ = cancel.send(how);
         }
-        present.stage = MoveStage::Cancelled;
-        present.disk.end_move();
-        self.align(id);
+        current.stage = MoveStage::Cancelled;
+        current.disk.end_move();
+        self.sync_directory_assignment(id);
     }
 
+    /// Approves the switch to the future log: `reply` is sent once the target directory has checkpointed the log's
+    /// offsets.
     fn begin_switch(&mut self, id: TopicIdPartition, reply: oneshot::Sender<()>) {
-        if let Some(present @ ReplicaMove { stage: MoveStage::Announced(_), .. }) = self.placement.moves.get_mut(&id)
+        if let Some(current @ ReplicaMove { stage: MoveStage::Announced(_), .. }) = self.placement.moves.get_mut(&id)
             && let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id)
             && hosted.view.role != Role::Offline
         {
-            present.stage = MoveStage::Switching { is_removed: false };
+            current.stage = MoveStage::Switching { is_removed: false };
             hosted.is_switching = true;
-            self.checkpoints[present.to].post(Report::Adopt(hosted.ends(true), reply));
+            self.checkpoints[current.to].post(Report::Adopt(hosted.offsets_to_checkpoint(true), reply));
         }
     }
 
@@ -113,6 +123,8 @@ impl Shard {
             MoveEnd::Abandoned if matches!(stage, MoveStage::Switching { .. }) => self.forget_offsets(to, &name),
             MoveEnd::Abandoned | MoveEnd::InDoubt { .. } => {}
         }
+
+        // Once the original is retired, the source directory must forget the log.
         let is_removed = matches!(stage, MoveStage::Switching { is_removed: true });
         if matches!(end, MoveEnd::Moved | MoveEnd::InDoubt { is_retired: true }) {
             self.forget_offsets(from, &name);
@@ -123,11 +135,14 @@ impl Shard {
                 instrument::sometimes!("retired_original_kept");
             }
         }
+
+        // The replica was removed during the switch, and its removal has waited for this moment.
         if is_removed {
             disk.end_move();
-            self.take_out(name.clone(), false);
-            return self.removed(&name, None);
+            self.remove_log(name.clone(), false);
+            return self.on_directory_released(&name, None);
         }
+
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id)
             && end == MoveEnd::Moved
         {
@@ -137,18 +152,21 @@ impl Shard {
         if is_in_doubt || end == MoveEnd::Moved && self.ctx.directories.is_offline(to) {
             self.take_offline(id, &name);
         }
-        // The operations of a log in doubt must reach neither copy.
+
+        // If the switch has failed halfway, the log's paused operations must reach neither copy.
         if !is_in_doubt {
             disk.end_move();
         }
+
+        // Checkpoints were suspended during the switch, so report the offsets now.
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {
             hosted.is_switching = false;
             hosted.store_start();
             hosted.settle(&mut self.ctx);
-            let ends = vec![hosted.ends(true)];
-            self.checkpoints[hosted.place.directory].post(Report::Ends { ends, shard: self.ctx.post.clone() });
+            let offsets = vec![hosted.offsets_to_checkpoint(true)];
+            self.checkpoints[hosted.place.directory].post(Report::LogOffsets { offsets, shard: self.ctx.post.clone() });
         }
-        self.align(id);
-        self.follow_wish(id);
+        self.sync_directory_assignment(id);
+        self.start_requested_move(id);
     }
 }

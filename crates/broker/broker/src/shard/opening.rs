@@ -15,41 +15,43 @@ use super::directories::{Directories, Place, Storage};
 use super::mail::ShardPost;
 use super::message::{Opened, ShardMessage};
 
-/// The time between two attempts while there is no room.
-pub const RETRY: Duration = Duration::from_millis(500);
+/// The delay before a retry when the disk is full or no file descriptor is available.
+pub const RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// What is needed to open a log.
 pub struct Opening {
     pub partition: TopicIdPartition,
     pub name: TopicPartition,
+    /// The number of this attempt to open a log, unique within the shard.
     pub opening: u64,
     pub config: LogConfig,
     /// Whether the log existed at the start of the process. Only then do the checkpoints of the previous process apply
     /// to it.
-    pub found: bool,
-    /// Whether its `partition.metadata` was found, too.
-    pub is_named: bool,
+    pub existed_at_startup: bool,
+    /// Whether the log's directory already exists, with the right topic id in `partition.metadata`.
+    pub has_topic_id: bool,
     pub place: Place,
-    /// The future log that becomes this log.
+    /// The directory of a future log that is renamed to become this log.
     pub future: Option<String>,
     pub redundancy: Redundancy,
-    /// Set if this process has closed the log after a repair.
-    pub again: Option<storage::Opening>,
+    /// Set if this process has closed the log for a repair and is reopening it.
+    pub after_repair: Option<storage::Opening>,
 }
 
 impl Opening {
     /// Opens the log in a task of its own, which sends [`ShardMessage::Opened`] to the shard.
     pub fn start(self, env: &Env, directories: &Directories, post: ShardPost) {
-        let env_ = env.clone();
+        let task_env = env.clone();
         let storage = directories.all[self.place.directory].storage.clone();
         env.spawn_detached("open-log", async move {
             let partition = self.partition;
             let opening = self.opening;
-            let result = self.open(&env_, &storage, post.clone()).await;
+            let result = self.open(&task_env, &storage, post.clone()).await;
             post.post(ShardMessage::Opened(Box::new(Opened { partition, opening, result })));
         });
     }
 
+    /// Opens and recovers the log. Returns it with its checkpointed high watermark.
     pub async fn open(&self, env: &Env, storage: &Storage, post: ShardPost) -> Result<(Log, Offset), OpenError> {
         if let Some(future) = &self.future {
             match storage.dir.promote(future, &self.name).await {
@@ -59,25 +61,29 @@ impl Opening {
                 Err(error) => return Err(error.into()),
             }
         }
-        // The names of what was found are durable by a clean shutdown, or else by the opening of the metadata log and
-        // the recovery of this one.
-        let dir = if self.is_named {
+
+        // An existing directory needs no fsync here. A clean shutdown has made its entries durable, or else the opening
+        // of the metadata log and the recovery of this log do.
+        let dir = if self.has_topic_id {
             storage::partition_dir(&self.name)
         } else {
             storage.dir.create_partition(&self.name, self.partition.topic_id).await?
         };
-        let mut known = self.again.clone().unwrap_or_else(|| self.known_from_last_process(storage, &dir));
+
+        let mut known = self.after_repair.clone().unwrap_or_else(|| self.known_from_last_process(storage, &dir));
         known.redundancy = self.redundancy;
-        if self.found {
+        if self.existed_at_startup {
             let checkpoint = storage.startup.cleaned.as_ref();
             known.cleaned = checkpoint.and_then(|checkpoint| checkpoint.offsets.get(&self.name)).copied();
         }
+
         let how = known.how;
         let partition = self.partition;
         let opening = self.opening;
         let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
         let disk = self.place.disk.clone();
         let (mut log, recovery) = Log::open_partition(disk, &dir, self.config.clone(), &known, completions).await?;
+
         for warning in recovery.warnings() {
             tracing::warn!(partition = %self.name, "{warning}");
         }
@@ -87,6 +93,7 @@ impl Opening {
         if recovery.is_start_restored {
             instrument::guards::acted("kept-records", &self.name);
         }
+
         inject!(producers_expire_at_start, log.expire_producers(env.now().wall, Duration::from_secs(3)));
         inject!(producers_lost_with_cut if recovery.cut.is_some(), {
             log.expire_producers(env.now().wall, Duration::ZERO);
@@ -107,7 +114,7 @@ impl Opening {
     }
 
     fn known_from_last_process(&self, storage: &Storage, dir: &str) -> storage::Opening {
-        if !self.found {
+        if !self.existed_at_startup {
             return storage::Opening::new(OpenHow::UNKNOWN, Vec::new());
         }
         let mut how = storage.startup.how(&self.name);
@@ -120,23 +127,23 @@ fn producer_end((id, state): (i64, &::log::ProducerState)) -> ProducerEnd {
     ProducerEnd { id, epoch: state.epoch, last_sequence: state.last_sequence() }
 }
 
-/// What becomes of a directory that is taken out of service.
+/// What happens to a partition directory after it has been renamed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Disposal {
-    /// It is only renamed, as in Kafka, since its `partition.metadata` may be damaged.
+    /// It is kept, as in Kafka, since its `partition.metadata` may merely be damaged.
     Stray,
     /// Its files are deleted after this time.
     After(Duration),
     Now,
 }
 
-/// What is needed to take the directory of a partition out of service.
+/// What is needed to remove the directory of a partition.
 pub struct Removal {
     pub name: TopicPartition,
     /// Makes the new name of the directory unique.
     pub id: Uuid,
     pub directory: usize,
-    /// Its name in that log directory.
+    /// The name of the partition directory within the log directory.
     pub dir: String,
     pub disposal: Disposal,
     /// Resolves when the checkpoints no longer mention the log.
@@ -147,51 +154,56 @@ impl Removal {
     /// Removes the directory in a task of its own, which sends [`ShardMessage::Removed`] to the shard.
     pub fn start(self, env: &Env, directories: Arc<Directories>, allowance: Allowance, post: ShardPost) {
         let Self { name, id, directory, dir: from, disposal, forgotten } = self;
-        let clock = env.clone();
+        let task_env = env.clone();
         env.spawn_detached("remove-log", async move {
             let dir = directories.dir(directory).clone();
             let _ = forgotten.await;
-            let turn = allowance.removals.acquire().await;
+            let permit = allowance.removals.acquire().await;
             let renamed = if directories.is_offline(directory) {
                 Ok(None)
             } else {
                 let suffix = if disposal == Disposal::Stray { "stray" } else { "delete" };
-                rename(&clock, &dir, &from, storage::renamed_dir(&storage::partition_dir(&name), id, suffix)).await
+                rename(&task_env, &dir, &from, storage::renamed_dir(&storage::partition_dir(&name), id, suffix)).await
             };
-            drop(turn);
+            drop(permit);
+
+            // If the rename has failed, take the log directory offline. The shard gets the error only if that is
+            // impossible.
             let error = match &renamed {
                 Err(error) if !directories.take_offline(directory, &error.to_string()) => Some(error.clone()),
                 _ => None,
             };
             post.post(ShardMessage::Removed { name, error });
+
             let delay = match disposal {
                 Disposal::Stray => return,
                 Disposal::After(delay) => allowance.delete_delay(directory, delay),
                 Disposal::Now => Duration::ZERO,
             };
             if let Ok(Some(renamed)) = renamed {
-                delete_after(clock, dir, renamed, delay, allowance).await;
+                delete_after(task_env, dir, renamed, delay, allowance).await;
             }
         });
     }
 }
 
-/// Deletes a directory that is out of service. Until then an operator can save a topic that was deleted by mistake.
+/// Deletes a renamed directory after `delay`, during which an operator can rescue a topic that was deleted by mistake.
 pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration, allowance: Allowance) {
     inject!(deleted_directory_stays, return);
     env.sleep(delay).await;
-    let _turn = allowance.removals.acquire().await;
+    let _permit = allowance.removals.acquire().await;
     if let Err(error) = log_dir.remove(&dir).await {
         tracing::warn!(%dir, %error, "failed to delete an obsolete partition directory");
     }
 }
 
-/// The new name; `None` if there is no directory, because there never was room for the log.
+/// Renames a directory, and retries while the disk is full. Returns the new name, or `None` if the directory does not
+/// exist because there was never space to create it.
 async fn rename(env: &Env, dir: &LogDir, from: &str, to: String) -> Result<Option<String>, DiskError> {
     loop {
         match dir.rename(from, to.clone()).await {
             Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-            Err(error) if error.is_full() => env.sleep(RETRY).await,
+            Err(error) if error.is_full() => env.sleep(RETRY_BACKOFF).await,
             renamed => return renamed.map(Some),
         }
     }

@@ -1,4 +1,4 @@
-//! Keeps the produce requests of a connection in their order while some of them are checked on other threads.
+//! Keeps the Produce requests of a connection in order while some of them are validated on other threads.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -9,7 +9,7 @@ use runtime::lock;
 use tokio::sync::oneshot;
 use transport::server::{ConnectionId, RequestContext};
 
-/// The most bytes of waiting requests that are appended even if their connections have been closed.
+/// The maximum total size of waiting requests that are still appended after their connections have closed.
 const DETACHED_BYTES_MAX: usize = 32 << 20;
 
 /// A listener, and one of its connections.
@@ -18,24 +18,24 @@ type Connection = (Str, ConnectionId);
 /// The requests that have not been passed to the shards yet.
 #[derive(Default)]
 pub struct ProduceOrder {
-    /// The number of places. It is nearly always 0, and then no request needs the lock.
+    /// The number of waiting requests. It is nearly always 0, and then no request needs the lock.
     places: AtomicUsize,
     waiting: Mutex<Waiting>,
 }
 
 #[derive(Default)]
 struct Waiting {
-    /// For each connection with places: how many it has, and what tells that the last one is over.
+    /// For each connection: the number of its waiting requests, and a receiver that resolves when the last one is done.
     lines: SortedMap<Connection, (usize, Option<oneshot::Receiver<()>>)>,
     detached_bytes: usize,
 }
 
-/// The place of a request behind the earlier ones of its connection. The next request goes on when it is dropped.
+/// The position of a request behind the earlier ones of its connection. Dropping it lets the next request continue.
 pub struct Place {
     order: Arc<ProduceOrder>,
     connection: Connection,
-    before: Option<oneshot::Receiver<()>>,
-    _over: oneshot::Sender<()>,
+    previous: Option<oneshot::Receiver<()>>,
+    _done: oneshot::Sender<()>,
     detached_bytes: usize,
 }
 
@@ -45,26 +45,28 @@ impl ProduceOrder {
         self.places.load(Ordering::Acquire) > 0 && lock(&self.waiting).lines.contains_key(&connection(context))
     }
 
+    /// Queues a request behind the waiting requests of its connection.
     pub fn line_up(self: &Arc<Self>, context: &RequestContext) -> Place {
-        let (over, is_over) = oneshot::channel();
+        let (done, is_done) = oneshot::channel();
         let mut waiting = lock(&self.waiting);
         let (places, last) = waiting.lines.entry(connection(context)).or_default();
         *places += 1;
         self.places.fetch_add(1, Ordering::Release);
-        let before = last.replace(is_over);
-        Place { order: Arc::clone(self), connection: connection(context), before, _over: over, detached_bytes: 0 }
+        let previous = last.replace(is_done);
+        Place { order: Arc::clone(self), connection: connection(context), previous, _done: done, detached_bytes: 0 }
     }
 }
 
 impl Place {
     /// Waits for the earlier requests.
     pub async fn wait(&mut self) {
-        if let Some(before) = self.before.take() {
-            let _ = before.await;
+        if let Some(previous) = self.previous.take() {
+            let _ = previous.await;
         }
     }
 
-    /// Whether a request of this size may outlive its connection, which would otherwise limit the memory of requests.
+    /// Reserves memory so that a request can outlive its connection, whose own limit then no longer applies. Returns
+    /// `false` if the request does not fit.
     pub fn detach(&mut self, bytes: usize) -> bool {
         let mut waiting = lock(&self.order.waiting);
         let fits = waiting.detached_bytes + bytes <= DETACHED_BYTES_MAX;

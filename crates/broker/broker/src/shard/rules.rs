@@ -1,5 +1,5 @@
-//! The configuration of a topic, as its partitions need it. The topic's own value counts first, then the broker's, then
-//! the cluster's, then that of the node's file.
+//! Resolves the configuration of a topic for its partitions. In order of precedence: the topic's own value, the
+//! broker's dynamic value, the cluster-wide default, and the node's properties file.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use transport::client::ChannelTimers;
 #[doc(hidden)]
 pub use log_upkeep as keeping;
 
-/// The part of a log's configuration that the shard carries out itself.
+/// The log settings that the shard enforces, rather than the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LogUpkeep {
     /// `file.delete.delay.ms`.
@@ -29,7 +29,7 @@ pub struct LogUpkeep {
     pub flush_interval: Option<Duration>,
 }
 
-/// The configuration of a replica's machine.
+/// The configuration of a replica's state machine.
 pub fn partition_config(image: &Image, config: &Config, topic: &Str) -> PartitionConfig {
     let min = Values::new(image, config, topic).number("min.insync.replicas", config.numbers.min_insync_replicas);
     PartitionConfig {
@@ -46,12 +46,13 @@ pub fn log_config(image: &Image, config: &Config, topic: &Str) -> LogConfig {
     let flush = of("flush.messages", numbers.log_flush_interval_messages);
     let defaults = LogConfig::default();
     let compacted = values.text("cleanup.policy").is_some_and(|policies| policies.contains("compact"));
-    // The active segment is never cleaned, so it must end by the time that its first record is due.
+
+    // The active segment is never compacted, so it must roll by the time that its first record is due for compaction.
     let max_lag_ms = if compacted { of("max.compaction.lag.ms", i64::MAX) } else { i64::MAX };
     LogConfig {
         segment_bytes: of("internal.segment.bytes", of("segment.bytes", numbers.log_segment_bytes)).unsigned_abs(),
-        index_interval_bytes: clamp(of("index.interval.bytes", numbers.log_index_interval_bytes)),
-        segment_index_bytes: clamp(of("segment.index.bytes", numbers.log_index_size_max_bytes)),
+        index_interval_bytes: saturate_u32(of("index.interval.bytes", numbers.log_index_interval_bytes)),
+        segment_index_bytes: saturate_u32(of("segment.index.bytes", numbers.log_index_size_max_bytes)),
         segment_ms: of("segment.ms", defaults.segment_ms).min(max_lag_ms),
         segment_jitter_ms: of("segment.jitter.ms", 0),
         retention: Retention {
@@ -78,12 +79,12 @@ pub fn cleaning(image: &Image, config: &Config, topic: &Str) -> CleaningRules {
     }
 }
 
-/// The part of a log's configuration that its shard carries out.
+/// The log settings of a topic that the shard enforces.
 pub fn log_upkeep(image: &Image, config: &Config, topic: &Str) -> LogUpkeep {
     let values = Values::new(image, config, topic);
     let flush = values.number("flush.ms", i64::MAX);
     let delay = values.number("file.delete.delay.ms", config.numbers.log_segment_delete_delay_ms);
-    // The scheduler looks at the logs once in each of its intervals, so a flush waits for a whole number of them.
+    // Kafka's flush scheduler checks the logs once per interval, so round `flush.ms` up to a multiple of that.
     let scheduler = config.given.get("log.flush.scheduler.interval.ms").and_then(|value| value.parse::<u64>().ok());
     let flush_ms = flush.max(1).unsigned_abs().next_multiple_of(scheduler.unwrap_or(1).max(1));
     LogUpkeep {
@@ -92,7 +93,7 @@ pub fn log_upkeep(image: &Image, config: &Config, topic: &Str) -> LogUpkeep {
     }
 }
 
-/// The rules for the batches of producers.
+/// The validation rules for produced batches.
 pub fn batch_rules(image: &Image, config: &Config, topic: &Str, now: Timestamp) -> Rules {
     let numbers = &config.numbers;
     let values = Values::new(image, config, topic);
@@ -107,7 +108,7 @@ pub fn batch_rules(image: &Image, config: &Config, topic: &Str, now: Timestamp) 
         before_max_ms: of("message.timestamp.before.max.ms", i64::MAX),
         after_max_ms: of("message.timestamp.after.max.ms", numbers.log_message_timestamp_after_max_ms),
         max_message_bytes: i32::try_from(of("max.message.bytes", numbers.message_max_bytes)).unwrap_or(i32::MAX),
-        // `producer` is no codec: every batch keeps its compression.
+        // `producer` names no codec, so every batch then keeps its compression.
         compression: Codec::from_name(text("compression.type")),
         compacted: text("cleanup.policy").contains("compact"),
         walk_records: config.record_validation == RecordValidation::Records,
@@ -115,7 +116,7 @@ pub fn batch_rules(image: &Image, config: &Config, topic: &Str, now: Timestamp) 
     }
 }
 
-/// `max.message.bytes`: the largest batch that the topic takes.
+/// `max.message.bytes`: the largest batch that the topic accepts.
 pub fn max_batch(image: &Image, config: &Config, topic: &Str) -> usize {
     let bytes = Values::new(image, config, topic).number("max.message.bytes", config.numbers.message_max_bytes);
     usize::try_from(bytes).unwrap_or(usize::MAX)
@@ -132,8 +133,8 @@ pub fn producer_expiration(image: &Image, config: &Config) -> Duration {
     Config::ms(BrokerValues::new(image, config).number("producer.id.expiration.ms"))
 }
 
-/// After how long without a response a follower closes its connection to a leader: after `request.timeout.ms`, or after
-/// `replica.socket.timeout.ms` if that is set and shorter. A fetch always has the time to wait for records.
+/// How long a follower waits for a fetch response before it closes the connection: `request.timeout.ms`, but at least
+/// twice `replica.fetch.wait.max.ms`. If `replica.socket.timeout.ms` is set and shorter, that applies.
 pub(crate) fn fetch_timeout(config: &Config) -> Duration {
     let request = config.numbers.request_timeout_ms.max(config.numbers.replica_fetch_wait_max_ms * 2);
     Config::ms(config.chosen("replica.socket.timeout.ms").map_or(request, |socket| socket.min(request)))
@@ -162,7 +163,7 @@ pub fn fetch_backoff(config: &Config) -> Duration {
     Config::ms(config.numbers.replica_fetch_backoff_ms)
 }
 
-/// All values that may apply to a topic: looked up once, then asked for many keys.
+/// The configuration sources of a topic, looked up once and then queried for many keys.
 struct Values<'a> {
     own: Option<&'a Configs>,
     inherited: Inherited<'a>,
@@ -180,12 +181,12 @@ impl<'a> Values<'a> {
         set(key, self.own, self.inherited).map(|(value, _)| value)
     }
 
-    /// The controller checked the values when they were written. A value that is no number counts as not set.
+    /// The controller validated the values when they were set. A value that is not a number counts as unset.
     pub fn number(&self, key: &str, default: i64) -> i64 {
         self.text(key).and_then(|value| value.trim().parse().ok()).unwrap_or(default)
     }
 }
 
-fn clamp(number: i64) -> u32 {
+fn saturate_u32(number: i64) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }

@@ -1,8 +1,8 @@
 //! The fetch sessions of this broker (KIP-227), shared by the handlers of Fetch and the shards.
 //!
-//! Handlers begin and respond to fetches. Shards report changes of partitions that had nothing to read, and such a
-//! report wakes the waiting fetch; no task polls idle partitions. [`replication::SessionCache`] decides what a session
-//! contains and which one is evicted.
+//! Handlers start fetches and respond to them. When a partition that had nothing to read changes, its shard reports
+//! that and so wakes the waiting fetch; no task polls idle partitions. [`replication::SessionCache`] decides what a
+//! session contains and which one is evicted.
 
 use std::sync::{Arc, Mutex};
 
@@ -32,16 +32,16 @@ pub struct Sessions(Arc<Mutex<Inner>>);
 struct Inner {
     cache: SessionCache<SessionKey>,
     random: ChaCha8Rng,
-    /// The fetch of each session that no change has woken.
+    /// For each session, the fetch that is waiting for a change.
     parked: SortedMap<SessionId, Parked>,
     shards: Arc<[ShardPost]>,
 }
 
 struct Parked {
     next_epoch: i32,
-    /// A fetch has no address while it is on the way to its shard.
+    /// Where to send the wake-up. `None` while the fetch is on the way to its shard.
     to: Option<ReplyTo>,
-    /// What the fetch still waits for if its session is evicted.
+    /// The session's partitions, by rank. If the session is evicted, only these may still wake the fetch.
     ranks: Option<Arc<SortedSet<u64>>>,
 }
 
@@ -51,7 +51,8 @@ impl Inner {
         self.parked.insert(held.id, Parked { next_epoch: held.next_epoch, to, ranks });
     }
 
-    /// A partition does not learn that a session has forgotten it, so it still reports its next change.
+    /// Whether the partition was removed from its session. The partition is not told, so it still reports its next
+    /// change.
     fn is_forgotten(&self, place: SessionEntry) -> bool {
         if self.cache.len(place.session) > 0 {
             return self.cache.last_asked(place).is_none();
@@ -70,7 +71,7 @@ impl std::fmt::Debug for Sessions {
 }
 
 impl Sessions {
-    /// Makes a cache with room for `slots` sessions. Their ids come from `random`.
+    /// Creates a cache for `slots` sessions. Their ids come from `random`.
     pub fn new(slots: usize, random: ChaCha8Rng) -> Self {
         Self::of_shards(slots, random, Arc::default())
     }
@@ -98,12 +99,12 @@ impl Sessions {
         self.with(|inner| inner.park(held, Some(ReplyTo::Inbox(reply))));
     }
 
-    /// Registers a fetch before it looks at its session, so that it misses no later change.
+    /// Registers a fetch before it reads its session, so that it misses no later change.
     pub(crate) fn announce(&self, held: Held) {
         self.with(|inner| inner.park(held, None));
     }
 
-    /// An announced fetch has reached its shard. Returns whether a change has woken it on the way.
+    /// Records that an announced fetch has reached its shard. Returns whether a change has woken it in the meantime.
     pub(crate) fn arrive(&self, held: Held, ticket: FetchTicket) -> bool {
         self.with(|inner| {
             let Some(parked) = inner.parked.get_mut(&held.id) else { return true };
@@ -123,7 +124,7 @@ impl Sessions {
         });
     }
 
-    /// See [`SessionCache::watched`]. `ends` are the high watermark and the log start.
+    /// See [`SessionCache::watched`]. `ends` are the high watermark and the log start offset.
     pub fn watched(&self, place: SessionEntry, ends: (Offset, Offset), may_rest: bool) {
         self.with(|inner| inner.cache.watched(place, ends.0, ends.1, may_rest));
     }
@@ -135,7 +136,7 @@ impl Sessions {
         }
     }
 
-    /// Notes a change, and returns the fetch that must learn of it.
+    /// Records a change, and returns the fetch to wake, if any.
     pub(super) fn mark(&self, place: SessionEntry, wakes: bool) -> Option<ReplyTo> {
         self.with(|inner| {
             inner.cache.mark(place);
@@ -143,7 +144,7 @@ impl Sessions {
         })
     }
 
-    /// Whether the session lives on without this partition.
+    /// Whether the session still exists, but no longer contains this partition.
     pub(crate) fn has_forgotten(&self, place: SessionEntry) -> bool {
         self.with(|inner| inner.cache.len(place.session) > 0 && inner.is_forgotten(place))
     }

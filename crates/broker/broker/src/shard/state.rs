@@ -1,4 +1,4 @@
-//! The state of a shard: its partitions, and what it needs to look after them.
+//! The state of a shard and its partitions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -66,45 +66,48 @@ pub struct Shard {
     pub count: usize,
     pub placement: Placement,
     pub fatal: FatalCallback,
-    /// The writer of each log directory.
+    /// The checkpoint writer of each log directory.
     pub checkpoints: Arc<[Post<Report>]>,
     pub random: ChaCha8Rng,
     /// `None` before the first image.
     pub image: Option<Arc<Image>>,
     pub brokers: Arc<Brokers>,
     pub slots: SortedMap<TopicIdPartition, Slot>,
-    /// Names whose directories are being taken out of service.
-    pub leaving: SortedMap<TopicPartition, Leaving>,
+    /// Partition names whose old directories are being removed.
+    pub pending_removals: SortedMap<TopicPartition, PendingRemoval>,
     /// Logs that are being opened although their partition was removed.
-    pub doomed: SortedMap<TopicIdPartition, TopicPartition>,
-    /// Names of partitions that were taken out of service. The checkpoints of the previous process do not apply to
-    /// later logs of these names.
-    pub spent: SortedSet<TopicPartition>,
-    /// Logs whose topic is known from the metadata, because their own file does not name it.
-    pub named: SortedSet<TopicPartition>,
+    pub removed_while_opening: SortedMap<TopicIdPartition, TopicPartition>,
+    /// Partition names whose logs this process has removed. The checkpoints of the previous process do not apply to
+    /// later logs with these names.
+    pub removed_names: SortedSet<TopicPartition>,
+    /// Logs whose topic id was taken from the metadata, because their `partition.metadata` has none.
+    pub recovered_topic_ids: SortedSet<TopicPartition>,
     /// Repaired logs that were closed, until they are open again.
     pub reopenings: SortedMap<TopicIdPartition, Reopening>,
+    /// The number of attempts to open a log so far.
     pub openings: u64,
     pub admission: Admission,
+    /// The next deadline of each partition that has one.
     pub timers: SortedSet<(Monotonic, TopicIdPartition)>,
     /// The watches of each waiting fetch.
     pub watching: SortedMap<RequestId, SmallVec<(TopicIdPartition, Token), 2>>,
+    /// The delayed fetches, ordered by deadline.
     pub kept: SortedMap<FetchTicket, Box<dyn KeptFetch>>,
-    /// Invariant: not after a deadline that a kept fetch waits for.
+    /// Invariant: no later than the earliest pending deadline in `kept`.
     pub next_fetch_deadline: Monotonic,
-    /// A buffer for the reads of one step of a kept fetch; empty between steps.
+    /// A reusable buffer for the reads that a delayed fetch asks for. It is empty between steps.
     pub reads: Reads,
     pub slice: Slice,
     pub backlog: Backlog,
     pub tails: Tails,
-    /// By leader and index. A leader has several fetchers only with simulated thread pools.
+    /// The replica fetchers, by leader and index. There are several per leader only with simulated thread pools.
     pub sources: SortedMap<(NodeId, usize), Source>,
-    /// A buffer for the responses in one response of a source; empty between messages.
+    /// A reusable buffer for the partitions of one fetch response from a leader. It is empty between messages.
     pub fetched: Vec<(TopicIdPartition, SourceResponse)>,
     pub generations: u64,
-    /// The connections over which coordinators of transactions send markers.
+    /// The connections over which transaction coordinators send markers.
     pub marker_channels: SortedMap<NodeId, Channel>,
-    /// The connections to the coordinators of transactions.
+    /// The connections to transaction coordinators.
     pub coordinator_channels: SortedMap<NodeId, Channel>,
     pub next_high_watermarks: Monotonic,
     pub next_recovery_points: Monotonic,
@@ -112,9 +115,9 @@ pub struct Shard {
     pub next_retention: Monotonic,
     pub scrub: ScrubState,
     pub cleaner: Arc<Cleaner>,
-    /// Whether the cleaner has asked for the logs.
+    /// Whether the log cleaner has asked for the list of logs.
     pub has_surveyed: bool,
-    /// `None` once this shard is ready.
+    /// The number of shards that are not ready, or `None` once this shard is ready.
     pub unready: Option<Arc<AtomicUsize>>,
     /// The traffic of partitions that were removed.
     pub gone: Traffic,
@@ -122,10 +125,10 @@ pub struct Shard {
 }
 
 #[derive(Default)]
-pub struct Leaving {
+pub struct PendingRemoval {
     /// The number of tasks that still use a directory of this name.
     pub tasks: usize,
-    /// The partition that waits for the name.
+    /// The new partition of the same name, whose log is opened once those tasks have ended.
     pub waiting: Option<TopicIdPartition>,
 }
 
@@ -135,9 +138,9 @@ pub struct Placement {
     pub places: SortedMap<TopicPartition, usize>,
     /// The future logs that become the logs of their partitions when those are opened.
     pub promotions: SortedMap<TopicPartition, String>,
-    /// Where clients want replicas that cannot begin to move yet.
-    pub wishes: SortedMap<TopicIdPartition, usize>,
-    /// The moves whose tasks run.
+    /// The target directories of requested moves that cannot start yet.
+    pub requested_moves: SortedMap<TopicIdPartition, usize>,
+    /// The running moves.
     pub moves: SortedMap<TopicIdPartition, ReplicaMove>,
     /// The replicas that are offline because of a directory.
     pub offline: SortedSet<TopicIdPartition>,
@@ -160,9 +163,10 @@ pub struct ReplicaMove {
 
 pub enum MoveStage {
     Copying,
-    /// The controller is told the new directory. The task may wait for the metadata to show it.
+    /// The controller is being told the new directory. Holds the sender that resumes the move once the metadata shows
+    /// it.
     Announced(Option<oneshot::Sender<()>>),
-    /// The move cannot be called off any more, so the removal of its replica waits.
+    /// The move can no longer be cancelled, so a removal of its replica has to wait.
     Switching {
         is_removed: bool,
     },
@@ -175,16 +179,17 @@ pub enum Slot {
     Opening {
         opening: u64,
         name: TopicPartition,
-        /// `None` while the partition waits for its name.
+        /// `None` while an earlier log of the same name is being removed.
         place: Option<Place>,
         waiting: Vec<Waiting>,
     },
+    /// The log is open. The requests wait for a new leader to start serving.
     Open(Box<HostedPartition>, Vec<Waiting>),
-    /// The log is offline, or could not be opened. If it only lacks room, [`Admission`] tries again.
+    /// The log is offline or could not be opened. If it only lacks disk space or a descriptor, [`Admission`] retries.
     Failed,
 }
 
-/// A request that waits until its partition serves.
+/// A request that waits until its partition can serve it.
 pub enum Waiting {
     Produce { acks: i16, part: ProducePart, reply: Post<ProduceReply> },
     Fetch(Fetch<ReplyTo>),
@@ -237,10 +242,10 @@ impl Shard {
             image: None,
             brokers: Arc::default(),
             slots: SortedMap::new(),
-            leaving: SortedMap::new(),
-            doomed: SortedMap::new(),
-            spent: SortedSet::new(),
-            named: SortedSet::new(),
+            pending_removals: SortedMap::new(),
+            removed_while_opening: SortedMap::new(),
+            removed_names: SortedSet::new(),
+            recovered_topic_ids: SortedSet::new(),
             reopenings: SortedMap::new(),
             openings: 0,
             admission: Admission::new(start.allowance, &start.directories, start.index, start.count),
@@ -267,6 +272,7 @@ impl Shard {
         }
     }
 
+    /// Passes an event to the state machine of a partition, if its log is open.
     pub fn notify(&mut self, partition: TopicIdPartition, event: Event) {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
             hosted.run(&mut self.ctx, event);
@@ -274,17 +280,17 @@ impl Shard {
     }
 }
 
-/// A stop that has begun.
+/// The progress of a shard's shutdown.
 pub struct Stopping {
     /// `None` once all logs are closed.
     pub done: Option<oneshot::Sender<()>>,
-    /// The logs that wait for their turn.
+    /// The logs that wait to be closed.
     pub queue: VecDeque<TopicIdPartition>,
-    /// The logs whose turn it is, each with whether it was asked to close.
+    /// The logs that are being closed, each with whether the close has been requested yet.
     pub closing: Vec<(TopicIdPartition, bool)>,
-    /// Until when cuts are waited for; [`Monotonic::NEVER`] afterwards.
-    pub patience_ends: Monotonic,
-    /// The number of logs that did not close, and why the first one did not.
+    /// How long to wait for running truncations. [`Monotonic::NEVER`] once that time has passed.
+    pub truncation_deadline: Monotonic,
+    /// The number of logs that failed to close, and the first error.
     pub failed: Option<(usize, String)>,
 }
 

@@ -1,4 +1,4 @@
-//! The stop of a shard: its logs close a few at a time.
+//! Shuts a shard down, closing a few logs at a time.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,12 +8,15 @@ use tokio::sync::oneshot;
 
 use super::state::{Shard, Slot, Stopping};
 
-/// How long a stop waits for a log that is being cut. On a full disk a cut may not end.
-const CUT_PATIENCE: Duration = Duration::from_secs(10);
+/// How long a shutdown waits for a running truncation, which may never finish on a full disk.
+const TRUNCATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Shard {
+    /// Starts the shutdown: stops fetchers, coordinators and moves, and fails waiting requests. `done` is sent at its
+    /// end.
     pub fn stop(&mut self, done: oneshot::Sender<()>) {
         self.sources.clear();
+
         let mut queue = VecDeque::new();
         let mut waiting = Vec::new();
         for (id, slot) in &mut self.slots {
@@ -28,29 +31,33 @@ impl Shard {
                 Slot::Failed => {}
             }
         }
+
         for unstarted in self.admission.stop() {
             self.slots.remove(&unstarted.partition);
         }
-        let patience_ends = self.ctx.now.mono + CUT_PATIENCE;
-        self.stopping = Some(Stopping { done: Some(done), queue, closing: Vec::new(), patience_ends, failed: None });
+
+        let truncation_deadline = self.ctx.now.mono + TRUNCATION_TIMEOUT;
+        self.stopping =
+            Some(Stopping { done: Some(done), queue, closing: Vec::new(), truncation_deadline, failed: None });
         for id in Vec::from_iter(self.placement.moves.keys().copied()) {
             self.cancel_move(id);
         }
         self.again(waiting);
     }
 
-    /// Notes the logs that have closed, and begins to close the next ones.
+    /// Forgets the logs that have closed, and starts to close the next ones.
     pub fn close_logs(&mut self) {
         let Some(stopping) = &mut self.stopping else { return };
-        if stopping.patience_ends <= self.ctx.now.mono {
-            stopping.patience_ends = Monotonic::NEVER;
+        if stopping.truncation_deadline <= self.ctx.now.mono {
+            stopping.truncation_deadline = Monotonic::NEVER;
         }
-        let is_patient = stopping.patience_ends != Monotonic::NEVER;
+        let waits_for_truncation = stopping.truncation_deadline != Monotonic::NEVER;
+
         loop {
             stopping.closing.retain_mut(|(id, requested)| {
                 let Some(Slot::Open(hosted, _)) = self.slots.get_mut(id) else { return false };
-                let is_cutting = hosted.log.available().is_err() && hosted.log.broken().is_none();
-                if !(*requested || is_cutting && is_patient) {
+                let is_truncating = hosted.log.available().is_err() && hosted.log.broken().is_none();
+                if !(*requested || is_truncating && waits_for_truncation) {
                     *requested = true;
                     hosted.close(&mut self.ctx);
                 }
@@ -61,26 +68,28 @@ impl Shard {
                 }
                 !hosted.closed
             });
-            let turns = (self.ctx.allowance.at_once - stopping.closing.len()).min(stopping.queue.len());
-            if turns == 0 {
+
+            let count_to_start = (self.ctx.allowance.at_once - stopping.closing.len()).min(stopping.queue.len());
+            if count_to_start == 0 {
                 return;
             }
-            stopping.closing.extend(stopping.queue.drain(..turns).map(|id| (id, false)));
+            stopping.closing.extend(stopping.queue.drain(..count_to_start).map(|id| (id, false)));
         }
     }
 
-    /// Ends the stop once all logs are closed.
-    pub fn maybe_stopped(&mut self) {
+    /// Completes the shutdown once all logs are closed and no log is being opened or moved.
+    pub fn finish_stop_if_done(&mut self) {
         let Some(stopping) = &mut self.stopping else { return };
         let is_over = stopping.closing.is_empty() && stopping.queue.is_empty() && self.admission.is_idle();
         if !is_over || !self.placement.moves.is_empty() {
             return;
         }
+
         let Some(done) = stopping.done.take() else { return };
         if let Some((count, first)) = stopping.failed.take() {
             (self.fatal)(format!("logs that could not be closed: {count}, the first is {first}"));
         }
-        self.report(true);
+        self.checkpoint_offsets(true);
         let _ = done.send(());
     }
 }

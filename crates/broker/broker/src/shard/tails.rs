@@ -1,46 +1,46 @@
-//! Bounds the memory that the newest batches of all logs of a shard take together.
+//! Limits the total memory of a shard's log tails. A tail is the newest batches of a log, cached in memory.
 
 use std::collections::VecDeque;
 
 use collections::SortedMap;
 use protocol::TopicIdPartition;
 
-/// The tails of a shard's logs. Those that have been in memory for the longest time are dropped first, so logs that no
-/// longer grow make room for those that do.
+/// The sizes of the tails. The tail that has been cached longest is dropped first, so idle logs make room for active
+/// ones.
 pub struct Tails {
-    limit: usize,
-    memory: SortedMap<TopicIdPartition, usize>,
-    /// Invariant: the keys of `memory`, the oldest first.
+    limit_bytes: usize,
+    bytes: SortedMap<TopicIdPartition, usize>,
+    /// Invariant: the keys of `bytes`, the oldest first.
     order: VecDeque<TopicIdPartition>,
-    /// Invariant: the sum of `memory`.
-    total: usize,
+    /// Invariant: the sum of `bytes`.
+    total_bytes: usize,
 }
 
 impl Tails {
-    pub const fn new(limit: usize) -> Self {
-        Self { limit, memory: SortedMap::new(), order: VecDeque::new(), total: 0 }
+    pub const fn new(limit_bytes: usize) -> Self {
+        Self { limit_bytes, bytes: SortedMap::new(), order: VecDeque::new(), total_bytes: 0 }
     }
 
-    /// Notes how much memory the tail of a log takes now.
-    pub fn note(&mut self, partition: TopicIdPartition, memory: usize) {
-        match self.memory.get_mut(&partition) {
-            Some(known) => self.total -= std::mem::replace(known, memory),
-            None if memory == 0 => {}
+    /// Records the current size of a log's tail in bytes.
+    pub fn record_size(&mut self, partition: TopicIdPartition, bytes: usize) {
+        match self.bytes.get_mut(&partition) {
+            Some(known) => self.total_bytes -= std::mem::replace(known, bytes),
+            None if bytes == 0 => {}
             None => {
-                self.memory.insert(partition, memory);
+                self.bytes.insert(partition, bytes);
                 self.order.push_back(partition);
             }
         }
-        self.total += memory;
+        self.total_bytes += bytes;
     }
 
-    /// A log that has to drop its tail; `None` if the tails are within their limit.
+    /// The next log that must drop its tail, or `None` if the total is within the limit.
     pub fn next_to_drop(&mut self) -> Option<TopicIdPartition> {
-        if self.total <= self.limit {
+        if self.total_bytes <= self.limit_bytes {
             return None;
         }
         let partition = self.order.pop_front().expect("a total comes from some log");
-        self.total -= self.memory.remove(&partition).expect("the invariant of the order");
+        self.total_bytes -= self.bytes.remove(&partition).expect("the invariant of the order");
         Some(partition)
     }
 }

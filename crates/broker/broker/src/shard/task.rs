@@ -1,5 +1,5 @@
-//! The task of a shard: takes messages in batches, passes them to the partitions, and then looks after the partitions
-//! that changed.
+//! The event loop of a shard. It takes messages in batches, passes them to the partitions, and then does the follow-up
+//! work for the partitions that changed.
 
 use std::sync::atomic::Ordering;
 
@@ -16,23 +16,25 @@ use super::partition::waiting::UnverifiedCommit;
 use super::requests::fetch::FetchEvent;
 use super::state::{Shard, Slot};
 
-const DISK_AGAIN: Timer =
+const DISK_RETRY: Timer =
     Timer::fixed(TimerKind::Repeat, "the next attempt to write to a disk that was full or failed");
 
-/// The largest number of messages before the shard looks after the partitions that changed.
-const BATCH: usize = 256;
+/// The maximum number of messages between two calls of `finish_batch`.
+const BATCH_MESSAGES_MAX: usize = 256;
 
 impl Shard {
     pub async fn run(mut self, mut inbox: Inbox<Mail>) {
         self.next_high_watermarks = self.ctx.now.mono + self.high_watermark_interval();
-        self.next_recovery_points = self.ctx.now.mono + self.first_recovery_points();
+        self.next_recovery_points = self.ctx.now.mono + self.first_recovery_point_delay();
         self.next_expiry = self.ctx.now.mono + self.expiry_interval();
-        self.next_retention = self.ctx.now.mono + self.first_retention();
+        self.next_retention = self.ctx.now.mono + self.first_retention_delay();
         self.schedule_scrub_pass();
+
         let mut alarm = Alarm::new(&self.ctx.env);
         let mut turn = Turn::begin(&self.ctx.env);
         let has_pools = self.ctx.env.thread_pools().is_some();
         loop {
+            // A busy shard never waits for its inbox, so it has to yield to other tasks explicitly.
             let has_work = !self.backlog.is_empty() || !self.ctx.replies.is_empty();
             let is_busy = has_work || inbox.waiting() > 0;
             if is_busy {
@@ -43,40 +45,46 @@ impl Shard {
             } else {
                 alarm.timeout_at(self.deadline(), inbox.recv()).await
             };
+
             self.ctx.now = self.ctx.env.now();
             self.slice = Slice::begin(&self.ctx.env);
             if !is_busy {
                 turn = self.slice.turn;
             }
             self.ctx.env.work_at(WorkPlace::IoThread);
+
             match first {
                 Ok(None) => return,
                 Ok(Some(message)) => {
-                    self.take(message);
-                    for _ in 1..BATCH {
+                    self.handle_mail(message);
+                    for _ in 1..BATCH_MESSAGES_MAX {
                         let Some(message) = inbox.try_recv() else { break };
                         if has_pools {
-                            // Each message is a job of its own, whose responses must not wait for the next one.
+                            // With simulated thread pools each message is a separate job, whose responses must not wait
+                            // for the next job.
                             self.serve_fetches();
                             self.ctx.env.work_at(WorkPlace::IoThread);
                         }
-                        self.take(message);
+                        self.handle_mail(message);
                     }
                 }
                 Err(_) => {}
             }
+
             if !self.backlog.is_empty() {
                 let env = &self.ctx.env;
                 self.slice = if inbox.waiting() == 0 { Slice::begin(env) } else { Slice::short(env) };
-                self.work_off();
+                self.serve_backlog();
             }
-            self.tick();
+
+            self.run_timers();
             self.serve_fetches();
             self.close_logs();
-            self.look_after();
+            self.finish_batch();
         }
     }
 
+    /// The earliest time at which the shard has work to do without a message.
     pub fn deadline(&self) -> Monotonic {
         let partitions = self.timers.first().map_or(Monotonic::NEVER, |(at, _)| *at);
         let sources = self.sources.values().filter_map(|source| source.fetcher.deadline()).min();
@@ -89,12 +97,12 @@ impl Shard {
             .min(self.next_retention)
             .min(self.scrub.next_at)
             .min(self.admission.retry_at)
-            .min(self.stopping.as_ref().map_or(Monotonic::NEVER, |stopping| stopping.patience_ends))
+            .min(self.stopping.as_ref().map_or(Monotonic::NEVER, |stopping| stopping.truncation_deadline))
     }
 
-    fn take(&mut self, mail: Mail) {
+    fn handle_mail(&mut self, mail: Mail) {
         match mail {
-            Mail::Message(message) => self.take_message(message),
+            Mail::Message(message) => self.handle_message(message),
             Mail::Coordinate { partition, request, reply } => self.coordinate::<Coordinator>(partition, request, reply),
             Mail::CoordinateShareState { partition, request, reply } => {
                 self.coordinate::<coordinator::share_state::Coordinator>(partition, request, reply);
@@ -116,7 +124,7 @@ impl Shard {
         }
     }
 
-    fn take_message(&mut self, message: ShardMessage) {
+    fn handle_message(&mut self, message: ShardMessage) {
         match message {
             ShardMessage::Produce(produce) => self.produce(produce),
             ShardMessage::Fetch(fetch) => self.fetch(fetch.addressed()),
@@ -178,8 +186,8 @@ impl Shard {
                 }
             }
             ShardMessage::Image(changed) => self.image_changed(&changed),
-            ShardMessage::Opened(opened) => self.opened(*opened),
-            ShardMessage::Removed { name, error } => self.removed(&name, error),
+            ShardMessage::Opened(opened) => self.on_log_opened(*opened),
+            ShardMessage::Removed { name, error } => self.on_directory_released(&name, error),
             ShardMessage::Disk { partition, opening, token, result } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
                     && hosted.opening == opening
@@ -215,7 +223,8 @@ impl Shard {
         }
     }
 
-    fn tick(&mut self) {
+    /// Runs the partition timers and the periodic work that are due.
+    fn run_timers(&mut self) {
         let now = self.ctx.now;
         while let Some((at, id)) = self.timers.first().copied()
             && at <= now.mono
@@ -226,27 +235,30 @@ impl Shard {
                 hosted.timer = None;
                 hosted.flush_if_due(now.mono);
                 if hosted.retry_at.is_some_and(|due| due <= now.mono) {
-                    DISK_AGAIN.ran_out(super::opening::RETRY);
+                    DISK_RETRY.ran_out(super::opening::RETRY_BACKOFF);
                     hosted.retry(&mut self.ctx);
                 }
                 hosted.run(&mut self.ctx, Event::Tick);
                 hosted.tick_coordinator(&mut self.ctx);
             }
         }
+
         self.expire_producers();
-        self.retain();
+        self.apply_retention_if_due();
         self.scrub_if_due();
         if self.admission.retry_at <= now.mono {
-            DISK_AGAIN.ran_out(super::opening::RETRY);
+            DISK_RETRY.ran_out(super::opening::RETRY_BACKOFF);
             self.open_postponed();
         }
+
+        // A checkpoint of recovery points always includes the high watermarks.
         let recovery_points = self.next_recovery_points <= now.mono;
         if recovery_points {
             self.next_recovery_points = now.mono + self.recovery_point_interval();
         }
         if self.next_high_watermarks <= now.mono || recovery_points {
             self.next_high_watermarks = now.mono + self.high_watermark_interval();
-            self.report(recovery_points);
+            self.checkpoint_offsets(recovery_points);
             for slot in self.slots.values_mut() {
                 if let Slot::Open(hosted, _) = slot {
                     hosted.retry(&mut self.ctx);
@@ -255,14 +267,16 @@ impl Shard {
         }
     }
 
-    /// Runs after each batch of messages: updates timers and fetch positions, repeats requests that waited, and sends
-    /// new requests.
-    fn look_after(&mut self) {
+    /// Runs after each batch of messages: updates timers and fetch positions, retries requests that have waited, and
+    /// sends the requests that the partitions have queued.
+    fn finish_batch(&mut self) {
         let mut lowered = Vec::new();
+        // Retried requests can touch partitions again, so repeat until none is left.
         while !self.ctx.touched.is_empty() {
-            let mut again = Vec::new();
+            let mut unblocked = Vec::new();
             self.advance_repairs();
             self.follow_touched();
+
             let touched = self.ctx.touched.len();
             for index in 0..touched {
                 let id = self.ctx.touched[index];
@@ -270,23 +284,27 @@ impl Shard {
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
                 hosted.update_log_report(&self.ctx);
-                self.tails.note(id, hosted.log.tail_memory());
+                self.tails.record_size(id, hosted.log.tail_memory());
                 if !hosted.is_switching && hosted.cleaning.take_lowered() {
                     lowered.push((hosted.place.directory, (id, hosted.opening)));
                 }
 
-                // A shard that stops has dismissed its coordinators, although their partitions may still lead.
+                // During shutdown the coordinators are gone and must not be loaded again, although their partitions may
+                // still lead.
                 let mut hosts_coordinators = self.stopping.is_none();
                 inject!(stopping_shard_reloads, hosts_coordinators = true);
                 if hosts_coordinators && let Some(image) = &self.image {
                     hosted.coordinate(&mut self.ctx, image);
                 }
 
+                // Schedule a retry if the leader epoch could not be stored, or the log waits for disk space.
                 let mut has_unassigned_epoch = hosted.unassigned.is_some();
                 inject!(epoch_waits_for_checkpoint, has_unassigned_epoch = false);
                 if has_unassigned_epoch || hosted.log.waits_for_room() {
-                    hosted.retry_at.get_or_insert(self.ctx.now.mono + super::opening::RETRY);
+                    hosted.retry_at.get_or_insert(self.ctx.now.mono + super::opening::RETRY_BACKOFF);
                 }
+
+                // Each partition has one timer, set to its earliest deadline.
                 let coordinator = hosted.coordinator_deadline();
                 let repair = hosted.repair.as_ref().and_then(|repair| repair.machine.deadline());
                 let timer = [hosted.machine.deadline(), hosted.flush_at, hosted.retry_at, coordinator, repair]
@@ -302,21 +320,25 @@ impl Shard {
                     }
                     hosted.timer = timer;
                 }
+
                 if !waiting.is_empty() && !hosted.is_about_to_lead() {
-                    again.append(waiting);
+                    unblocked.append(waiting);
                 }
             }
+
             self.ctx.touched.drain(..touched);
-            self.list_watches();
-            if !again.is_empty() {
-                self.again(again);
+            self.index_watches();
+            if !unblocked.is_empty() {
+                self.again(unblocked);
             }
         }
+
         while let Some(id) = self.tails.next_to_drop() {
             if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {
                 hosted.log.drop_tail();
             }
         }
+
         self.act();
         if !(self.ctx.markers.is_empty() && self.ctx.verifications.is_empty() && self.ctx.moves.is_empty()) {
             self.send_markers();
@@ -324,21 +346,22 @@ impl Shard {
             self.move_groups();
         }
         if !(lowered.is_empty() && self.ctx.starts.is_empty()) {
-            self.report_changes(&lowered);
+            self.checkpoint_changes(&lowered);
         }
-        self.maybe_ready();
+
+        self.report_if_ready();
         if let Some(why) = self.ctx.fatal.take() {
             self.ctx.env.observe(Observation::Fatal { why: why.clone() });
             (self.fatal)(why);
         }
-        self.maybe_stopped();
+        self.finish_stop_if_done();
     }
 
     /// Reports that the shard is ready once all logs which the first image assigns are open or offline.
-    fn maybe_ready(&mut self) {
+    fn report_if_ready(&mut self) {
         let opening = |slot: &Slot| matches!(slot, Slot::Opening { .. });
-        let may_be = self.unready.is_some() && self.image.is_some() && self.admission.is_idle();
-        if !may_be || self.stopping.is_some() || self.slots.values().any(opening) {
+        let is_idle = self.unready.is_some() && self.image.is_some() && self.admission.is_idle();
+        if !is_idle || self.stopping.is_some() || self.slots.values().any(opening) {
             return;
         }
         if let Some(unready) = self.unready.take()

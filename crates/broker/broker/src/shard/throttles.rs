@@ -1,4 +1,4 @@
-//! Throttles of replication (KIP-73). All bytes of the listed replicas count, but only those outside the ISR wait.
+//! Replication quotas (KIP-73). All bytes of throttled replicas count, but only replicas outside the ISR are delayed.
 //!
 //! A throttle must never delay a follower for which the high watermark waits, because producers would wait with it.
 //! That includes a follower that is about to join the ISR. So both sides use the same test: a follower lags if the
@@ -17,7 +17,7 @@ use security::quota::{Rate, Window};
 
 use crate::access::window;
 
-/// One direction. Each shard has a clone, and they share the count.
+/// The quota of the leader side or the follower side. Each shard has a clone, and all clones share the measured rate.
 #[derive(Clone)]
 pub struct ReplicationThrottle {
     /// `leader` or `follower`.
@@ -25,7 +25,7 @@ pub struct ReplicationThrottle {
     window: Window,
     used: Arc<Mutex<Rate>>,
     rate: f64,
-    /// Empty without a rate.
+    /// This broker's throttled replicas. Empty if no rate is set.
     pub listed: SortedSet<TopicIdPartition>,
     /// The topics that list replicas of any broker. Another broker may have a rate although this one has none.
     pub topics: SortedSet<Uuid>,
@@ -43,13 +43,13 @@ impl ReplicationThrottle {
         }
     }
 
-    /// Returns the replicas whose throttle was raised or removed.
+    /// Reads the rate and the throttled replicas from an image. Returns the replicas whose limit was raised or removed.
     pub fn configure(&mut self, image: &Image, config: &Config) -> SortedSet<TopicIdPartition> {
         let mut relaxed = std::mem::take(&mut self.listed);
         let old_rate = self.rate;
         self.topics.clear();
 
-        // As in Kafka, this name has no effect in a file.
+        // As in Kafka, this key is dynamic only: it has no effect in a properties file.
         let name = format!("{}.replication.throttled.rate", self.side);
         let values = BrokerValues::new(image, config);
         let set = [values.own, values.cluster].into_iter().flatten().find_map(|it| it.get(name.as_str()));
@@ -80,7 +80,7 @@ impl ReplicationThrottle {
         relaxed
     }
 
-    /// Returns whether the bytes count.
+    /// Counts the bytes against the quota if the partition is throttled. Returns whether they were counted.
     pub fn add(&self, now: Monotonic, partition: TopicIdPartition, bytes: usize) -> bool {
         let counts = bytes > 0 && self.listed.contains(&partition);
         if counts {
@@ -89,7 +89,7 @@ impl ReplicationThrottle {
         counts
     }
 
-    /// Until when the rate is exceeded.
+    /// The time until which the quota is exceeded, if it is.
     pub fn exceeded_until(&self, now: Monotonic) -> Option<Monotonic> {
         let wait = lock(&self.used).wait_of_replicas(now, self.window, self.rate);
         (!wait.is_zero()).then(|| now + wait)

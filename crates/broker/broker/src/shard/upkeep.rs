@@ -9,7 +9,7 @@ use instrument::inject;
 use metadata::Image;
 use protocol::{Offset, TopicIdPartition};
 
-use super::checkpoint::{Ends, Report};
+use super::checkpoint::{LogOffsets, Report};
 use super::cleaning::request::LogId;
 use super::partition::state::HostedPartition;
 use super::rules;
@@ -33,7 +33,7 @@ impl Shard {
     }
 
     /// Applies retention to all logs every `log.retention.check.interval.ms`.
-    pub fn retain(&mut self) {
+    pub fn apply_retention_if_due(&mut self) {
         let now = self.ctx.now.mono;
         if now < self.next_retention {
             return;
@@ -49,13 +49,13 @@ impl Shard {
         }
     }
 
-    /// The time until the first retention (`log.initial.task.delay.ms`), which is shorter.
-    pub fn first_retention(&self) -> Duration {
+    /// The time until the first retention check: `log.initial.task.delay.ms`.
+    pub fn first_retention_delay(&self) -> Duration {
         Config::ms(self.ctx.config.numbers.log_initial_task_delay_ms)
     }
 
     /// The time until the first checkpoint of recovery points: `log.initial.task.delay.ms` if that is set.
-    pub fn first_recovery_points(&self) -> Duration {
+    pub fn first_recovery_point_delay(&self) -> Duration {
         self.ctx.config.chosen("log.initial.task.delay.ms").map_or_else(|| self.recovery_point_interval(), Config::ms)
     }
 
@@ -66,27 +66,29 @@ impl Shard {
         Config::ms(self.image.as_ref().map_or(config.numbers.log_segment_delete_delay_ms, in_force))
     }
 
-    /// Reports the offsets of all logs to the checkpoints.
-    pub fn report(&mut self, recovery_points: bool) {
+    /// Sends the offsets of all logs to the checkpoint writers. Logs that are switching directories are left out.
+    pub fn checkpoint_offsets(&mut self, recovery_points: bool) {
         let mut by_directory = vec![Vec::new(); self.checkpoints.len()];
         for slot in self.slots.values_mut() {
             let Slot::Open(hosted, _) = slot else { continue };
             inject!(follower_not_checkpointed if hosted.view.role == replication::Role::Follower, continue);
             if !hosted.is_switching {
-                by_directory[hosted.place.directory].push(hosted.ends(recovery_points));
+                by_directory[hosted.place.directory].push(hosted.offsets_to_checkpoint(recovery_points));
             }
         }
-        for (writer, ends) in self.checkpoints.iter().zip(by_directory) {
-            if !ends.is_empty() {
-                writer.post(Report::Ends { ends, shard: self.ctx.post.clone() });
+
+        for (writer, offsets) in self.checkpoints.iter().zip(by_directory) {
+            if !offsets.is_empty() {
+                writer.post(Report::LogOffsets { offsets, shard: self.ctx.post.clone() });
             }
         }
     }
 
-    /// Reports new log starts, and the logs whose first dirty offsets were lowered, each with its log directory.
-    pub fn report_changes(&mut self, lowered: &[(usize, LogId)]) {
+    /// Sends new log start offsets to the checkpoint writers, and the logs whose first dirty offset was lowered.
+    /// `lowered` has each log with its log directory.
+    pub fn checkpoint_changes(&mut self, lowered: &[(usize, LogId)]) {
         if !lowered.is_empty() {
-            self.report(true);
+            self.checkpoint_offsets(true);
         }
         for (directory, writer) in self.checkpoints.iter().enumerate() {
             let logs: Vec<_> = lowered.iter().filter(|(of, _)| *of == directory).map(|(_, log)| *log).collect();
@@ -100,7 +102,7 @@ impl Shard {
         }
     }
 
-    /// The checkpoint of a log directory has these recovery points.
+    /// Tells the logs of a directory that these recovery points are durable in its checkpoint.
     pub fn checkpointed(&mut self, directory: usize, points: Vec<(TopicIdPartition, Offset)>) {
         for (partition, point) in points {
             if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
@@ -133,15 +135,15 @@ impl Shard {
 
 impl HostedPartition {
     /// The offsets of this log for the checkpoints.
-    pub fn ends(&mut self, recovery_points: bool) -> Ends {
-        Ends {
+    pub fn offsets_to_checkpoint(&mut self, recovery_points: bool) -> LogOffsets {
+        LogOffsets {
             partition: self.id,
             name: self.name.clone(),
             high_watermark: self.view.high_watermark,
             cleaned: self.cleaning.cleaned,
             checksums: recovery_points.then(|| self.log.index_checksums()),
             recovery_point: recovery_points.then(|| {
-                // Recovery takes a start for corrupt that the leader epoch checkpoint does not have yet.
+                // Recovery treats a log start offset as corrupt if the leader epoch checkpoint does not have it yet.
                 let start =
                     if self.log.has_stored_log_start() { self.log.log_start_offset() } else { self.start.stored };
                 let implied = start <= self.log.first_segment_on_disk();

@@ -31,20 +31,20 @@ impl std::ops::AddAssign for Traffic {
     }
 }
 
-/// What the cleaner of compacted logs has done.
+/// The metrics of the log cleaner.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct CleanerVitals {
     /// The number of cleanings.
     pub cleanings: u64,
     /// When it last looked for a log to clean.
     pub last_run: Monotonic,
-    /// The dirty share of the dirtiest log at that time.
+    /// The dirty ratio of the dirtiest log at that time.
     pub max_dirty_ratio: f64,
     /// How long the last cleaning took.
     pub last_took: Duration,
-    /// The filled share of the memory for keys in the last cleaning.
+    /// The fraction of the deduplication buffer that the last cleaning used.
     pub last_utilization: f64,
-    /// The share of bytes that stayed in the last cleaning.
+    /// The fraction of bytes that the last cleaning retained.
     pub last_recopied: f64,
     /// The number of logs that could not be cleaned because they are damaged.
     pub uncleanable: u64,
@@ -60,7 +60,7 @@ pub struct PartitionVitals {
     pub log_end_offset: Offset,
     pub high_watermark: Offset,
     pub last_stable_offset: Offset,
-    /// Whether a transaction is open that its coordinator should have ended long ago.
+    /// Whether a transaction is still open five minutes past `transaction.max.timeout.ms` since its last write.
     pub has_late_transaction: bool,
     /// The number of replicas in sync.
     pub isr: usize,
@@ -88,10 +88,10 @@ pub struct ShardVitals {
     pub isr_expands: u64,
     /// The traffic of partitions that were removed.
     pub gone: Traffic,
-    /// The coordinators of groups that serve here or load their log.
+    /// The number of group coordinators that are active or loading here.
     pub coordinators: usize,
     /// Their groups.
     pub groups: Census,
-    /// The transactional ids that are coordinated here, by the numbers of their states.
+    /// The number of transactional ids coordinated here, indexed by [`TransactionPhase`].
     pub transactions: [usize; TransactionPhase::ALL.len()],
 }
