@@ -75,14 +75,14 @@ struct Tank {
     layout: Layout,
     /// The hosts by node id.
     hosts: BTreeMap<i32, HostId>,
-    /// Asks a node to stop in good order.
+    /// Asks a node to shut down cleanly.
     stops: Arc<Mutex<BTreeMap<i32, Post<()>>>>,
     client: Env,
     /// The last committed state of each partition.
     partitions: Arc<Mutex<BTreeMap<TopicPartition, Committed>>>,
     /// The registration of each broker; `None` if it is fenced.
     brokers: Arc<Mutex<BTreeMap<NodeId, Option<BrokerEpoch>>>>,
-    /// The reasons of unexpected process ends.
+    /// The reasons why processes have ended unexpectedly.
     crashes: Arc<Mutex<Vec<String>>>,
 }
 
@@ -153,7 +153,7 @@ impl Tank {
         });
     }
 
-    /// Stops a node in good order, and waits for its end.
+    /// Shuts a node down cleanly, and waits until it has stopped.
     async fn stop(&self, id: i32) {
         self.stops.lock().expect("one thread")[&id].post(());
         self.world.ended(self.host(id)).await;
@@ -284,7 +284,7 @@ impl Load {
 }
 
 /// Checks that every acknowledged record is at its offset.
-fn judge(outcomes: &BTreeMap<u64, Outcome>, read: &BTreeMap<(i32, Offset), Bytes>) -> usize {
+fn check_acknowledged_records(outcomes: &BTreeMap<u64, Outcome>, read: &BTreeMap<(i32, Offset), Bytes>) -> usize {
     let mut acknowledged = 0;
     for (tag, outcome) in outcomes {
         if let Outcome::Ok { partition, offset, .. } = outcome {
@@ -318,7 +318,7 @@ fn produced_records_can_be_read() {
         tank.world.sleep(Duration::from_secs(3)).await;
         let (sent, outcomes) = load.end().await;
         let read = tank.read_back("orders", 3).await;
-        assert_eq!(judge(&outcomes, &read) as u64, sent);
+        assert_eq!(check_acknowledged_records(&outcomes, &read) as u64, sent);
         assert_eq!(read.len() as u64, sent, "nothing twice");
         assert!(sent > 250);
     });
@@ -355,7 +355,7 @@ fn a_cluster_is_upgraded_from_3_3_to_4_3_while_it_serves() {
         }
         let (_, outcomes) = load.end().await;
         let read = tank.read_back("orders", 3).await;
-        assert!(judge(&outcomes, &read) > 500);
+        assert!(check_acknowledged_records(&outcomes, &read) > 500);
     });
 }
 
@@ -373,12 +373,16 @@ fn acknowledged_records_survive_the_death_of_their_leader() {
         tank.until_in_sync("orders", 3).await;
         let (sent, outcomes) = load.end().await;
         let read = tank.read_back("orders", 3).await;
-        assert_eq!(judge(&outcomes, &read) as u64, sent, "a failover takes less than the delivery timeout");
+        assert_eq!(
+            check_acknowledged_records(&outcomes, &read) as u64,
+            sent,
+            "a failover takes less than the delivery timeout"
+        );
     });
 }
 
 #[test]
-fn a_rolling_restart_loses_nothing_and_waits_for_no_session() {
+fn a_rolling_restart_loses_no_records_and_waits_for_no_session_timeout() {
     run(3, |tank| async move {
         tank.create(NewTopic::new("orders", 3, 3)).await;
         let load = tank.load("orders", 3, Duration::from_millis(10));
@@ -390,7 +394,7 @@ fn a_rolling_restart_loses_nothing_and_waits_for_no_session() {
         }
         let (sent, outcomes) = load.end().await;
         let read = tank.read_back("orders", 3).await;
-        assert_eq!(judge(&outcomes, &read) as u64, sent);
+        assert_eq!(check_acknowledged_records(&outcomes, &read) as u64, sent);
     });
 }
 
@@ -423,7 +427,7 @@ async fn chaos(tank: &Tank, seed: u64) {
 }
 
 #[test]
-fn acknowledged_records_survive_kills_and_partitions() {
+fn acknowledged_records_survive_kills_and_network_partitions() {
     for seed in 200..206 {
         let layout = if seed % 2 == 0 { Layout::Combined } else { Layout::Apart };
         run_as(layout, seed, |tank| async move {
@@ -433,13 +437,13 @@ fn acknowledged_records_survive_kills_and_partitions() {
             tank.until_in_sync("orders", 3).await;
             let (_, outcomes) = load.end().await;
             let read = tank.read_back("orders", 3).await;
-            judge(&outcomes, &read);
+            check_acknowledged_records(&outcomes, &read);
             // The cluster has recovered, so all further records are acknowledged.
             let load = tank.load("orders", 3, Duration::from_millis(20));
             tank.world.sleep(Duration::from_secs(1)).await;
             let (sent, outcomes) = load.end().await;
             let read = tank.read_back("orders", 3).await;
-            assert_eq!(judge(&outcomes, &read) as u64, sent, "seed {seed}");
+            assert_eq!(check_acknowledged_records(&outcomes, &read) as u64, sent, "seed {seed}");
         });
     }
 }
@@ -466,7 +470,7 @@ fn power_failures_of_single_brokers_lose_nothing() {
             }
             let (sent, outcomes) = load.end().await;
             let read = tank.read_back("orders", 3).await;
-            assert_eq!(judge(&outcomes, &read) as u64, sent, "seed {seed}");
+            assert_eq!(check_acknowledged_records(&outcomes, &read) as u64, sent, "seed {seed}");
         });
     }
 }

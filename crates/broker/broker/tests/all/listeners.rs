@@ -35,7 +35,7 @@ fn config(id: i32, more: &[(&str, &str)]) -> (Config, NodeSecurity) {
     (config, security)
 }
 
-/// Starts a broker that stops in good order when it is asked to. The second channel reports its end.
+/// Starts a broker. The first channel asks it to shut down cleanly, and the second reports that it has stopped.
 async fn start(world: &World, id: i32, more: &[(&str, &str)]) -> (oneshot::Sender<()>, oneshot::Receiver<()>) {
     let env = world.start(world.add_host(&format!("b{id}")));
     let (stop, requested) = oneshot::channel();
@@ -55,7 +55,7 @@ async fn start(world: &World, id: i32, more: &[(&str, &str)]) -> (oneshot::Sende
     (stop, end)
 }
 
-/// The brokers that Metadata names to a client of this port.
+/// The brokers that a Metadata response lists for a client of this port.
 async fn brokers(client: &Env, port: u16) -> Vec<String> {
     let channel = Channel::new(client, Address::new("b1", port), ChannelOptions::new(ClientOptions::new("test")));
     let response = channel.send(MetadataRequest::default()).await.expect("an answer");
@@ -63,7 +63,7 @@ async fn brokers(client: &Env, port: u16) -> Vec<String> {
 }
 
 #[test]
-fn metadata_names_the_listener_that_was_asked() {
+fn metadata_returns_the_addresses_of_the_listener_that_received_the_request() {
     World::run(1, |world| async move {
         let _first = start(&world, 1, &[]).await;
         let _second = start(&world, 2, &[]).await;
@@ -75,7 +75,8 @@ fn metadata_names_the_listener_that_was_asked() {
                 let outside = ["1 at broker-1.example.com:19094", "2 at broker-2.example.com:19094"];
                 assert_eq!(brokers(&client, 9094).await, outside);
 
-                // Both brokers must have the record: the follower fetched it over the listener of the brokers.
+                // Both brokers must have the record, so the follower must have fetched it over the inter-broker
+                // listener.
                 let config = ClientConfig::fast("client", vec![Address::new("b2", 9092)]);
                 let admin = Admin::new(&client, config.clone());
                 let made = admin.create_topics(&[NewTopic::new(TOPIC, 2, 2)]).await;
@@ -132,7 +133,7 @@ fn a_stopping_broker_hands_leadership_over_unless_disabled() {
 }
 
 #[test]
-fn a_refused_login_is_closed_after_a_while_or_with_the_next_request() {
+fn a_failed_sasl_login_closes_the_connection_after_a_delay_or_on_the_next_request() {
     World::run(1, |world| async move {
         let jaas = r#"org.apache.kafka.common.security.plain.PlainLoginModule required user_app="right";"#;
         let sasl = [

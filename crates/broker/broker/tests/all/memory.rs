@@ -137,7 +137,7 @@ fn queued_max_response_bytes_limits_the_records_of_a_fetch() {
 }
 
 #[test]
-fn waiting_fetches_of_many_partitions_take_turns() {
+fn wide_fetches_return_early_when_the_memory_for_waiting_fetches_is_used_up() {
     World::run(1, |world| async move {
         let node = Node::start(world, 200, &[("wavetank.queued.max.response.bytes", "6000000")]).await;
         let request = FetchRequest { max_wait_ms: 10_000, min_bytes: 1, ..fetch_of(200) };
@@ -164,7 +164,7 @@ fn a_waiting_fetch_whose_client_has_left_frees_its_memory_when_its_wait_is_over(
 }
 
 #[test]
-fn a_session_ends_if_the_partitions_that_it_does_not_list_find_no_room() {
+fn an_incremental_fetch_loses_its_session_if_there_is_no_memory_for_its_partitions() {
     World::run(1, |world| async move {
         let node = Node::start(world, 200, &[("wavetank.queued.max.response.bytes", "500000")]).await;
         let mut requests = Vec::new();
@@ -180,7 +180,7 @@ fn a_session_ends_if_the_partitions_that_it_does_not_list_find_no_room() {
 }
 
 #[test]
-fn more_fetches_at_once_than_a_shard_takes_in_a_turn_are_all_served() {
+fn more_concurrent_fetches_than_a_shard_handles_in_one_batch_are_all_served() {
     World::run(1, |world| async move {
         let node = Node::start(world, 20, &[("wavetank.shards", "1")]).await;
         let connections = join_all((0..700).map(|_| node.connect())).await;
@@ -254,7 +254,7 @@ fn a_producer_is_served_between_thousands_of_markers_for_its_partition() {
 }
 
 #[test]
-fn naming_one_thing_many_times_does_not_multiply_the_response() {
+fn repeating_a_partition_or_resource_in_a_request_does_not_multiply_the_response() {
     World::run(1, |world| async move {
         let node = Node::start(world, 1, &[]).await;
         for _ in 0..2 {

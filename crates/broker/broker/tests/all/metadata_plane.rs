@@ -127,7 +127,7 @@ async fn start(env: Env, id: i32) -> Node {
     Node { lifecycle: handle, image, quorum }
 }
 
-/// The cluster and the machine of a client.
+/// The cluster, and a host for clients.
 #[derive(Clone)]
 struct Tank {
     world: World,
@@ -304,7 +304,7 @@ fn a_killed_broker_is_fenced_and_its_partitions_move() {
 }
 
 #[test]
-fn another_incarnation_waits_for_the_end_of_the_session() {
+fn a_restarted_broker_cannot_register_until_its_previous_session_expires() {
     run(4, |tank| async move {
         let victim = tank.leader(1).expect("elected") % 3 + 1;
         let before = tank.status(victim).epoch;
@@ -362,7 +362,7 @@ fn a_new_controller_keeps_the_sessions_of_live_brokers() {
 }
 
 #[test]
-fn an_isr_change_finds_the_new_controller() {
+fn an_isr_change_reaches_the_new_controller_after_a_failover() {
     run(7, |tank| async move {
         let active = tank.leader(1).expect("elected");
         let leader = active % 3 + 1;

@@ -1,4 +1,4 @@
-//! The clients against a broker that names older versions of its APIs.
+//! Runs the clients against a broker that advertises older versions of its APIs.
 
 use std::time::Duration;
 
@@ -68,7 +68,7 @@ async fn use_everything(env: Env) {
     let join = || GroupConsumer::new(&env, config("member"), vec!["orders".into()]);
 
     let mut member = join();
-    // From its second Fetch on, a consumer knows an epoch.
+    // From its second Fetch on, a consumer sends a leader epoch.
     for offset in 0..2 {
         write().await;
         assert_eq!(next_offset(&mut member).await, Offset(offset));

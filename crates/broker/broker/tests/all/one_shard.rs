@@ -112,7 +112,7 @@ both_arms! {
         }
     }
 
-    async fn a_batch_that_is_damaged_or_for_nobody_is_refused(env) {
+    async fn a_corrupt_batch_or_one_for_an_unknown_partition_is_refused(env) {
         let (_server, client) = start(&env).await;
         let mut damaged = batch(&["hello"]).bytes.to_vec();
         let last = damaged.len() - 3;
@@ -210,7 +210,7 @@ fn options() -> ClientOptions {
     ClientOptions { peer_speaks: Some(ApiRanges::stable()), ..ClientOptions::new("test") }
 }
 
-/// Responds only with what a shard can respond.
+/// A service that handles only the requests that a shard alone can answer.
 struct OneShard(HandlerContext);
 
 impl Service for OneShard {
@@ -238,8 +238,8 @@ async fn start(env: &Env) -> (Server, Connection) {
         node_id: node,
         directory_id: Some(Uuid::from_halves(1, 1)),
     };
-    // No node responds to this quorum and this link. The shard leads the partitions that the image gives it
-    // nevertheless.
+    // No node answers this quorum or this controller link. The shard still leads the partitions that the image assigns
+    // to it.
     let quorum = quorum::open(env, &config, &dir, &properties, false).await.unwrap().handle();
     let image = ImageCell::new();
     let lifecycle = controller_link::start(

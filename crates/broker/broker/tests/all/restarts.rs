@@ -1,5 +1,5 @@
-//! One combined node, restarted many times in the simulated world. After an orderly stop, a kill or a power failure it
-//! knows its topics and has all acknowledged records.
+//! One combined node, restarted many times in the simulated world. After a clean shutdown, a kill or a power failure it
+//! must know its topics and have all acknowledged records.
 
 use std::time::Duration;
 
@@ -240,7 +240,7 @@ fn survives(ends: &'static [Ended]) {
 }
 
 #[test]
-fn orderly_stops_keep_everything() {
+fn clean_shutdowns_keep_all_records() {
     survives(&[Ended::Cleanly, Ended::Cleanly, Ended::Cleanly]);
 }
 
@@ -255,7 +255,7 @@ fn a_power_failure_keeps_flushed_records() {
 }
 
 #[test]
-fn a_mix_of_ends_keeps_everything() {
+fn a_mix_of_clean_shutdowns_kills_and_power_failures_keeps_all_records() {
     survives(&[Ended::Cleanly, Ended::Killed, Ended::Killed, Ended::Cleanly, Ended::Killed]);
 }
 
@@ -281,7 +281,7 @@ fn no_client_sees_a_cluster_without_brokers() {
 
 #[test]
 fn a_cluster_id_of_an_older_kafka_is_kept_unchanged() {
-    // Many container images use this example. Its last letter contains bits that an id does not need.
+    // Many container images use this example id. Its last character has bits set that are not part of the 16-byte id.
     const ID: &str = "MkU3OEVBNTcwNTJENDM2Qk";
     World::run(1, |world| async move {
         let mut cluster = Cluster::with_topic(&world).await;
@@ -299,7 +299,7 @@ fn a_cluster_id_of_an_older_kafka_is_kept_unchanged() {
 }
 
 #[test]
-fn a_log_with_a_damaged_topic_id_is_set_aside() {
+fn a_log_with_a_damaged_topic_id_is_renamed_as_a_stray() {
     World::run(1, |world| async move {
         let mut cluster = Cluster::with_topic(&world).await;
         cluster.produce(0, "precious").await;
@@ -308,7 +308,7 @@ fn a_log_with_a_damaged_topic_id_is_set_aside() {
         cluster.rewrite(&format!("{TOPIC}-0/partition.metadata"), |_| text.into_bytes()).await;
         cluster.start();
         assert_eq!(cluster.produce(0, "another").await, 0, "a log of its own begins");
-        // This is enough time for a removal.
+        // Wait long enough that the log would have been deleted.
         world.sleep(Duration::from_secs(120)).await;
         let files = world.files(cluster.node, "data");
         let mut strays = files.iter().filter(|(path, _)| path.contains("-stray/") && path.ends_with(".log"));
@@ -317,9 +317,9 @@ fn a_log_with_a_damaged_topic_id_is_set_aside() {
     });
 }
 
-/// Kafka stores the new log start within a minute. After a kill before that, the deleted records are back.
+/// Kafka checkpoints the new log start offset only once a minute, so a kill can bring deleted records back there.
 #[test]
-fn deleted_records_stay_deleted_after_any_end() {
+fn deleted_records_stay_deleted_after_a_shutdown_or_crash() {
     for end in [Ended::Killed, Ended::WithoutPower] {
         World::run(1, |world| async move {
             let mut cluster = Cluster::with_topic(&world).await;
@@ -334,9 +334,9 @@ fn deleted_records_stay_deleted_after_any_end() {
     }
 }
 
-/// The checkpoint takes two fsyncs, and the record that takes the leadership away takes one.
+/// The leader resigns first, because that takes one fsync and the checkpoint takes two.
 #[test]
-fn a_deletion_keeps_its_low_watermark_if_the_leader_resigns_before_the_checkpoint() {
+fn delete_records_returns_the_low_watermark_if_the_leader_resigns_before_the_checkpoint() {
     World::run(1, |world| async move {
         let mut cluster = Cluster::with_topic(&world).await;
         cluster.produce(0, "secret").await;

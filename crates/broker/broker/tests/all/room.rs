@@ -1,4 +1,4 @@
-//! Nodes in the simulated world that lack room: on the disk, for open files, or for the replicas of internal topics.
+//! Nodes in the simulated world that lack disk space, file descriptors, or brokers for the replicas of internal topics.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::quick::QUICK;
 
 const RESERVE: (&str, &str) = ("wavetank.disk.reserve.bytes", "1048576");
 
-/// The directory `data`, which the tests fill, with the metadata log and as a second disk.
+/// A layout of the log directories. The tests fill `data`, which either has the metadata log or is a second disk.
 struct Layout {
     properties: &'static [(&'static str, &'static str)],
     last_reserve_file: &'static str,
@@ -106,7 +106,7 @@ impl Node {
         self.world.files(self.host, "data").contains_key(file)
     }
 
-    /// Something else takes all free room on the disk.
+    /// Fills the disk, as another program might.
     fn fill_disk(&self) {
         let used = self.world.files(self.host, "data").values().map(|content| content.len() as u64).sum();
         self.world.set_capacity(self.host, "data", Some(used));
@@ -158,7 +158,7 @@ impl Client {
         waited.unwrap_or_else(|_| panic!("{count} records of {topic} cannot be read"));
     }
 
-    /// Asks for a coordinator of groups (0) or of transactions (1), and returns the replicas of its topic.
+    /// Asks for a group (0) or transaction (1) coordinator, and returns the replication factor of its internal topic.
     async fn internal_replicas(&self, key_type: i8) -> Option<usize> {
         let channel =
             Channel::new(&self.env, Address::new("b1", 9092), ChannelOptions::new(ClientOptions::new("test")));
@@ -183,8 +183,7 @@ struct Filled {
 async fn with_records(world: &World, more: &[(&str, &str)]) -> Filled {
     let mut node = Node::new(world, 1, usize::MAX, more);
     let client = Client::new(world);
-    // The reserve takes at most a sixteenth of the disk, so a larger file of somebody else makes it a disk of some
-    // size.
+    // The node reserves at most a sixteenth of the disk, so add a large unrelated file to make the disk big enough.
     let disk = world.start(node.host).disk("data");
     disk.replace("other", Bytes::from(vec![1; 16 << 20]).into()).await.expect("room");
     world.stop(node.host, Stop::Exit);
@@ -227,7 +226,7 @@ fn restart_on_a_full_disk(layout: &'static Layout) {
 }
 
 #[test]
-fn stops_on_a_full_disk_spend_no_reserve_on_files_that_a_start_rebuilds() {
+fn shutdowns_on_a_full_disk_do_not_use_reserved_space_for_files_that_a_start_rebuilds() {
     World::run(1, |world| async move {
         let Filled { mut node, client, .. } = with_records(&world, &[RESERVE]).await;
         node.fill_disk();
@@ -245,7 +244,7 @@ fn stops_on_a_full_disk_spend_no_reserve_on_files_that_a_start_rebuilds() {
 }
 
 #[test]
-fn without_a_reserve_a_stop_on_a_full_disk_fails_and_the_start_waits_for_room() {
+fn without_reserved_space_a_shutdown_on_a_full_disk_fails_and_the_start_waits_for_space() {
     World::run(1, |world| async move {
         let Filled { mut node, client, .. } = with_records(&world, &[(RESERVE.0, "0")]).await;
         node.fill_disk();
@@ -262,7 +261,7 @@ fn without_a_reserve_a_stop_on_a_full_disk_fails_and_the_start_waits_for_room() 
 }
 
 #[test]
-fn deleting_a_topic_or_retention_makes_room_on_a_full_disk() {
+fn topic_deletion_and_retention_free_space_on_a_full_disk() {
     for (layout, deletes) in [(ONE_DISK, true), (ONE_DISK, false), (SECOND_DISK, true), (SECOND_DISK, false)] {
         World::run(1, |world| async move {
             let Filled { mut node, client, large } = with_records(&world, layout.properties).await;
@@ -296,7 +295,7 @@ fn a_full_disk_does_not_affect_the_other_disks() {
 }
 
 #[test]
-fn the_reserve_of_another_node_is_left_alone() {
+fn a_node_does_not_touch_the_disk_space_reserved_by_another_node() {
     for layout in [ONE_DISK, SECOND_DISK] {
         World::run(1, |world| async move {
             let Filled { node, .. } = with_records(&world, layout.properties).await;
@@ -304,7 +303,7 @@ fn the_reserve_of_another_node_is_left_alone() {
             let before = world.files(node.host, "data");
             assert!(before.contains_key(layout.last_reserve_file));
 
-            // With another size, a node replaces all files of its own reserve.
+            // If the configured size changes, a node replaces all files of its own reserve.
             let log_dirs = if node.config.layout().for_metadata == "data" { "data" } else { "own,data" };
             let other = Node::new(&world, 2, usize::MAX, &[(RESERVE.0, "131072"), ("log.dirs", log_dirs)]);
             assert!(Broker::start(world.start(node.host), other.config, Release::current()).await.is_err());
@@ -314,7 +313,7 @@ fn the_reserve_of_another_node_is_left_alone() {
 }
 
 #[test]
-fn partitions_that_were_created_on_a_full_disk_keep_no_node_from_starting() {
+fn partitions_created_on_a_full_disk_do_not_prevent_a_restart() {
     World::run(1, |world| async move {
         let Filled { mut node, client, .. } = with_records(&world, &[RESERVE]).await;
         node.fill_disk();
@@ -331,7 +330,7 @@ fn partitions_that_were_created_on_a_full_disk_keep_no_node_from_starting() {
 }
 
 #[test]
-fn an_idle_node_on_a_full_disk_keeps_its_reserve() {
+fn an_idle_node_on_a_full_disk_keeps_its_reserved_space() {
     World::run(1, |world| async move {
         let Filled { mut node, .. } = with_records(&world, &[RESERVE]).await;
         node.kill();
@@ -368,7 +367,7 @@ fn replicas_beyond_the_limit_of_open_files_are_refused() {
 }
 
 #[test]
-fn a_log_without_a_descriptor_is_offline_and_recovered_later() {
+fn a_log_without_a_file_descriptor_is_offline_and_recovered_later() {
     World::run(1, |world| async move {
         let mut node = Node::new(&world, 1, 256, &[]);
         let client = Client::new(&world);
@@ -409,7 +408,7 @@ fn the_only_voter_creates_internal_topics_with_one_replica_only_while_it_is_alon
 }
 
 #[test]
-fn a_node_that_is_alone_keeps_a_number_of_replicas_that_was_given() {
+fn a_single_node_does_not_lower_an_explicit_replication_factor_of_an_internal_topic() {
     World::run(1, |world| async move {
         let mut node = Node::new(&world, 1, usize::MAX, &[("offsets.topic.replication.factor", "3")]);
         assert!(node.start().await);
@@ -419,7 +418,7 @@ fn a_node_that_is_alone_keeps_a_number_of_replicas_that_was_given() {
 }
 
 #[test]
-fn a_controller_has_the_descriptors_of_clients_unless_it_is_a_broker_too() {
+fn the_controller_listener_accepts_more_connections_on_a_node_that_is_not_also_a_broker() {
     let alone = [("process.roles", "controller"), ("listeners", "CONTROLLER://b1:9093")];
     for (properties, takes_all) in [(alone.to_vec(), true), (Vec::new(), false)] {
         World::run(1, |world| async move {

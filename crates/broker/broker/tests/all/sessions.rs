@@ -96,7 +96,7 @@ fn an_incremental_response_contains_only_changes() {
 }
 
 #[test]
-fn sessions_are_refused_by_kafkas_rules() {
+fn an_unknown_session_id_or_a_wrong_session_epoch_gets_kafkas_error() {
     in_the_world(|_, env| async move {
         let cluster = Cluster::default();
         cluster.start(&env, 1, "b1", &[]).await;
@@ -186,7 +186,7 @@ fn of_follower(request: FetchRequest) -> FetchRequest {
 }
 
 #[test]
-fn a_forgotten_partition_does_not_end_the_wait() {
+fn a_partition_removed_from_the_session_does_not_wake_a_waiting_fetch() {
     in_the_world(|_, env| async move {
         let (_cluster, [consumer, producer, _]) = leader(&env, &[1], &[]).await;
         let id = consumer.send(&request((0, 0), &[(0, 0), (1, 0)], 0)).await.unwrap().session_id;
@@ -222,7 +222,7 @@ fn a_fetch_whose_session_is_gone_is_woken_only_by_its_own_partitions() {
 }
 
 #[test]
-fn the_last_fetch_of_a_former_process_does_not_keep_records_from_the_follower() {
+fn a_restarted_follower_is_woken_by_new_records_after_its_previous_fetch_expires() {
     in_the_world(|_, env| async move {
         let (_cluster, [former, present, producer]) = leader(&env, &[1, 2], &[]).await;
         let last = former.send(&of_follower(request((0, 0), &[(0, 0)], 100)));
@@ -237,7 +237,7 @@ fn the_last_fetch_of_a_former_process_does_not_keep_records_from_the_follower() 
 }
 
 #[test]
-fn a_follower_whose_session_has_ended_or_forgotten_the_partition_may_lag_like_any_other() {
+fn a_follower_that_closes_its_session_or_drops_the_partition_leaves_the_isr_after_the_lag_time() {
     for forgets in [false, true] {
         in_the_world(move |_, env| async move {
             let lag = [("replica.lag.time.max.ms", "1000")];
@@ -264,7 +264,7 @@ fn a_follower_whose_session_has_ended_or_forgotten_the_partition_may_lag_like_an
 }
 
 #[test]
-fn after_a_late_fetch_a_follower_lags_from_the_last_fetch_of_its_session() {
+fn after_a_stale_fetch_the_lag_time_counts_from_the_last_fetch_of_the_followers_session() {
     in_the_world(|_, env| async move {
         let lag = [("replica.lag.time.max.ms", "1000")];
         let (cluster, [follower, producer, given_up]) = leader(&env, &[1, 2], &lag).await;
@@ -282,7 +282,7 @@ fn after_a_late_fetch_a_follower_lags_from_the_last_fetch_of_its_session() {
 }
 
 #[test]
-fn a_failed_read_leaves_its_room_to_the_other_partitions() {
+fn a_read_error_in_one_partition_does_not_keep_the_others_from_returning_records() {
     in_the_world(|world, env| async move {
         let (_cluster, [client, ..]) = leader(&env, &[1], &[("wavetank.log.tail.bytes", "0")]).await;
         // The newest batch of a log stays in memory.

@@ -194,7 +194,7 @@ async fn until_in_sync(env: &Env, admin: &Admin) {
 }
 
 #[test]
-fn a_cluster_survives_the_end_of_its_leaders() {
+fn a_cluster_survives_the_loss_of_its_leaders() {
     let client = tempfile::tempdir().expect("a temporary directory");
     os::run(client.path(), None, |env| async move {
         let mut cluster = Cluster::start();

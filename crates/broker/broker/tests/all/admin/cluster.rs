@@ -61,7 +61,7 @@ pub struct Cluster {
     pub hosts: Vec<HostId>,
     pub client: Env,
     pub channels: Vec<Channel>,
-    /// What nodes run from their next start on.
+    /// The release that nodes run after their next start.
     pub release: Release,
     /// The configuration of each node, and the signal that stops it.
     nodes: Vec<(Config, Arc<Notify>)>,
@@ -110,7 +110,7 @@ impl Cluster {
         });
     }
 
-    /// Asks a node to stop in good order.
+    /// Asks a node to shut down cleanly.
     pub fn stop(&self, id: i32) {
         self.nodes[id as usize - 1].1.notify_one();
     }
@@ -274,8 +274,8 @@ impl Cluster {
         (ErrorCode::from_code(response.error_code), response.low_watermark)
     }
 
-    /// The directories of a topic on the disk of a host. A topic that was deleted while the broker was down is set
-    /// aside as a stray, which stays.
+    /// The topic's directories on a broker's disk. If the topic was deleted while the broker was down, they remain as
+    /// strays.
     pub fn directories(&self, id: i32) -> Vec<String> {
         let files = self.world.files(self.hosts[id as usize - 1], "data");
         let mut found: Vec<String> =

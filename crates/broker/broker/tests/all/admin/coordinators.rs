@@ -1,4 +1,5 @@
-//! The coordinator of a group follows the leader of its partition, and its log.
+//! The group coordinator moves with the leader of its `__consumer_offsets` partition, and applies the records in that
+//! log.
 
 use std::time::Duration;
 
@@ -52,9 +53,10 @@ fn the_next_coordinator_knows_the_committed_offsets() {
     });
 }
 
-/// Writes a record into a partition of the first topic, as Kafka's tools may do it. Without a value it is a removal.
+/// Writes a record directly into a partition of the first topic, as Kafka's tools can. Without a value it is a
+/// tombstone.
 pub async fn write(cluster: &Cluster, leader: i32, index: i32, key: Vec<u8>, value: Option<Vec<u8>>) {
-    // Only this name may write to internal topics.
+    // Only this client id may write to internal topics.
     let options = ChannelOptions::new(ClientOptions::new("__admin_client"));
     let channel = Channel::new(&cluster.client, Address::new(format!("b{leader}"), 9092), options);
     let topic = cluster.metadata(leader).await.topics.remove(0);
@@ -81,7 +83,7 @@ pub fn value(offset: i64) -> Vec<u8> {
 }
 
 #[test]
-fn a_group_in_the_wrong_partition_moves_to_the_right_one() {
+fn a_group_stored_in_the_wrong_offsets_partition_moves_to_the_right_one() {
     run(23, |cluster| async move {
         cluster.create(&[1, 2, 3]).await;
         let right = coordinator(&cluster, 1).await;
@@ -95,7 +97,7 @@ fn a_group_in_the_wrong_partition_moves_to_the_right_one() {
 }
 
 #[test]
-fn records_that_an_administrator_wrote_count() {
+fn the_coordinator_applies_a_tombstone_that_an_administrator_wrote_to_the_offsets_topic() {
     run(22, |cluster| async move {
         let topic = cluster.create(&[1, 2, 3]).await;
         let leader = coordinator(&cluster, 1).await;

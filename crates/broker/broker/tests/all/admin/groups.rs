@@ -21,7 +21,7 @@ use super::versions::Requester;
 
 pub const GROUP: Str = Str::from_static("g");
 
-/// The coordinator of the group, as the broker `asked` knows it. The first request creates it.
+/// The group's coordinator, according to the broker `requested`. The first request creates the offsets topic.
 pub async fn coordinator(cluster: &Cluster, requested: i32) -> i32 {
     loop {
         let request = FindCoordinatorRequest { coordinator_keys: vec![GROUP], ..Default::default() };
@@ -34,7 +34,7 @@ pub async fn coordinator(cluster: &Cluster, requested: i32) -> i32 {
     }
 }
 
-/// Sends every request about groups to the coordinator, and to a broker that is none.
+/// Sends every group request to the coordinator, and to a broker that is not the coordinator.
 pub async fn ask(requester: &mut Requester<'_>, topic_id: Uuid) {
     let own = coordinator(requester.cluster, 1).await;
     let brokers = &[own, own % 3 + 1];

@@ -1,4 +1,4 @@
-//! Requests to coordinators that name much, or one thing many times, and records above the limit of their topic.
+//! Coordinator requests with many or repeated names, and records that exceed the size limit of their internal topic.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::groups::{GROUP, coordinator};
 const TOPIC_RESOURCE: i8 = 2;
 
 #[test]
-fn every_name_is_answered_in_its_order_and_few_repetitions_are() {
+fn large_group_requests_answer_each_distinct_name_in_order_and_limit_duplicates() {
     run(41, |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let own = coordinator(&cluster, 1).await;
@@ -37,7 +37,7 @@ fn every_name_is_answered_in_its_order_and_few_repetitions_are() {
 }
 
 #[test]
-fn a_changed_limit_of_an_internal_topic_acts_at_once() {
+fn a_changed_size_limit_of_an_internal_topic_applies_at_once() {
     run(42, |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let groups = coordinator(&cluster, 1).await;

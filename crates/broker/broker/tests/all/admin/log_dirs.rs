@@ -7,7 +7,7 @@ use protocol::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest};
 use super::cluster::{TOPIC, run};
 
 #[test]
-fn a_replica_can_be_moved_only_to_the_directory_that_it_is_in() {
+fn with_one_log_directory_alter_replica_log_dirs_accepts_only_that_directory() {
     run(1, |cluster| async move {
         cluster.create(&[1, 2]).await;
         let own = cluster.ask(1, &DescribeLogDirsRequest::default()).await.results.remove(0).log_dir;

@@ -1,4 +1,4 @@
-//! Nodes beside others that have more features, or that expect controllers to register.
+//! Clusters with nodes that support more features than this release, or that expect controllers to register.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use world::ProcessFault;
 use super::cluster::{Cluster, SESSION, config, run};
 
 #[test]
-fn a_refused_broker_names_each_feature_that_it_lacks_and_the_command() {
+fn a_broker_refused_for_unsupported_features_names_them_and_the_command_that_fixes_it() {
     run(1, |cluster| async move {
         cluster.world.apply(ProcessFault::Kill(cluster.hosts[2]));
         cluster.world.sleep(SESSION * 3).await;
@@ -34,7 +34,7 @@ fn registrations(cluster: &Cluster) -> usize {
 }
 
 #[test]
-fn controllers_register_once_after_another_one_has() {
+fn each_controller_registers_once_after_a_foreign_controller_has_registered() {
     run(1, |cluster| async move {
         assert_eq!(registrations(&cluster), 0);
         for id in 1..=3 {

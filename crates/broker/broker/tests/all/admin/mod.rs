@@ -85,7 +85,7 @@ fn waiting_requests_fail_when_their_topic_is_deleted() {
 }
 
 #[test]
-fn an_added_partition_serves() {
+fn a_partition_added_to_a_topic_accepts_records() {
     run(3, |cluster| async move {
         let id = cluster.create(&[1, 2, 3]).await;
         let topic = CreatePartitionsTopic { name: TOPIC.into(), count: 3, assignments: None, ..Default::default() };
@@ -149,7 +149,7 @@ fn a_producer_is_forgotten_after_the_configured_time() {
 }
 
 #[test]
-fn the_most_specific_value_of_a_key_counts() {
+fn the_most_specific_configuration_source_takes_precedence() {
     const T: i8 = 2;
     const B: i8 = 4;
     run(4, |cluster| async move {
@@ -253,7 +253,7 @@ fn a_compacted_topic_keeps_its_records() {
 }
 
 #[test]
-fn a_consumer_reads_in_its_rack() {
+fn a_consumer_is_directed_to_the_replica_in_its_rack() {
     run(7, |cluster| async move {
         let id = cluster.create(&[1, 2, 3]).await;
         cluster.produce(1, id, 0, 10).await;
@@ -305,7 +305,7 @@ fn any_broker_describes_the_quorum_and_its_own_logs() {
 }
 
 #[test]
-fn a_partition_moves_with_all_its_records() {
+fn a_reassigned_partition_keeps_all_its_records() {
     run(13, |cluster| async move {
         let id = cluster.create(&[1]).await;
         for _ in 0..3 {

@@ -16,8 +16,8 @@ use crate::quick::QUICK;
 
 const RECORDING: &str = include_str!("../../../../../../tests/golden/admin-sequences.jsonl");
 
-/// The sequences that differ on purpose. `docs/broker/compatibility.md` says how, and the controller's tests have our
-/// side.
+/// The sequences that differ from Kafka on purpose. `docs/broker/compatibility.md` says how, and the controller's tests
+/// check our behaviour.
 const DIFFERENT: [&str; 4] = ["descending", "extended", "kept", "reversed"];
 
 /// Fields whose values are random, or depend on timing or on the machine.

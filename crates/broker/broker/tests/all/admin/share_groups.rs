@@ -125,7 +125,7 @@ pub async fn until_assigned(cluster: &Cluster, at: i32) {
 }
 
 #[test]
-fn offsets_fence_earlier_writes_and_outlive_their_coordinator() {
+fn altered_share_group_offsets_fence_earlier_writes_and_survive_a_coordinator_failover() {
     run(broker::Release::current(), async |cluster, topic_id, at| {
         for _ in 0..5 {
             cluster.produce(1, topic_id, 0, 10).await;
@@ -135,7 +135,7 @@ fn offsets_fence_earlier_writes_and_outlive_their_coordinator() {
         cluster.ask(keeper, &write(topic_id, 3)).await;
         assert_eq!(position(cluster, at).await, Ok((3, 1)));
 
-        // The leader takes this write for failed, and counts as before in its next one.
+        // The leader never gets the response to this write, so its next write repeats the earlier count.
         let mut unanswered = write(topic_id, 3);
         let accepted = StateBatch { first_offset: 3, last_offset: 4, delivery_state: 2, ..Default::default() };
         unanswered.topics[0].partitions[0].state_batches.push(accepted);
@@ -161,7 +161,7 @@ fn offsets_fence_earlier_writes_and_outlive_their_coordinator() {
 }
 
 #[test]
-fn a_name_belongs_to_one_type_of_group_until_that_is_deleted() {
+fn a_group_id_cannot_be_used_by_another_group_type_until_the_group_is_deleted() {
     run(broker::Release::current(), async |cluster, topic_id, at| {
         let delete = m::DeleteGroupsRequest { groups_names: vec![GROUP], ..Default::default() };
         let list = m::ListGroupsRequest { types_filter: vec!["Share".into()], ..Default::default() };
@@ -185,7 +185,7 @@ fn a_name_belongs_to_one_type_of_group_until_that_is_deleted() {
 }
 
 #[test]
-fn a_cluster_gets_share_groups_when_all_its_nodes_have_them() {
+fn share_groups_can_be_enabled_only_when_all_nodes_support_them() {
     let mut earlier = broker::Release::current();
     earlier.broker_apis.retain(|api| !api.key.name().contains("Share"));
     earlier.features.retain(|known| known.name != "share.version");

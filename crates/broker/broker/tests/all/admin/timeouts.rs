@@ -34,7 +34,7 @@ async fn produce(cluster: &Cluster, topic_id: Uuid, acks: i16, timeout_ms: i32) 
 }
 
 #[test]
-fn a_leader_without_followers_never_times_out() {
+fn produce_to_a_leader_without_followers_never_times_out() {
     run(1, |cluster| async move {
         let id = cluster.create(&[1]).await;
         slow_disks(&cluster);
@@ -52,7 +52,7 @@ fn a_leader_without_followers_never_times_out() {
 }
 
 #[test]
-fn the_wait_for_a_follower_times_out() {
+fn produce_times_out_while_it_waits_for_a_follower() {
     run(2, |cluster| async move {
         let id = cluster.create(&[1, 2]).await;
         for _ in SHORT {
@@ -69,7 +69,7 @@ fn the_wait_for_a_follower_times_out() {
 }
 
 #[test]
-fn a_controller_does_nothing_without_time_and_everything_with_a_millisecond() {
+fn controller_requests_have_no_effect_with_a_timeout_of_zero_but_take_effect_with_one_millisecond() {
     run(3, |cluster| async move {
         cluster.create(&[1]).await;
         slow_disks(&cluster);
@@ -92,7 +92,7 @@ fn a_controller_does_nothing_without_time_and_everything_with_a_millisecond() {
             ];
             let expected = if timeout_ms > 0 { ErrorCode::None } else { ErrorCode::RequestTimedOut };
             assert_eq!(codes, [expected.code(); 5], "{timeout_ms} ms");
-            // Kafka does not look at the timeouts of these two.
+            // Kafka ignores the timeouts of these two requests.
             let list = ListPartitionReassignmentsRequest { timeout_ms, ..Default::default() };
             assert_eq!(cluster.ask(1, &list).await.error_code, 0);
             assert_eq!(cluster.ask(1, &UpdateFeaturesRequest { timeout_ms, ..Default::default() }).await.error_code, 0);

@@ -32,7 +32,7 @@ pub struct Producer<'a> {
     id: i64,
     epoch: i16,
     sequence: i32,
-    /// Whether it gets an epoch for each transaction (KIP-890).
+    /// Whether the producer epoch is bumped for each transaction (KIP-890).
     epoch_each: bool,
 }
 
@@ -48,7 +48,7 @@ pub async fn coordinator(cluster: &Cluster, requested: i32) -> i32 {
     }
 }
 
-/// Whether a client repeats its request after this error.
+/// Whether the error is retriable.
 fn is_passing(code: i16) -> bool {
     [ErrorCode::CoordinatorLoadInProgress, ErrorCode::CoordinatorNotAvailable, ErrorCode::ConcurrentTransactions]
         .iter()
@@ -108,7 +108,7 @@ impl<'a> Producer<'a> {
         batch.append(Timestamp(1), None, Some(Bytes::from_static(b"value")), &[]);
         let records = Some(batch.build().expect("a small batch").bytes);
         let data = PartitionProduceData { records, ..Default::default() };
-        // A producer with an epoch for each transaction uses the versions in which partitions join with the data.
+        // A KIP-890 producer uses the versions in which Produce adds the partition to the transaction implicitly.
         let version = if self.epoch_each { 13 } else { 11 };
         let topic = TopicProduceData { partition_data: vec![data], ..Default::default() };
         let topic = match version {
@@ -154,7 +154,7 @@ impl<'a> Producer<'a> {
     }
 }
 
-/// The first response that is not a passing error.
+/// Retries a request until its response has no retriable error.
 async fn until<R: Request + Clone>(
     cluster: &Cluster,
     at: i32,
@@ -201,7 +201,7 @@ async fn state(cluster: &Cluster, at: i32) -> String {
 }
 
 #[test]
-fn consumers_see_what_was_committed() {
+fn read_committed_consumers_see_only_committed_transactions() {
     for epoch_each in [false, true] {
         run_release(31, Release::current(), |cluster| async move {
             let topic_id = cluster.create(&[1, 2, 3]).await;
@@ -248,7 +248,7 @@ fn data_outside_of_a_transaction_is_refused() {
 }
 
 #[test]
-fn a_new_producer_aborts_what_the_former_one_left() {
+fn a_new_producer_instance_aborts_the_open_transaction_of_the_previous_one() {
     run_release(32, Release::current(), |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let leader = cluster.leader().await.expect("a leader");
@@ -263,7 +263,7 @@ fn a_new_producer_aborts_what_the_former_one_left() {
 }
 
 #[test]
-fn the_next_coordinator_ends_what_was_decided() {
+fn a_new_coordinator_completes_a_transaction_that_was_committed_before_the_failover() {
     run_release(33, Release::current(), |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let mut producer = Producer::new(&cluster, topic_id, 1, false).await;
@@ -281,14 +281,14 @@ fn the_next_coordinator_ends_what_was_decided() {
             cluster.metadata(other).await.topics.iter().find(|it| it.topic_id == topic_id).expect("it").partitions[0]
                 .leader_id;
         cluster.until(async || fetch(&cluster, leader, topic_id).await.last_stable_offset >= 2).await;
-        // The producer goes on with the new coordinator.
+        // The producer continues with the new coordinator.
         producer.coordinator = next;
         assert_eq!(producer.add().await, ErrorCode::None);
     });
 }
 
 #[test]
-fn offsets_move_with_the_transaction() {
+fn transactional_offsets_take_effect_on_commit_and_are_dropped_on_abort() {
     run_release(34, Release::current(), |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let of_group = group_coordinator(&cluster, 1).await;

@@ -1,4 +1,5 @@
-//! Transactions over several partitions, while brokers are killed and come back: each is seen as a whole or not at all.
+//! Transactions over several partitions must be visible completely or not at all, while brokers are killed and
+//! restarted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -30,12 +31,12 @@ enum To {
     Leader(i32),
 }
 
-/// A producer that repeats its requests, at the next leader or coordinator, until it gets a response that counts.
+/// A producer that retries its requests at the current leader or coordinator until it gets a final response.
 struct Producer<'a> {
     cluster: &'a Cluster,
     id: i64,
     epoch: i16,
-    /// Whether it gets an epoch for each transaction (KIP-890).
+    /// Whether the producer epoch is bumped for each transaction (KIP-890).
     epoch_each: bool,
     /// The next sequence number of each partition.
     sequences: BTreeMap<i32, i32>,
@@ -96,7 +97,7 @@ impl Producer<'_> {
         self.sequences.clear();
     }
 
-    /// Writes a record, for which the partition joins the transaction.
+    /// Adds the partition to the transaction, and writes a record.
     async fn write(&mut self, partition: i32, value: String) -> ErrorCode {
         if !self.epoch_each {
             let topic =
@@ -162,7 +163,7 @@ async fn read(cluster: &Cluster, expected: usize) -> BTreeSet<String> {
     let partitions = (0..PARTITIONS).map(|partition| (TopicPartition::new(TOPIC, partition), Start::Earliest));
     let mut consumer = Consumer::new(&env, config, partitions);
     let mut read = BTreeSet::new();
-    // A little longer than needed, so that records which must not be there would come, too.
+    // Read a little longer than needed, so that unexpected records would show up, too.
     let mut until = env.mono() + Duration::from_secs(20);
     while let Ok(event) = env.timeout(until.since(env.mono()), consumer.next()).await {
         if let ConsumerEvent::Records { records, .. } = event {
@@ -179,7 +180,7 @@ async fn read(cluster: &Cluster, expected: usize) -> BTreeSet<String> {
 }
 
 #[test]
-fn transactions_are_whole_while_brokers_fail() {
+fn transactions_stay_atomic_while_brokers_fail() {
     for (seed, epoch_each) in [(41, false), (42, true)] {
         run_release(seed, Release::current(), |cluster| async move {
             let topic = CreatableTopic {
@@ -204,7 +205,7 @@ fn transactions_are_whole_while_brokers_fail() {
                     let written = producer.write(((number + part) % 3) as i32, value.clone()).await;
                     assert_eq!(written, ErrorCode::None, "transaction {number}");
                 }
-                // One broker is down at a time, and its turn comes before, during or after the end of a transaction.
+                // One broker is down at a time. It is killed before, during or after the end of a transaction.
                 if number % 4 == 1 {
                     let host = (number / 4 + seed as usize) % 3;
                     cluster.world.apply(ProcessFault::Kill(cluster.hosts[host]));

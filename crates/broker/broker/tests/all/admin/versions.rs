@@ -298,7 +298,7 @@ fn every_api_is_answered_in_every_version() {
             })
             .await;
 
-        // A quorum with static voters refuses such requests with this very code.
+        // A quorum with static voters refuses these requests with UNSUPPORTED_VERSION in any version.
         let refused = [ApiKey::AddRaftVoter, ApiKey::RemoveRaftVoter];
         let served = Release::current().broker_apis.into_iter().map(|api| api.key).filter(|key| !refused.contains(key));
         let served: BTreeSet<i16> = served.map(ApiKey::code).collect();

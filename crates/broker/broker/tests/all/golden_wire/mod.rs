@@ -236,7 +236,7 @@ fn difference(theirs: &Shape, ours: &Shape) -> Vec<String> {
 }
 
 #[test]
-fn recorded_requests_get_responses_of_kafkas_shape() {
+fn recorded_requests_get_responses_with_the_same_fields_and_error_codes_as_kafka() {
     let mut wrong = Vec::new();
     let mut done: BTreeMap<&'static str, usize> = BTreeMap::new();
     for (file, frames) in recorded() {

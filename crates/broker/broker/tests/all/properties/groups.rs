@@ -92,7 +92,7 @@ async fn join(rig: &Rig) -> ErrorCode {
         ..Default::default()
     };
     let connection = rig.channels[0].connection().await.expect("a connection");
-    // From version 4 on a new member has to ask twice.
+    // From version 4 on, a new member needs a second request with its member id.
     ErrorCode::from_code(connection.send_version(&request, 3).await.expect("a response").error_code)
 }
 
@@ -183,14 +183,14 @@ async fn classic_joins_consumers(rig: &Rig) -> ErrorCode {
     join(rig).await
 }
 
-/// Whether a group may have this value of its own.
+/// Whether this value is accepted as a group-level configuration.
 async fn takes(rig: &Rig, key: &str, value: &str) -> bool {
     const GROUP_RESOURCE: i8 = 32;
     rig.one(&[]).await;
     rig.configure(1, GROUP_RESOURCE, &GROUP, &format!("consumer.{key}.ms"), Some(value)).await == ErrorCode::None
 }
 
-/// A follower of the coordinator is paused.
+/// How long an offset commit waits while a follower of the coordinator is paused.
 async fn ms_of_a_stuck_commit(rig: &Rig) -> u128 {
     rig.three(&[("offsets.topic.replication.factor", "3"), ("broker.session.timeout.ms", "20000")]).await;
     let at = serving(rig).await;
@@ -214,7 +214,7 @@ async fn offset_after_a_minute(rig: &Rig) -> i64 {
     committed(rig, 1).await.expect("an offset or none")
 }
 
-/// The operations until a node that starts again has loaded 200 commits.
+/// The number of disk operations that a restarted node needs to load 200 commits.
 async fn disk_operations_of_a_start(rig: &Rig) -> u64 {
     one(rig, &[]).await;
     for offset in 1..=200 {
@@ -227,12 +227,12 @@ async fn disk_operations_of_a_start(rig: &Rig) -> u64 {
     rig.world.counters().disk_ops - before
 }
 
-/// The number that an internal topic was given for a key.
+/// The numeric value of a topic-level configuration of an internal topic.
 pub async fn own_value(rig: &Rig, topic: &str, key: &str) -> i64 {
     rig.described(1, TOPIC_RESOURCE, topic, key).await.value.expect("a value").parse().expect("a number")
 }
 
-/// The shape and the size of segments.
+/// The partition count, replication factor and segment size of the offsets topic.
 async fn offsets_topic(rig: &Rig) -> ((usize, usize), i64) {
     rig.three(&[]).await;
     serving(rig).await;

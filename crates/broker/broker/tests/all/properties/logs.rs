@@ -88,7 +88,7 @@ async fn segments_by_index(rig: &Rig) -> usize {
     segments(rig, [0; 40], 200).await
 }
 
-/// A record every ten minutes for ten hours.
+/// The number of segments after a record every ten minutes for ten hours.
 async fn segments_by_time(rig: &Rig) -> usize {
     rig.one(&[("log.roll.hours", "2")]).await;
     segments(rig, (0..60).rev().map(|step| step * 10 * MINUTE), 10).await

@@ -37,22 +37,28 @@ const ELSEWHERE: &[(&str, &[Test])] = &[
         &[
             ("the_cleanup_policy_turns_compaction_on", &["log.cleanup.policy", "cleanup.policy"]),
             (
-                "the_largest_lag_closes_a_segment_and_cleans_it_whatever_its_dirty_share",
+                "max_compaction_lag_rolls_and_compacts_a_segment_at_any_dirty_ratio",
                 &["log.cleaner.max.compaction.lag.ms", "max.compaction.lag.ms"],
             ),
-            ("the_least_lag_keeps_young_records", &["log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms"]),
-            ("tombstones_go_after_their_retention", &["log.cleaner.delete.retention.ms", "delete.retention.ms"]),
             (
-                "a_log_is_cleaned_from_its_dirty_ratio_on",
+                "min_compaction_lag_protects_recent_records",
+                &["log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms"],
+            ),
+            (
+                "tombstones_are_removed_after_delete_retention_ms",
+                &["log.cleaner.delete.retention.ms", "delete.retention.ms"],
+            ),
+            (
+                "a_log_is_compacted_once_it_reaches_the_min_dirty_ratio",
                 &["log.cleaner.min.cleanable.ratio", "min.cleanable.dirty.ratio"],
             ),
-            ("the_cleaner_looks_again_after_its_backoff", &["log.cleaner.backoff.ms"]),
-            ("the_cleaner_keeps_its_bytes_a_second", &["log.cleaner.io.max.bytes.per.second"]),
+            ("an_idle_cleaner_checks_the_logs_again_after_its_backoff", &["log.cleaner.backoff.ms"]),
+            ("the_cleaner_stays_within_its_io_rate_limit", &["log.cleaner.io.max.bytes.per.second"]),
             ("a_disabled_cleaner_leaves_all_records", &["log.cleaner.enable"]),
-            ("each_thread_of_the_cleaner_takes_another_log", &["log.cleaner.threads"]),
+            ("cleaner_threads_compact_different_logs_in_parallel", &["log.cleaner.threads"]),
             ("the_cleaner_reads_one_buffer_at_a_time", &["log.cleaner.io.buffer.size"]),
             (
-                "the_memory_for_keys_and_its_load_factor_limit_a_cleaning",
+                "dedupe_buffer_size_and_load_factor_limit_the_keys_per_compaction",
                 &["log.cleaner.dedupe.buffer.size", "log.cleaner.io.buffer.load.factor"],
             ),
         ],
@@ -61,8 +67,8 @@ const ELSEWHERE: &[(&str, &[Test])] = &[
         "broker/broker/tests/all/trouble/directories.rs",
         &[
             ("new_replicas_go_to_the_emptiest_directory_that_is_not_cordoned", &["cordoned.log.dirs"]),
-            ("a_broker_ends_with_the_directory_of_its_metadata_log", &["metadata.log.dir"]),
-            ("a_broker_ends_if_it_cannot_report_a_failure_in_time", &["log.dir.failure.timeout.ms"]),
+            ("a_broker_stops_when_the_directory_of_its_metadata_log_fails", &["metadata.log.dir"]),
+            ("a_broker_stops_if_it_cannot_report_a_directory_failure_in_time", &["log.dir.failure.timeout.ms"]),
         ],
     ),
     (
@@ -87,7 +93,7 @@ const ELSEWHERE: &[(&str, &[Test])] = &[
 type Test = (&'static str, &'static [&'static str]);
 
 #[test]
-fn the_listed_properties_are_those_with_a_test() {
+fn exactly_the_properties_listed_as_effective_have_a_test() {
     let rows = [
         groups::PROPERTIES,
         logs::PROPERTIES,
@@ -111,7 +117,7 @@ fn the_listed_properties_are_those_with_a_test() {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads the project's sources")]
-fn the_tests_that_are_elsewhere_exist() {
+fn the_property_tests_named_in_other_files_exist() {
     for (file, tests) in ELSEWHERE {
         let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)).expect(file);
         for (test, names) in *tests {

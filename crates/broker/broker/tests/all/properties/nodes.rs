@@ -133,7 +133,7 @@ async fn other_port(rig: &Rig) -> Port {
     }
 }
 
-/// The second listener is advertised with a port that is closed.
+/// The result of a replicated write, while the second listener advertises a closed port.
 async fn replicated_write(rig: &Rig) -> ErrorCode {
     rig.three(&[TWO_LISTENERS, ("advertised.listeners", "PLAINTEXT://b{id}:9092,OTHER://b{id}:9099")]).await;
     rig.put(0, 10).await
@@ -167,7 +167,7 @@ fn about(topic: &str) -> MetadataRequest {
     MetadataRequest { topics: Some(vec![topic]), allow_auto_topic_creation: true, ..Default::default() }
 }
 
-/// The appends while the first of two writes waits for a follower that is paused.
+/// The number of appends while the first of two pipelined writes waits for a paused follower.
 async fn appends_of_two_stuck_writes(rig: &Rig) -> usize {
     rig.three(&[("broker.session.timeout.ms", "20000")]).await;
     rig.put(0, 10).await;

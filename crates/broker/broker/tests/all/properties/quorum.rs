@@ -1,4 +1,4 @@
-//! Properties of the quorum of controllers, of its log, and of the way to it.
+//! Properties of the controller quorum, the metadata log, and the connections to the controllers.
 
 use std::time::Duration;
 
@@ -70,14 +70,14 @@ async fn ms_until_leader_is_missed(rig: &Rig) -> u128 {
     first_elections(rig, leader).await[0]
 }
 
-/// Node 1 of a new quorum is cut off, so the others are left to elect a leader.
+/// The time until the first election, when node 1 of a new quorum is isolated.
 async fn ms_until_first_election(rig: &Rig) -> u128 {
     rig.launch(3, 3, &[]);
     rig.world.apply(NetworkFault::Isolate(rig.host(1)));
     first_elections(rig, 1).await[0]
 }
 
-/// The leader resigns, and the votes that its first successor asks for are late.
+/// The time between the first two candidacies after the leader resigns, when Vote requests are delayed.
 async fn ms_until_second_successor(rig: &Rig) -> u128 {
     let leader = three_voters(rig, &[("controller.quorum.fetch.timeout.ms", "3000")]).await;
     let link = Link { from: rig.hosts.clone(), to: rig.hosts.clone(), both: true };
@@ -121,7 +121,7 @@ fn count(events: &[Event], wanted: fn(&Observation) -> bool) -> usize {
     events.iter().filter(|event| wanted(&event.what)).count()
 }
 
-/// The appends in five seconds.
+/// The number of appends to an idle metadata log in five seconds.
 async fn idle_appends(rig: &Rig) -> usize {
     rig.one(&[]).await;
     count(&rig.events(rig.sleep(5_000)).await, |it| matches!(it, Observation::QuorumAppended { .. }))

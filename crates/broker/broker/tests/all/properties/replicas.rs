@@ -48,7 +48,7 @@ async fn ms_until_out_of_sync(rig: &Rig) -> u128 {
     rig.time(rig.until(async || rig.partition().await.isr_nodes == [2])).await
 }
 
-/// The fetches in two seconds. Each shard has a fetcher of its own.
+/// The number of follower fetches in two idle seconds. Each shard has its own fetcher.
 async fn idle_fetches(rig: &Rig) -> usize {
     rig.three(&[]).await;
     rig.create_more(1, "wide", 12, 3).await;

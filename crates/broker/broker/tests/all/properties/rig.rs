@@ -19,8 +19,8 @@ use world::{Event, HostId, Link, MessageKind, Messages, SentFrame, Tape, World};
 use crate::admin::cluster::{Cluster, TOPIC};
 use crate::quick::QUICK;
 
-/// Makes a test of each row: `test: "property", probe, ["value" => outcome, "other" => outcome];`. The probe runs
-/// for both values and in every [`Via`] that the property has. The outcomes are patterns that exclude each other.
+/// Generates a test from each row: `test: "property", probe, ["value" => outcome, "other" => outcome];`. The probe runs
+/// with both values, set in every way ([`Via`]) that the property allows. The outcomes are mutually exclusive patterns.
 macro_rules! effects {
     ($($test:ident: $name:literal, $probe:expr, [$a:literal => $of_a:pat, $b:literal => $of_b:pat];)*) => {
         pub const PROPERTIES: &[&str] = &[$($name),*];
@@ -57,7 +57,7 @@ impl Via {
         let mut all = vec![Self::File];
         if broker_config(name).is_some_and(|config| config.update == UpdateMode::ClusterWide) {
             all.push(Self::Cluster);
-            // The controller applies these two, and it reads no values of single brokers.
+            // The controller applies these two, and it ignores per-broker values.
             all.extend(
                 (!["min.insync.replicas", "unclean.leader.election.enable"].contains(&name)).then_some(Self::Broker),
             );
@@ -89,7 +89,7 @@ pub fn observe<T>(name: &'static str, value: &'static str, via: Via, probe: impl
     World::run(1, |world| async move { probe(&Rig::new(world, name, value, via)).await })
 }
 
-/// A probe starts the nodes first. From then on the rig is a [`Cluster`].
+/// The cluster of one probe. The probe starts the nodes first, and can then use the rig as a [`Cluster`].
 pub struct Rig {
     world: World,
     name: &'static str,
@@ -271,7 +271,7 @@ impl Rig {
         ErrorCode::from_code(self.send(BatchBuilder::new(Codec::None), -1, age_ms, size).await.error_code)
     }
 
-    /// The number of files in a directory of node 1 whose names end so.
+    /// The number of files in a directory of node 1 whose names end with `end`.
     pub fn files(&self, dir: &str, end: &str) -> usize {
         self.world.files_where(self.host(1), "data", |path| path.starts_with(dir) && path.ends_with(end)).len()
     }

@@ -80,7 +80,7 @@ async fn one(rig: &Rig) {
     rig.set().await;
 }
 
-/// The error and the interval of heartbeats.
+/// The error code and the heartbeat interval that a second member gets.
 async fn second_member(rig: &Rig) -> (ErrorCode, i32) {
     one(rig).await;
     rig.ask(1, &heartbeat("a", 0)).await;
@@ -102,14 +102,14 @@ async fn is_assigned_after_a_second(rig: &Rig) -> bool {
     !rig.ask(1, &heartbeat("b", 0)).await.assignment.expect("a member").topic_partitions.is_empty()
 }
 
-/// Whether a group may have this value.
+/// Whether this value is accepted as a group-level configuration.
 async fn takes(rig: &Rig, key: &str, value: &str) -> bool {
     const GROUP_RESOURCE: i8 = 32;
     rig.one(&[]).await;
     rig.configure(1, GROUP_RESOURCE, &GROUP, &format!("share.{key}"), Some(value)).await == ErrorCode::None
 }
 
-/// A group that starts at the first of so many records.
+/// Writes `records` records, and sets up a share group that starts at the first.
 async fn queue(rig: &Rig, records: usize) {
     one(rig).await;
     alter(rig, 1, 0).await;
@@ -159,7 +159,7 @@ async fn second_session(rig: &Rig) -> ErrorCode {
     ErrorCode::from_code(rig.ask(1, &fetch(rig, "b", 0)).await.error_code)
 }
 
-/// A follower of the share coordinator is paused.
+/// How long a state write waits while a follower of the share coordinator is paused.
 async fn ms_of_a_stuck_write(rig: &Rig) -> u128 {
     rig.three(SETTINGS).await;
     alter(rig, serving(rig).await, 0).await;
@@ -168,7 +168,7 @@ async fn ms_of_a_stuck_write(rig: &Rig) -> u128 {
     rig.time(rig.ask(at, &write(rig.topic_id(), 1))).await
 }
 
-/// The start of the state topic two seconds after an initialization and four writes.
+/// The log start offset of the state topic, two seconds after an initialization and four writes.
 async fn log_start(rig: &Rig) -> i64 {
     queue(rig, 0).await;
     for start in 0..4 {

@@ -84,7 +84,7 @@ async fn ms_behind_a_stuck_commit(rig: &Rig) -> u128 {
     rig.time(init(rig, producer.coordinator, 60_000)).await
 }
 
-/// The shape, the least number of in-sync replicas, and the size of segments.
+/// The partition count, replication factor, `min.insync.replicas` and segment size of the transaction state topic.
 async fn state_topic(rig: &Rig) -> ((usize, usize), i64, i64) {
     const NAME: &str = "__transaction_state";
     rig.three(&[("transaction.state.log.replication.factor", "2")]).await;

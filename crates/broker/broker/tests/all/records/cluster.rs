@@ -1,5 +1,5 @@
-//! Brokers that consist of shards and the handlers of records. The controller is a model: it elects leaders, fences
-//! brokers and changes ISRs at once, and sends every broker the new image.
+//! Brokers that consist only of shards and the record handlers. A model replaces the controller: it elects leaders,
+//! fences brokers and changes ISRs at once, and sends every broker the new image.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -164,7 +164,7 @@ impl Cluster {
         self.model().nodes.remove(&id);
     }
 
-    /// Stops the shards of a broker in good order.
+    /// Shuts the shards of a broker down cleanly.
     pub async fn stop(&self, id: i32) {
         let shards = self.model().nodes[&id].shards.clone();
         shards.stop().await;
@@ -200,7 +200,7 @@ impl Cluster {
         self.model().publish(vec![config(BROKERS, "", name, value)]);
     }
 
-    /// How many cleanings a broker has done.
+    /// How many compactions a broker has completed.
     pub fn cleanings(&self, id: i32) -> u64 {
         self.model().nodes[&id].shards.cleaner().cleanings
     }
@@ -217,7 +217,7 @@ impl Cluster {
         let mut model = self.model();
         let epoch = model.image.broker(NodeId(id)).expect("registered").epoch.0;
         model.publish(vec![Record::FenceBroker(FenceBrokerRecord { id, epoch, ..Default::default() })]);
-        model.relieve(id);
+        model.remove_from_isrs(id);
     }
 
     fn register(&self, id: i32, address: &Address) -> BrokerEpoch {
@@ -236,7 +236,7 @@ impl Cluster {
             fenced: true,
             ..Default::default()
         })]);
-        model.relieve(id);
+        model.remove_from_isrs(id);
         BrokerEpoch(epoch)
     }
 
@@ -308,7 +308,7 @@ impl Model {
     }
 
     /// Removes a broker from every ISR in which it is not the last member, then elects leaders.
-    fn relieve(&mut self, id: i32) {
+    fn remove_from_isrs(&mut self, id: i32) {
         let mut records = Vec::new();
         for (partition_id, now) in self.partitions() {
             if now.isr.len() > 1 && now.isr.contains(&NodeId(id)) {

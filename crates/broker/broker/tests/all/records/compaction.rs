@@ -12,7 +12,7 @@ use super::{in_the_world, list_offsets};
 
 type Pairs = &'static [(&'static str, &'static str)];
 
-/// Each record that comes two milliseconds after the last one begins a segment.
+/// With this setting, a record written two milliseconds after the previous one starts a new segment.
 const SEGMENTS: (&str, &str) = ("log.roll.ms", "1");
 const COMPACT: (&str, &str) = ("log.cleanup.policy", "compact");
 const EAGER: (&str, &str) = ("log.cleaner.backoff.ms", "100");
@@ -50,7 +50,8 @@ impl Node {
         assert_eq!(produce(&self.connection, partition, -1, &batch).await.error_code, 0);
     }
 
-    /// Writes a record for each letter to partition 0. A capital letter deletes the key of the small one.
+    /// Writes one record per letter to partition 0. A capital letter is a tombstone for the key of its lowercase
+    /// letter.
     async fn put(&self, keys: &str) {
         for key in keys.chars() {
             self.sleep(2).await;
@@ -83,7 +84,7 @@ struct Property {
     name: &'static str,
     of_topic: Option<&'static str>,
     value: &'static str,
-    /// What else the broker's file has.
+    /// The other properties in the broker's file.
     others: Pairs,
 }
 
@@ -97,7 +98,8 @@ enum Set {
 }
 
 impl Property {
-    /// `story` gives `with` wherever the property is set, and otherwise `without`.
+    /// Checks that `story` leaves the offsets `with` wherever the property is set, and the offsets `without` if it is
+    /// not.
     fn changes<F>(self, story: fn(Node) -> F, without: &'static [i64], with: &'static [i64])
     where
         F: Future<Output = Vec<i64>> + Send + 'static,
@@ -141,7 +143,7 @@ fn the_cleanup_policy_turns_compaction_on() {
 }
 
 #[test]
-fn the_largest_lag_closes_a_segment_and_cleans_it_whatever_its_dirty_share() {
+fn max_compaction_lag_rolls_and_compacts_a_segment_at_any_dirty_ratio() {
     let name = "log.cleaner.max.compaction.lag.ms";
     let of_topic = Some("max.compaction.lag.ms");
     let others = &[COMPACT, EAGER, ("log.cleaner.min.cleanable.ratio", "1")];
@@ -156,7 +158,7 @@ fn the_largest_lag_closes_a_segment_and_cleans_it_whatever_its_dirty_share() {
 }
 
 #[test]
-fn the_least_lag_keeps_young_records() {
+fn min_compaction_lag_protects_recent_records() {
     let name = "log.cleaner.min.compaction.lag.ms";
     let of_topic = Some("min.compaction.lag.ms");
     let story = |node: Node| async move {
@@ -171,7 +173,7 @@ fn the_least_lag_keeps_young_records() {
 }
 
 #[test]
-fn tombstones_go_after_their_retention() {
+fn tombstones_are_removed_after_delete_retention_ms() {
     let name = "log.cleaner.delete.retention.ms";
     let of_topic = Some("delete.retention.ms");
     let story = |node: Node| async move {
@@ -186,7 +188,7 @@ fn tombstones_go_after_their_retention() {
 }
 
 #[test]
-fn a_log_is_cleaned_from_its_dirty_ratio_on() {
+fn a_log_is_compacted_once_it_reaches_the_min_dirty_ratio() {
     let name = "log.cleaner.min.cleanable.ratio";
     let of_topic = Some("min.cleanable.dirty.ratio");
     let story = |node: Node| async move {
@@ -201,13 +203,13 @@ fn a_log_is_cleaned_from_its_dirty_ratio_on() {
 }
 
 #[test]
-fn the_cleaner_looks_again_after_its_backoff() {
+fn an_idle_cleaner_checks_the_logs_again_after_its_backoff() {
     let property = Property { name: EAGER.0, of_topic: None, value: "100", others: &[COMPACT, SEGMENTS] };
     property.changes(one_key_twice, &[0, 1, 2], &[1, 2]);
 }
 
 #[test]
-fn the_cleaner_keeps_its_bytes_a_second() {
+fn the_cleaner_stays_within_its_io_rate_limit() {
     let name = "log.cleaner.io.max.bytes.per.second";
     let others = &[COMPACT, SEGMENTS, EAGER];
     Property { name, of_topic: None, value: "10", others }.changes(one_key_twice, &[1, 2], &[0, 1, 2]);
@@ -236,7 +238,7 @@ async fn beside_a_large_log(node: Node) -> Vec<i64> {
 }
 
 #[test]
-fn each_thread_of_the_cleaner_takes_another_log() {
+fn cleaner_threads_compact_different_logs_in_parallel() {
     let others = &[COMPACT, SEGMENTS, EAGER, ALWAYS, SLOW, ("log.cleaner.io.buffer.size", "4096")];
     let property = Property { name: "log.cleaner.threads", of_topic: None, value: "2", others };
     property.changes(beside_a_large_log, &[0, 1, 2], &[1, 2]);
@@ -251,7 +253,7 @@ fn the_cleaner_reads_one_buffer_at_a_time() {
 }
 
 #[test]
-fn the_memory_for_keys_and_its_load_factor_limit_a_cleaning() {
+fn dedupe_buffer_size_and_load_factor_limit_the_keys_per_compaction() {
     // Together they leave room for 436 keys.
     const MEMORY: (&str, &str) = ("log.cleaner.dedupe.buffer.size", "1048577");
     const LOAD: (&str, &str) = ("log.cleaner.io.buffer.load.factor", "0.01");
@@ -268,9 +270,9 @@ fn the_memory_for_keys_and_its_load_factor_limit_a_cleaning() {
     }
 }
 
-/// The directory of a partition was moved away, and its log begins again.
+/// The directory of a partition was moved away, so its log starts again at offset 0.
 #[test]
-fn the_checkpoint_of_a_former_log_makes_no_record_clean() {
+fn a_stale_cleaner_checkpoint_does_not_exempt_a_new_log_from_compaction() {
     in_the_world(|env, host| async move {
         let disk = env.disk("data");
         let file = disk.open("cleaner-offset-checkpoint", OpenMode::Truncate).await.expect("a file");
@@ -283,13 +285,13 @@ fn the_checkpoint_of_a_former_log_makes_no_record_clean() {
 }
 
 #[test]
-fn the_newest_record_is_found_after_a_newer_one_was_removed() {
+fn max_timestamp_lookup_ignores_a_record_that_compaction_removed() {
     in_the_world(|env, host| async move {
         let node = Node::start(env, host, &[COMPACT, EAGER, ALWAYS, ("log.segment.bytes", "1024")], &[]).await;
         let before = node.env.now().wall.0 - 10_000;
         let put = |key: &str, ms| node.write(0, Timestamp(before + ms), [key.to_owned()].into_iter(), Some(700));
         put("x", 0).await;
-        // The last batch of a producer stays, with its timestamp, when it has no records any more.
+        // Compaction keeps a producer's last batch, with its timestamp, even after removing all its records.
         let mut newest = BatchBuilder::new(Codec::None).producer(7, 0, 0);
         newest.append(Timestamp(before + 9_000), Some(Bytes::from("a")), Some(Bytes::new()), &[]);
         assert_eq!(produce(&node.connection, 0, -1, &newest.build().unwrap()).await.error_code, 0);

@@ -1,4 +1,5 @@
-//! Batches that expand are checked and searched apart from the shards, and nothing changes its order for it.
+//! Batches that decompress to a large size are validated and searched outside the shards. That must not reorder
+//! requests.
 
 use protocol::batch::{BatchBuilder, HEADER_SIZE, compress};
 use protocol::messages::produce_request::PartitionProduceData;
@@ -15,7 +16,7 @@ fn expanding(times: [i64; 2]) -> Batch {
 }
 
 both_arms! {
-    async fn requests_do_not_overtake_a_batch_that_expands(env, host) {
+    async fn requests_do_not_overtake_a_highly_compressed_batch(env, host) {
         let (_cluster, connection) = single(&env, host, &[]).await;
 let small = batch("a"); let large = expanding([1, 1]);
         connection.send_unanswered(&produce_request(0, 0, &large)).unwrap();
@@ -61,7 +62,8 @@ let small = batch("a"); let large = expanding([1, 1]);
         cluster.start(&env, 1, host, &[("wavetank.record.validation", "headers")]).await;
         cluster.create_topic(&[1], 1, &[]);
         let connection = Connection::open(&env, cluster.address(1), &options()).await.expect("it listens");
-        // The header of the first batch promises more than its records have, so a search goes on behind it.
+        // The header of the first batch claims a later timestamp than its records have, so a lookup must continue after
+        // it.
         let boasting = expanding([100, 200]).restamp(protocol::batch::TimestampType::CreateTime, Timestamp(350));
         for batch in [boasting, expanding([300, 400])] {
             assert_eq!(produce(&connection, 0, -1, &batch).await.error_code, 0);

@@ -64,7 +64,7 @@ macro_rules! both_arms {
     )*};
 }
 
-// It uses the macro.
+// Declared here because it uses the macro.
 mod expanding;
 mod order;
 
@@ -347,7 +347,7 @@ fn a_killed_leader_loses_no_acknowledged_record() {
 }
 
 #[test]
-fn a_silent_follower_leaves_the_isr_and_comes_back() {
+fn a_follower_that_stops_fetching_leaves_the_isr_and_rejoins_later() {
     story(5, |world| async move {
         let three = Three::new(world, "2", &[]).await;
         let leader = three.connect().await;
@@ -389,7 +389,7 @@ fn without_enough_in_sync_replicas_nothing_is_written() {
 }
 
 #[test]
-fn a_deposed_leader_drops_records_that_only_it_has() {
+fn a_former_leader_truncates_records_that_were_not_replicated() {
     story(7, |world| async move {
         let three = Three::new(world, "1", &[]).await;
         let old = three.connect().await;
@@ -453,7 +453,7 @@ fn flushed_appends_survive_a_power_loss_of_all_brokers() {
 }
 
 #[test]
-fn a_log_needs_no_recovery_after_an_orderly_stop() {
+fn a_log_needs_no_recovery_after_a_clean_shutdown() {
     story(9, |world| async move {
         let three = Three::new(world, "1", &[]).await;
         let connection = three.connect().await;

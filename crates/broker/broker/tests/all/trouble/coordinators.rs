@@ -1,4 +1,5 @@
-//! Coordinators that are loading, offline or without followers, and transactional requests that come to the wrong one.
+//! Coordinators that are loading, offline or without followers, and transactional requests sent to the wrong
+//! coordinator.
 
 use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -51,14 +52,14 @@ impl Rig {
 }
 
 #[test]
-fn old_producers_get_errors_that_they_know() {
+fn old_txn_offset_commit_versions_get_error_codes_that_they_support() {
     run(1, &[], async |rig| {
         rig.create(&[1]).await;
         let (_, producer) = rig.init(ID).await;
         assert_eq!(rig.commit_for(2, producer, 3).await, ErrorCode::NotCoordinator, "there are no offsets yet");
         rig.place_coordinators().await;
         assert_eq!(rig.commit_for(2, producer, 3).await, ErrorCode::NotCoordinator);
-        // The offsets have not joined the transaction.
+        // The producer has not added the offsets to its transaction.
         assert_eq!(rig.commit_for(3, producer, 4).await, ErrorCode::TransactionAbortable);
         assert_eq!(rig.commit_for(3, producer, 3).await, ErrorCode::InvalidTxnState);
     });
@@ -75,7 +76,7 @@ fn old_producers_get_errors_that_they_know() {
 }
 
 #[test]
-fn a_list_of_transactions_is_refused_while_it_would_be_incomplete_and_is_filtered_in_turns() {
+fn list_transactions_is_refused_while_loading_and_then_applies_an_expensive_pattern() {
     run(1, &[], async |rig| {
         let id = "x".repeat(2_000);
         let (at, _) = rig.init(&id).await;
@@ -89,7 +90,7 @@ fn a_list_of_transactions_is_refused_while_it_would_be_incomplete_and_is_filtere
 }
 
 #[test]
-fn a_broker_lists_nothing_of_the_logs_that_it_cannot_open() {
+fn a_broker_lists_no_groups_or_transactions_for_logs_that_it_cannot_open() {
     run(1, &[], async |rig| {
         let slow = rig.slow(2, "__*s*-?*", 300);
         futures_util::future::join(groups::coordinator(rig, 1), transactions::coordinator(rig, 3)).await;
@@ -104,7 +105,7 @@ fn a_broker_lists_nothing_of_the_logs_that_it_cannot_open() {
 }
 
 #[test]
-fn a_marker_of_offsets_that_no_follower_copies_times_out() {
+fn a_transaction_marker_for_the_offsets_topic_times_out_if_it_is_not_replicated() {
     run(1, &[("request.timeout.ms", "500")], async |rig| {
         rig.place_coordinators().await;
         rig.place(Rig::of_offsets(0), &[2, 3]).await;
@@ -119,7 +120,7 @@ fn a_marker_of_offsets_that_no_follower_copies_times_out() {
 }
 
 #[test]
-fn groups_have_no_coordinator_behind_a_record_that_cannot_be_read() {
+fn an_unreadable_record_in_the_offsets_topic_disables_its_coordinator_but_not_the_broker() {
     run(1, &[], async |rig| {
         rig.place_coordinators().await;
         write(rig, 3, Rig::of_offsets(0), vec![0, 1, 0, 9], None).await;
@@ -129,7 +130,7 @@ fn groups_have_no_coordinator_behind_a_record_that_cannot_be_read() {
 }
 
 #[test]
-fn a_commit_that_is_larger_than_a_segment_has_not_happened() {
+fn an_offset_commit_larger_than_a_segment_fails_and_keeps_the_previous_offset() {
     run(1, &[], async |rig| {
         let topic = rig.create(&[1]).await;
         rig.place_coordinators().await;
@@ -179,7 +180,7 @@ fn a_fetch_session_returns_an_open_transaction_once_it_reads_uncommitted() {
 }
 
 #[test]
-fn batches_of_strangers_and_of_an_epoch_that_is_overtaken_are_refused() {
+fn transactional_batches_with_an_unknown_producer_id_or_a_stale_epoch_are_refused() {
     run(1, &[], async |rig| {
         let id = rig.create(&[2]).await;
         let (_, producer) = rig.init(ID).await;
@@ -187,7 +188,7 @@ fn batches_of_strangers_and_of_an_epoch_that_is_overtaken_are_refused() {
         let error = |response: Result<protocol::messages::ProduceResponse, _>| {
             code(response.expect("an answer").responses[0].partition_responses[0].error_code)
         };
-        // The second one arrives while the coordinator is asked about the first.
+        // The second batch arrives while the coordinator is verifying the first.
         let _first = send(producer, 1).await;
         let second = send(producer, 0).await;
         assert_eq!(error(second.await), ErrorCode::InvalidProducerEpoch);

@@ -15,7 +15,7 @@ const TWO: Settings = &[("log.dirs", "a,b"), ("metadata.log.dir", "data"), ("log
 const BROKER: i8 = 4;
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
-/// All of this concerns node 2.
+/// These helpers act on node 2.
 impl Rig {
     fn drive(&self, dir: &str) -> Drive {
         Drive { host: self.host(2), device: Some(dir.to_owned()) }
@@ -84,7 +84,7 @@ fn new_replicas_go_to_the_emptiest_directory_that_is_not_cordoned() {
 }
 
 #[test]
-fn a_replica_of_a_failed_directory_waits_for_it_and_the_others_serve() {
+fn a_replica_in_a_failed_directory_stays_offline_while_other_directories_serve() {
     const BEFORE_CORDONS: Settings = &[TWO[0], TWO[1], TWO[2], ("wavetank.metadata.version", "25")];
     for settings in [TWO, BEFORE_CORDONS] {
         run(1, settings, async |rig| {
@@ -120,7 +120,7 @@ fn a_replica_of_a_failed_directory_waits_for_it_and_the_others_serve() {
 }
 
 #[test]
-fn a_replica_is_copied_again_when_its_failed_directory_is_given_up() {
+fn a_replica_is_replicated_again_when_its_failed_directory_is_removed_from_log_dirs() {
     run(1, TWO, async |rig| {
         let topic = rig.create(&[2, 3]).await;
         rig.write_one(topic).await;
@@ -155,7 +155,7 @@ fn a_replica_whose_log_cannot_be_created_does_not_stay_the_leader() {
 }
 
 #[test]
-fn a_broker_ends_with_the_directory_of_its_metadata_log() {
+fn a_broker_stops_when_the_directory_of_its_metadata_log_fails() {
     for (settings, ends) in [(TWO, false), (&TWO[..1], true)] {
         run(1, settings, async |rig| {
             rig.break_disk("a");
@@ -167,7 +167,7 @@ fn a_broker_ends_with_the_directory_of_its_metadata_log() {
 }
 
 #[test]
-fn a_broker_ends_if_it_cannot_report_a_failure_in_time() {
+fn a_broker_stops_if_it_cannot_report_a_directory_failure_in_time() {
     const IMPATIENT: Settings = &[TWO[0], TWO[1], ("log.dir.failure.timeout.ms", "1000")];
     for (settings, has_controller, ends) in [(TWO, false, false), (IMPATIENT, false, true), (IMPATIENT, true, false)] {
         run(1, settings, async |rig| {
@@ -185,7 +185,7 @@ fn a_broker_ends_if_it_cannot_report_a_failure_in_time() {
 }
 
 #[test]
-fn a_second_directory_is_added_behind_the_first() {
+fn a_new_log_directory_must_be_listed_after_the_one_with_the_metadata_log() {
     run(1, &[], async |rig| {
         let topic = rig.create(&[2]).await;
         rig.write_one(topic).await;
@@ -223,7 +223,7 @@ fn a_leader_refuses_no_record_while_its_log_moves() {
 }
 
 #[test]
-fn a_throttled_move_can_be_called_off_and_outlasts_a_stop() {
+fn a_throttled_move_can_be_cancelled_and_resumes_after_a_restart() {
     run(1, TWO, async |rig| {
         let topic = rig.create(&[2]).await;
         rig.write_one(topic).await;
@@ -242,9 +242,9 @@ fn a_throttled_move_can_be_called_off_and_outlasts_a_stop() {
     });
 }
 
-/// Each fsync takes 2 ms, and the node ends a millisecond later each time.
+/// Each fsync takes 2 ms, and each run crashes the node one millisecond later than the previous run.
 #[test]
-fn one_whole_copy_serves_after_a_crash_at_any_step_of_a_move() {
+fn one_complete_copy_serves_after_a_crash_at_any_step_of_a_move() {
     run(1, TWO, async |rig| {
         let topic = rig.create(&[2]).await;
         rig.write_one(topic).await;

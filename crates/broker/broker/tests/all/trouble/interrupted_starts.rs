@@ -24,9 +24,9 @@ const LISTED_DIRECTORIES: Settings = &[
     ),
 ];
 
-/// How often the test looks for the next step. Each write takes longer.
+/// How often the test checks for the next step. Every disk write takes longer than this.
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
-/// A start has taken all its steps after this many looks.
+/// A start has completed all its steps after this many polls.
 const MAX_POLLS: usize = 800;
 
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +36,7 @@ enum Interruption {
     PowerLoss,
 }
 
-/// All of this concerns node 2.
+/// These helpers act on node 2.
 impl Rig {
     fn delete_files(&self, disk: &str, is_deleted: fn(&str) -> bool) {
         let mut image = self.world.copy_disk(self.host(2), disk);
@@ -52,8 +52,8 @@ impl Rig {
         sizes
     }
 
-    /// Starts the node, and interrupts it after so many changes of its files. Its copy of the metadata log also changes
-    /// with each step of the controller. Returns whether the start had that many steps.
+    /// Starts the node, and interrupts it after `steps` changes to its files. Each step of the controller counts, too,
+    /// because it changes the node's copy of the metadata log. Returns whether the start had that many steps.
     async fn start_and_interrupt(&self, steps: usize, interruption: Interruption) -> bool {
         let time = Some(2 * POLL_INTERVAL);
         let disk = Drive::all_of(self.host(2));
@@ -138,7 +138,7 @@ fn is_of_partition(path: &str) -> bool {
 }
 
 #[test]
-fn a_removed_folder_is_missed_after_any_interruption() {
+fn a_removed_partition_directory_is_noticed_after_any_interruption() {
     interrupt_each_step(ONE_DISK, "data", is_of_partition, keeps_the_record);
 }
 
@@ -168,7 +168,7 @@ fn without_directory_ids_every_start_is_refused() {
 }
 
 #[test]
-fn an_unclean_election_never_picks_a_log_that_has_not_been_copied() {
+fn an_unclean_election_never_picks_a_replica_that_has_not_recovered_its_missing_log() {
     for starts in 1..=2 {
         run(starts, ONE_DISK, async |rig| {
             let topic = rig.create(&[2, 3]).await;

@@ -1,4 +1,4 @@
-//! The files of the metadata log fail or rot. A node has the right metadata then, or it fails and says why.
+//! Disk errors and corruption in the metadata log. A node must either have the right metadata, or fail with the reason.
 
 use broker::quorum::Unknown;
 use protocol::ErrorCode;
@@ -14,7 +14,7 @@ const FIRST: &str = "__cluster_metadata-0/00000000000000000000.log";
 const LOGS: &str = "__cluster_metadata-0/*.log";
 const TOPICS: usize = 8;
 
-/// Snapshots soon take the place of the log.
+/// Settings with which snapshots soon replace the log.
 const SNAPSHOTS: Settings = &[
     ("metadata.log.segment.bytes", "1024"),
     ("metadata.log.max.record.bytes.between.snapshots", "500"),
@@ -22,7 +22,7 @@ const SNAPSHOTS: Settings = &[
 ];
 
 impl Rig {
-    /// The cluster changes while node 3 is down.
+    /// Changes the metadata while node 3 is down.
     async fn leave_behind(&self) {
         self.kill(3);
         for number in 0..TOPICS {
@@ -30,7 +30,7 @@ impl Rig {
         }
     }
 
-    /// Why a node has failed. Otherwise node 3 must get all topics.
+    /// Returns the reason if a node has failed. Otherwise waits until node 3 knows all topics.
     async fn outcome(&self) -> Option<String> {
         self.sleep(6_000).await;
         let failure = self.failure();
@@ -42,7 +42,7 @@ impl Rig {
 }
 
 #[test]
-fn a_node_that_catches_up_names_each_error_of_its_disk_and_recovers() {
+fn a_disk_error_during_metadata_catch_up_is_reported_and_a_restart_recovers() {
     let mut failures = Vec::new();
     for (failing, files, settings) in [(READS, LOGS, &[][..]), (WRITES, "*.checkpoint*", SNAPSHOTS)] {
         for nth in 1..7 {
@@ -65,7 +65,7 @@ fn a_node_that_catches_up_names_each_error_of_its_disk_and_recovers() {
 }
 
 #[test]
-fn a_change_may_be_larger_than_a_segment() {
+fn a_metadata_change_may_be_larger_than_a_segment() {
     run(1, SNAPSHOTS, async |rig| {
         assert_eq!(rig.create_more(1, "wide", 40).await, ErrorCode::None);
         assert_eq!(rig.create_more(1, "next", 1).await, ErrorCode::None);
@@ -74,7 +74,7 @@ fn a_change_may_be_larger_than_a_segment() {
 }
 
 #[test]
-fn a_node_catches_up_through_a_slow_disk() {
+fn a_node_catches_up_on_metadata_despite_a_slow_disk() {
     run(1, SNAPSHOTS, async |rig| {
         rig.leave_behind().await;
         rig.slow(3, "__cluster_metadata-0", 300);
@@ -85,7 +85,7 @@ fn a_node_catches_up_through_a_slow_disk() {
 }
 
 #[test]
-fn a_node_catches_up_behind_a_damaged_snapshot() {
+fn a_node_catches_up_although_the_controllers_snapshot_is_corrupt() {
     run(1, SNAPSHOTS, async |rig| {
         rig.leave_behind().await;
         let disk = rig.restart(1, &[], true).disk("data");
@@ -95,14 +95,14 @@ fn a_node_catches_up_behind_a_damaged_snapshot() {
             disk.write_at(&file, 200, vec![0xee; 4].into()).await.expect("a sound disk");
         }
         rig.restart(3, &[], true);
-        // The controller writes another snapshot in time.
+        // The controller eventually writes another snapshot.
         rig.until(async || rig.brokers().await == [1, 2, 3]).await;
         assert_eq!(rig.outcome().await, None);
     });
 }
 
 #[test]
-fn damage_between_the_start_and_the_commit_stops_a_node() {
+fn a_node_fails_if_its_metadata_log_is_corrupted_between_recovery_and_replay() {
     for (change, why) in [
         (Some((0, (5, 1))), "offsets 65536 to 65536 do not belong here"),
         (Some((0, (7, 1))), "offsets 1 to 1 do not belong here"),
@@ -124,7 +124,7 @@ fn damage_between_the_start_and_the_commit_stops_a_node() {
 }
 
 #[test]
-fn two_requests_to_name_the_voters_name_them_once() {
+fn two_concurrent_upgrades_of_kraft_version_fail_no_node() {
     run(1, &[], async |rig| {
         rig.slow(1, LOGS, 100);
         futures_util::future::join(rig.raise_at(2, "kraft.version", 1), rig.raise_at(3, "kraft.version", 1)).await;
@@ -133,7 +133,7 @@ fn two_requests_to_name_the_voters_name_them_once() {
 }
 
 #[test]
-fn no_node_takes_damaged_metadata_from_the_controller() {
+fn no_node_accepts_corrupt_metadata_from_the_controller() {
     for (change, why) in [
         (Some((7, 0)), Some("the metadata log is damaged")),
         (Some((15, 0)), Some("a batch of epoch 0 after one of epoch 1")),
@@ -141,7 +141,7 @@ fn no_node_takes_damaged_metadata_from_the_controller() {
     ] {
         run(1, &[], async |rig| {
             rig.leave_behind().await;
-            // The next process reads from the disk what other nodes lack.
+            // After a restart the controller must read the records that other nodes lack from its disk.
             let controller = rig.restart(1, &[], true);
             let lacking = Batches::new(rig.file(3, FIRST).into()).count();
             rig.until(async || rig.brokers().await.contains(&1)).await;
@@ -159,7 +159,7 @@ fn no_node_takes_damaged_metadata_from_the_controller() {
 }
 
 #[test]
-fn the_controller_goes_on_wherever_its_disk_has_filled_up() {
+fn the_controller_recovers_from_a_disk_that_fills_up_at_any_point() {
     for after in (0..1_200).step_by(80) {
         run(1, SNAPSHOTS, async |rig| {
             let full = rig.fill(1, after);
@@ -175,7 +175,7 @@ fn the_controller_goes_on_wherever_its_disk_has_filled_up() {
 }
 
 #[test]
-fn a_quorum_that_has_failed_describes_nothing() {
+fn describe_quorum_fails_after_the_metadata_log_has_failed() {
     run(1, &[], async |rig| {
         rig.restart(1, &[], false);
         rig.sleep(1_000).await;
@@ -187,13 +187,13 @@ fn a_quorum_that_has_failed_describes_nothing() {
 }
 
 #[test]
-fn the_advice_tells_a_level_that_is_too_old_from_one_that_is_too_new() {
+fn the_error_advice_distinguishes_a_metadata_version_that_is_too_old_from_one_that_is_too_new() {
     assert!(Unknown::Level { level: 1 }.advice().starts_with("raise it"));
     assert!(Unknown::Level { level: i16::MAX }.advice().starts_with("a newer release"));
 }
 
 #[test]
-fn a_file_that_cannot_be_removed_stops_no_node() {
+fn an_obsolete_segment_that_cannot_be_deleted_does_not_stop_the_node() {
     const LATE: Settings = &[
         ("log.segment.bytes", "2048"),
         ("log.initial.task.delay.ms", "100"),

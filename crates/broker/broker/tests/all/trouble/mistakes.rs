@@ -21,7 +21,7 @@ const DROPPED: Settings = &[("log.dirs", "b")];
 const NO_METADATA: Settings = &[("metadata.log.dir", "empty")];
 const NO_DISKS: Settings = &[("log.dirs", "empty"), NO_METADATA[0]];
 
-/// Clusters, each with a mistake that hides the first replica of a broker.
+/// Pairs of cluster settings and an operator's mistake that hides a broker's first replica.
 const CASES: [(Settings, Settings); 6] = [
     (TWO, UNMOUNTED),
     (TWO, DROPPED),
@@ -98,7 +98,7 @@ fn a_complete_replica_leads_instead_of_a_last_leader_without_its_log() {
 }
 
 #[test]
-fn a_partition_waits_for_the_disk_with_its_last_copy() {
+fn a_partition_stays_offline_until_the_disk_with_its_last_replica_returns() {
     for (settings, mistake) in CASES {
         run(1, settings, async |rig| {
             let topic = rig.create(&[2, 3]).await;
@@ -122,7 +122,7 @@ fn a_partition_waits_for_the_disk_with_its_last_copy() {
 }
 
 #[test]
-fn only_a_requested_election_gives_up_the_only_copy() {
+fn only_a_requested_unclean_election_accepts_the_loss_of_the_only_replica() {
     for (settings, mistake) in CASES {
         run(1, settings, async |rig| {
             let topic = rig.create(&[2]).await;
@@ -137,7 +137,7 @@ fn only_a_requested_election_gives_up_the_only_copy() {
             rig.restart_and_settle(2, mistake).await;
             assert_eq!(rig.count_committed(topic).await, 1, "{settings:?} {mistake:?}");
 
-            // The old disk hides the new log, so its offsets would be given out again.
+            // Mounting the old disk hides the new log, whose offsets would then be assigned again.
             if mistake == NO_DISKS {
                 rig.restart_and_settle(2, &[]).await;
                 assert_eq!(rig.leader().await, None);
@@ -149,7 +149,7 @@ fn only_a_requested_election_gives_up_the_only_copy() {
 }
 
 #[test]
-fn of_brokers_that_fail_together_one_with_its_disks_stays_in_sync() {
+fn after_all_brokers_fail_the_replica_that_still_has_its_disk_becomes_leader() {
     run(1, &TWO[..2], async |rig| {
         let topic = rig.create(&[3, 2]).await;
         rig.append(topic).await;
@@ -162,7 +162,7 @@ fn of_brokers_that_fail_together_one_with_its_disks_stays_in_sync() {
 }
 
 #[test]
-fn a_removed_log_is_missing_even_after_a_clean_shutdown() {
+fn a_log_removed_by_hand_is_detected_as_missing_even_after_a_clean_shutdown() {
     // A hyphen also matches the checkpoints.
     for (settings, disk, removed) in [(ONE, "data", "orders-0"), (ONE, "data", "-"), (TWO, "a", "-")] {
         run(1, settings, async |rig| {
@@ -184,7 +184,7 @@ fn a_removed_log_is_missing_even_after_a_clean_shutdown() {
 }
 
 #[test]
-fn an_added_disk_does_not_hold_up_a_partition_that_never_had_a_log() {
+fn an_added_empty_disk_does_not_keep_a_new_partition_offline() {
     run(1, TWO, async |rig| {
         rig.kill(2);
         let topic = rig.create(&[2]).await;
@@ -230,7 +230,7 @@ fn without_directory_ids_the_last_replica_refuses_to_serve_without_its_log() {
 }
 
 #[test]
-fn a_refused_start_changes_no_disk() {
+fn a_refused_start_leaves_all_disks_unchanged() {
     run(1, TWO, async |rig| {
         let topic = rig.create(&[1, 3]).await;
         rig.append(topic).await;
@@ -281,7 +281,7 @@ fn a_majority_of_empty_controllers_does_not_replace_the_metadata() {
 }
 
 #[test]
-fn empty_controllers_elect_nobody_beside_a_running_one() {
+fn controllers_with_empty_disks_elect_no_leader_while_one_with_metadata_is_running() {
     for seed in 1..10 {
         run(seed, THREE_VOTERS, async |rig| {
             rig.kill(2);
@@ -300,7 +300,7 @@ fn empty_controllers_elect_nobody_beside_a_running_one() {
 }
 
 #[test]
-fn a_controller_with_a_new_disk_rejoins_after_an_outage_of_all() {
+fn a_controller_with_a_new_disk_rejoins_after_an_outage_of_all_controllers() {
     for (victim, mistake) in [1, 2, 3].into_iter().flat_map(|id| [(id, NO_METADATA), (id, NO_DISKS)]) {
         run(1, THREE_VOTERS, async |rig| {
             let topic = rig.create(&[1, 2, 3]).await;

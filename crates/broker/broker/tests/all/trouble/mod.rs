@@ -1,4 +1,4 @@
-//! Whole nodes in trouble that random faults bring too seldom: each test arranges it, and says what must follow.
+//! Failures of whole nodes that random faults rarely produce. Each test sets one up and checks the outcome.
 
 mod coordinators;
 mod directories;

@@ -1,4 +1,5 @@
-//! A group in the wrong partition moves to the right one, whatever happens to the two coordinators meanwhile.
+//! A group that is stored in the wrong partition of `__consumer_offsets` moves to the right one, whatever happens to
+//! the two coordinators meanwhile.
 
 use coordinator::partition_of;
 use protocol::ErrorCode;
@@ -11,12 +12,12 @@ use crate::admin::coordinators::{commit, committed, key, value, write};
 use crate::admin::groups::{GROUP, coordinator};
 
 impl Rig {
-    /// The partition of the offsets after that of the group, or with 0 that of the group.
+    /// The partition of `__consumer_offsets` that comes `after` places after the group's own.
     pub fn of_offsets(after: i32) -> i32 {
         (partition_of(&GROUP, 3) + after) % 3
     }
 
-    /// Moves a partition of the offsets to these brokers, and waits until the first of them leads.
+    /// Reassigns a partition of `__consumer_offsets` to these brokers, and waits until the first of them leads.
     pub async fn place(&self, partition_index: i32, replicas: &[i32]) {
         let partition =
             ReassignablePartition { partition_index, replicas: Some(replicas.into()), ..Default::default() };
@@ -32,7 +33,7 @@ impl Rig {
         self.sleep(100).await;
     }
 
-    /// Broker 3 coordinates the group, and broker 2 has the partition behind.
+    /// Makes broker 3 the group's coordinator, and broker 2 the leader of the next partition.
     pub async fn place_coordinators(&self) {
         coordinator(self, 1).await;
         self.place(Self::of_offsets(0), &[3]).await;
@@ -45,7 +46,7 @@ impl Rig {
 }
 
 #[test]
-fn offsets_wait_for_their_coordinator_while_the_wrong_partition_changes_its_leader() {
+fn misplaced_offsets_survive_leader_changes_until_their_coordinator_is_back() {
     for replicas in [&[2][..], &[1, 2], &[1]] {
         run(1, &[], async |rig| {
             rig.create(&[1]).await;
@@ -64,7 +65,7 @@ fn offsets_wait_for_their_coordinator_while_the_wrong_partition_changes_its_lead
 }
 
 #[test]
-fn an_offset_that_was_committed_in_the_right_partition_stays() {
+fn a_misplaced_offset_does_not_overwrite_one_committed_in_the_right_partition() {
     run(1, &[], async |rig| {
         let topic = rig.create(&[1]).await;
         rig.place_coordinators().await;

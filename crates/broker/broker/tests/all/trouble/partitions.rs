@@ -17,7 +17,7 @@ use crate::admin::cluster::{TOPIC, count};
 const FIRST: &str = "orders-0/00000000000000000000.log";
 
 #[test]
-fn a_leader_that_has_no_room_for_its_epoch_serves_when_there_is() {
+fn a_leader_that_cannot_store_its_epoch_on_a_full_disk_serves_once_space_is_free() {
     let no_checkpoints = &[
         ("replica.high.watermark.checkpoint.interval.ms", "3600000"),
         ("log.flush.offset.checkpoint.interval.ms", "3600000"),
@@ -40,7 +40,7 @@ fn a_leader_that_has_no_room_for_its_epoch_serves_when_there_is() {
 }
 
 #[test]
-fn a_follower_whose_repair_is_slow_copies_everything_in_the_end() {
+fn a_follower_on_a_full_and_slow_disk_catches_up_once_the_disk_recovers() {
     run(1, &[], async |rig| {
         let id = rig.create(&[2, 3]).await;
         rig.produce(2, id, 0, 10).await;
@@ -54,7 +54,7 @@ fn a_follower_whose_repair_is_slow_copies_everything_in_the_end() {
 }
 
 #[test]
-fn a_replica_without_room_is_offline_and_can_be_deleted() {
+fn a_replica_created_on_a_full_disk_is_offline_and_can_be_deleted() {
     run(1, &[], async |rig| {
         // The replica is assigned, and the disk is full before its first file is written.
         let slow = rig.slow(2, "orders-0*", 300);
@@ -77,7 +77,7 @@ fn a_replica_without_room_is_offline_and_can_be_deleted() {
 }
 
 #[test]
-fn a_topic_can_come_and_go_while_its_former_directory_is_removed() {
+fn a_topic_can_be_recreated_and_deleted_while_its_old_directory_is_being_removed() {
     run(1, &[], async |rig| {
         rig.create(&[2]).await;
         rig.sleep(100).await;
@@ -91,7 +91,7 @@ fn a_topic_can_come_and_go_while_its_former_directory_is_removed() {
 }
 
 #[test]
-fn a_directory_that_keeps_its_name_stops_the_node_and_one_that_stays_does_not() {
+fn failing_to_rename_a_deleted_partition_stops_the_node_but_failing_to_remove_it_does_not() {
     for (files, nth, fails) in [("orders-0*", 1, true), ("*-delete", 2, false), ("*-delete", 1, true)] {
         run(1, &[], async |rig| {
             rig.create(&[2]).await;
@@ -105,8 +105,8 @@ fn a_directory_that_keeps_its_name_stops_the_node_and_one_that_stays_does_not() 
 }
 
 #[test]
-fn a_deletion_of_records_ends_with_its_partition() {
-    // It waits for the leader's checkpoint, or for the follower.
+fn a_waiting_delete_records_request_fails_when_its_topic_is_deleted() {
+    // The request waits for the leader's checkpoint, or for the follower.
     for replicas in [&[2][..], &[2, 3]] {
         run(1, &[], async |rig| {
             let id = rig.create(replicas).await;
@@ -121,7 +121,7 @@ fn a_deletion_of_records_ends_with_its_partition() {
 }
 
 #[test]
-fn a_partition_whose_log_has_failed_takes_nothing() {
+fn a_partition_whose_log_has_failed_refuses_writes() {
     run(1, &[], async |rig| {
         rig.restart(2, &[], false);
         rig.sleep(4_000).await;
@@ -130,7 +130,7 @@ fn a_partition_whose_log_has_failed_takes_nothing() {
         rig.produce(2, id, 0, 10).await;
         rig.world.apply(ProcessFault::Pause(rig.host(3)));
         rig.of_files(2, "orders-0/*", |disk| FSYNCS(disk, ALWAYS));
-        // The new start is written to the file of the epochs.
+        // The new log start offset is written to the leader epoch checkpoint.
         assert_eq!(rig.delete_records(2, 1, 5_000).await.0, ErrorCode::KafkaStorageError);
         assert_eq!(code(rig.produce(2, id, 0, 10).await.error_code), ErrorCode::NotLeaderOrFollower);
         rig.fails("log of orders/0").await;
@@ -138,7 +138,7 @@ fn a_partition_whose_log_has_failed_takes_nothing() {
 }
 
 #[test]
-fn a_stop_after_a_failure_waits_for_no_controller_and_leaves_no_clean_mark() {
+fn a_stop_after_a_failure_skips_controlled_shutdown_and_writes_no_clean_shutdown_marker() {
     for has_controller in [true, false] {
         run(1, &[], async |rig| {
             rig.restart(2, &[], true);
@@ -180,7 +180,7 @@ fn a_node_that_is_stopped_while_it_opens_many_logs_on_a_slow_disk_starts_again()
 }
 
 #[test]
-fn a_node_serves_without_the_reserve_that_it_cannot_write() {
+fn a_node_serves_even_if_it_cannot_write_its_disk_space_reserve() {
     run(1, &[], async |rig| {
         rig.of_files(3, "__cluster_metadata-0/*reserve*", |disk| WRITES(disk, ALWAYS));
         rig.restart(3, &[("wavetank.disk.reserve.bytes", "131072")], true);
@@ -191,7 +191,7 @@ fn a_node_serves_without_the_reserve_that_it_cannot_write() {
 }
 
 #[test]
-fn a_follower_copies_only_what_lies_before_offsets_that_go_back() {
+fn a_follower_replicates_only_up_to_a_batch_whose_corrupt_offset_goes_backwards() {
     run(1, &[], async |rig| {
         // Either side of the overlap may be wrong, so the leader sends nothing until its repair is overdue.
         let leader = rig.restart(2, &[("replica.lag.time.max.ms", "2000")], true);
@@ -211,7 +211,7 @@ fn a_follower_copies_only_what_lies_before_offsets_that_go_back() {
 }
 
 #[test]
-fn a_cleaning_removes_records_without_keys_or_ends_with_its_topic() {
+fn compaction_removes_records_without_keys_and_stops_when_the_topic_is_deleted() {
     const SLOW_CLEANER: &[(&str, &str)] = &[
         ("log.segment.bytes", "2048"),
         ("log.cleaner.backoff.ms", "100"),

@@ -1,4 +1,4 @@
-//! Fetches and look-ups by time whose log changes under them, or has batches that are not what they say.
+//! Fetches and timestamp lookups whose log changes while they run, or has batches with misleading headers.
 
 use futures_util::future::join;
 use protocol::batch::{Batch, BatchBuilder, Checksum, Codec};
@@ -14,16 +14,16 @@ use transport::client::{Channel, ChannelOptions, ClientOptions};
 use super::rig::{Rig, code, run};
 use crate::admin::cluster::TOPIC;
 
-/// The timestamp that stands for the largest one.
+/// The special timestamp of ListOffsets that asks for the record with the largest timestamp.
 const NEWEST: i64 = -3;
 
 impl Rig {
-    /// A further connection to a broker, whose responses wait for no others.
+    /// Opens a separate connection to a broker, so that its responses do not queue behind others.
     fn connect(&self, id: i32) -> Channel {
         Channel::new(&self.client, Address::new(format!("b{id}"), 9092), ChannelOptions::new(ClientOptions::new("t")))
     }
 
-    /// Looks a time up at any replica, with the replica id of debugging tools.
+    /// Looks up a timestamp. The replica id of debugging tools lets it ask followers, too.
     async fn look_up(&self, at: i32, timestamp: i64) -> Result<i64, ErrorCode> {
         let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
         let topics = vec![ListOffsetsTopic { name: TOPIC.into(), partitions, ..Default::default() }];
@@ -50,7 +50,7 @@ pub fn produce(topic_id: Uuid, batch: Batch) -> ProduceRequest {
 }
 
 #[test]
-fn the_newest_record_is_found_behind_a_large_batch_whose_newest_one_was_deleted() {
+fn max_timestamp_lookup_continues_past_a_large_batch_whose_newest_record_was_deleted() {
     run(1, &[], async |rig| {
         let id = rig.create(&[2]).await;
         for times in [&[90, 10][..], &[50], &[20]] {
@@ -62,7 +62,7 @@ fn the_newest_record_is_found_behind_a_large_batch_whose_newest_one_was_deleted(
 }
 
 #[test]
-fn a_look_up_does_not_name_the_record_that_is_being_written() {
+fn a_timestamp_lookup_does_not_return_a_record_that_is_still_being_written() {
     run(1, &[], async |rig| {
         let id = rig.create(&[2]).await;
         rig.sleep(500).await;
@@ -78,7 +78,7 @@ fn a_look_up_does_not_name_the_record_that_is_being_written() {
 }
 
 #[test]
-fn a_look_up_does_not_trust_a_header_that_nobody_has_validated() {
+fn a_timestamp_lookup_handles_unvalidated_batches_whose_records_contradict_the_header() {
     // The largest timestamp of the first header is too large, and the record of the second batch has a wrong length.
     for (at, byte, time, expected) in [(42, 99, NEWEST, Ok(-1)), (61, 1, 50, Err(ErrorCode::CorruptMessage))] {
         run(1, &[("wavetank.record.validation", "headers")], async |rig| {
@@ -97,7 +97,7 @@ fn a_look_up_does_not_trust_a_header_that_nobody_has_validated() {
 }
 
 #[test]
-fn slow_reads_end_when_their_records_are_removed() {
+fn slow_reads_fail_when_retention_or_topic_deletion_removes_their_records() {
     const TRIMMED: &[(&str, &str)] = &[
         ("log.segment.bytes", "2048"),
         ("log.retention.ms", "-1"),
@@ -120,7 +120,7 @@ fn slow_reads_end_when_their_records_are_removed() {
 }
 
 #[test]
-fn a_follower_that_empties_its_log_serves_nothing_of_it() {
+fn a_follower_refuses_reads_while_it_fully_truncates_its_log() {
     run(1, &[], async |rig| {
         let id = rig.create(&[2, 3]).await;
         rig.produce(2, id, 0, 10).await;
@@ -138,7 +138,7 @@ fn a_follower_that_empties_its_log_serves_nothing_of_it() {
 }
 
 #[test]
-fn a_fetch_that_the_next_one_of_its_session_has_overtaken_is_refused() {
+fn a_fetch_is_refused_once_a_later_fetch_of_its_session_has_overtaken_it() {
     run(1, &[], async |rig| {
         let topic_id = rig.create(&[2]).await;
         let topics = vec![FetchTopic { topic_id, partitions: vec![FetchPartition::default()], ..Default::default() }];

@@ -34,7 +34,7 @@ impl Rig {
 }
 
 #[test]
-fn a_broker_with_a_foreign_directory_says_what_is_wrong() {
+fn a_broker_with_the_log_directory_of_another_node_or_cluster_fails_with_the_reason() {
     run(1, &[], async |rig| {
         rig.edit(3, "directory.id", &rig.property(2, "directory.id")).await;
         rig.restart(3, &[], true);
@@ -51,7 +51,7 @@ fn a_broker_with_a_foreign_directory_says_what_is_wrong() {
 }
 
 #[test]
-fn the_only_voter_does_not_start_with_another_directory() {
+fn the_only_voter_refuses_to_start_with_another_directory_id() {
     run(1, &[], async |rig| {
         rig.raise("kraft.version", 1).await;
         rig.edit(1, "directory.id", OTHER_ID).await;
@@ -61,8 +61,8 @@ fn the_only_voter_does_not_start_with_another_directory() {
 }
 
 #[test]
-fn brokers_serve_on_if_their_registration_cannot_be_repeated_after_an_upgrade() {
-    // At this level the controller knows no directories, so it takes a copied one.
+fn brokers_keep_serving_if_they_cannot_register_again_after_an_upgrade() {
+    // At this `metadata.version` the controller does not know directory ids, so it accepts a copied directory.
     run(1, &[("wavetank.metadata.version", "14")], async |rig| {
         rig.edit(3, "directory.id", &rig.property(2, "directory.id")).await;
         rig.restart(3, &[], true);
@@ -85,7 +85,7 @@ fn a_broker_that_is_unregistered_before_it_has_caught_up_does_not_serve() {
         rig.until(async || rig.brokers().await == [1, 2]).await;
         rig.slow(3, "__cluster_metadata-0/*.log", 1_000);
         rig.restart(3, &[], true);
-        // First the registration of the killed process, then that of the new one.
+        // Unregister the killed process first, then the new one.
         let request = UnregisterBrokerRequest { broker_id: 3, ..Default::default() };
         for _ in 0..2 {
             rig.until(async || rig.ask(1, &request).await.error_code == 0).await;
@@ -96,7 +96,7 @@ fn a_broker_that_is_unregistered_before_it_has_caught_up_does_not_serve() {
 }
 
 #[test]
-fn a_broker_gives_no_producer_id_that_the_controller_has_not_given_to_it() {
+fn a_broker_hands_out_only_producer_ids_that_the_controller_allocated_to_it() {
     let _scaled = Scaled::new(|scale| (scale == Scale::ProducerIdsBlock).then_some(1));
     run(1, &[], async |rig| {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
@@ -109,7 +109,7 @@ fn a_broker_gives_no_producer_id_that_the_controller_has_not_given_to_it() {
         let mut ids = vec![take(3).await];
         assert_eq!([take(3).await, take(3).await], [None; 2]);
 
-        // A request for a block is given up after a minute.
+        // A request for a block of producer ids is abandoned after a minute.
         let paused = rig.world.apply(ProcessFault::Pause(rig.host(1)));
         ids.push(take(2).await);
         rig.sleep(61_000).await;

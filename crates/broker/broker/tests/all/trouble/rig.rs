@@ -1,4 +1,4 @@
-//! Three nodes of which only the first is a controller, so that the others can fail while the cluster goes on.
+//! Three nodes of which only the first is a controller, so that the others can fail while the cluster keeps running.
 
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
@@ -103,8 +103,8 @@ pub const WRITES: Failing = |disk, which| DiskFault::WriteError { disk, which };
 pub const FSYNCS: Failing = |disk, which| DiskFault::SyncError { disk, which };
 pub const ALWAYS: Which = Which::Share(1_000_000);
 
-/// Changes a byte in the batch of this number of a segment, behind the back of the process that runs. No CRC covers the
-/// bytes 0 to 7, which are the base offset, and 12 to 15, the leader epoch.
+/// Overwrites a byte in batch number `batch` of a segment, unnoticed by the running process. The CRC does not cover the
+/// bytes 0 to 7 (the base offset) and 12 to 15 (the leader epoch).
 pub async fn damage(process: &Env, path: &str, batch: usize, (at, byte): (usize, u8)) {
     let disk = process.disk("data");
     let batches = Batches::new(disk.read_all(path).await.expect("a segment")).flatten();
@@ -126,15 +126,15 @@ impl Rig {
         self.world.stop(self.host(id), Stop::Kill);
     }
 
-    /// Stops a node in good order.
+    /// Shuts a node down cleanly.
     pub async fn shut_down(&self, id: i32) {
         self.stop(id);
         self.sleep(3_000).await;
         self.world.stop(self.host(id), Stop::Exit);
     }
 
-    /// Starts a node that may fail, with further settings. Its process lives on after that, as it does for a moment in
-    /// the program. With `stops` the node is stopped after its failure.
+    /// Kills a node and starts it with additional settings. If it fails, its process keeps running, as the real program
+    /// does for a moment. With `stops`, the node is shut down after its failure.
     pub fn restart(&self, id: i32, more: Settings, stops: bool) -> Env {
         self.kill(id);
         let env = self.world.start(self.host(id));
@@ -153,7 +153,7 @@ impl Rig {
         env
     }
 
-    /// Starts a node, and stops it in good order once `stop` is notified.
+    /// Starts a node, and shuts it down cleanly once `stop` is notified.
     pub fn start_until(&self, id: i32, stop: Arc<Notify>) -> Task<()> {
         let env = self.world.start(self.host(id));
         let config = config(id, self.settings);
@@ -169,7 +169,7 @@ impl Rig {
         std::mem::take(&mut *self.failures.lock().expect("one thread")).into_iter().next()
     }
 
-    /// Waits for a failure, whose reason must have these words.
+    /// Waits for a failure, whose reason must contain `words`.
     pub async fn fails(&self, words: &str) {
         self.until(async || !self.failures.lock().expect("one thread").is_empty()).await;
         let why = self.failure().expect("waited for");
@@ -183,7 +183,7 @@ impl Rig {
         self.world.apply_refined("trouble".to_owned(), fault(Drive::all_of(self.host(id))).into(), refinement)
     }
 
-    /// Each operation on these files takes so long.
+    /// Makes each operation on these files take `ms` milliseconds.
     pub fn slow(&self, id: i32, files: &str, ms: u64) -> FaultId {
         let time = Some(Duration::from_millis(ms));
         self.of_files(id, files, |disk| DiskFault::Slow { disk, read: time, write: time, fsync: time, x: 1 })
@@ -205,7 +205,7 @@ impl Rig {
         self.kill(id);
     }
 
-    /// Sends a request in its newest version up to this one. The response need not be awaited at once.
+    /// Sends a request in the newest version that is at most `version`. The response can be awaited later.
     pub async fn send<R: Request>(&self, id: i32, request: &R, version: i16) -> Response<R::Response> {
         let channel = &self.channels[id as usize - 1];
         self.until(async || channel.connection().await.is_ok()).await;

@@ -38,7 +38,7 @@ struct Queue<'a> {
 }
 
 impl<'a> Queue<'a> {
-    /// The topic, and a group that starts at this offset.
+    /// Creates the topic, and a share group that starts at this offset.
     async fn new(rig: &'a Rig, start: i64) -> Self {
         let queue = Self { rig, topic_id: rig.create(&[2, 3]).await };
         queue.initialize(1, start).await;
@@ -90,7 +90,7 @@ impl<'a> Queue<'a> {
         Member { connection, request, version: 2 }
     }
 
-    /// What a waiting fetch gets when `event` happens, which must end its wait.
+    /// Runs `event` while a fetch waits, and returns the fetched records. The event must wake the fetch.
     async fn woken(self, member: &mut Member, event: impl Future) -> Vec<(Range<i64>, i16)> {
         let start = self.rig.world.now();
         let later = async {
@@ -106,7 +106,7 @@ impl<'a> Queue<'a> {
 
 struct Member {
     connection: Connection,
-    /// Its next fetch.
+    /// The member's next request.
     request: ShareFetchRequest,
     version: i16,
 }
@@ -164,7 +164,7 @@ fn a_waiting_fetch_wakes_for_each_way_in_which_records_become_available() {
 }
 
 #[test]
-fn a_fetch_obeys_its_sizes() {
+fn a_share_fetch_respects_min_bytes_and_max_bytes() {
     run(2, SETTINGS, async |rig| {
         let queue = Queue::new(rig, 0).await;
         let mut member = queue.member("a", 2).await;
@@ -185,7 +185,7 @@ fn a_fetch_obeys_its_sizes() {
 }
 
 #[test]
-fn a_session_counts_its_requests() {
+fn a_share_session_refuses_requests_with_the_wrong_epoch() {
     run(3, SETTINGS, async |rig| {
         let queue = Queue::new(rig, 0).await;
         let mut member = queue.member("a", 2).await;
@@ -203,7 +203,7 @@ fn a_session_counts_its_requests() {
 }
 
 #[test]
-fn the_next_leader_goes_on_with_what_was_answered() {
+fn a_new_leader_redelivers_only_the_records_that_were_not_accepted() {
     run(4, SETTINGS, async |rig| {
         let queue = Queue::new(rig, 0).await;
         queue.put(0).await;
@@ -222,7 +222,7 @@ fn the_next_leader_goes_on_with_what_was_answered() {
 }
 
 #[test]
-fn a_fenced_write_drops_the_share_partition() {
+fn a_fenced_state_write_makes_the_leader_reload_the_share_partition() {
     run(5, SETTINGS, async |rig| {
         let queue = Queue::new(rig, 0).await;
         queue.put(0).await;
@@ -235,7 +235,7 @@ fn a_fenced_write_drops_the_share_partition() {
 }
 
 #[test]
-fn a_group_starts_where_its_property_says_and_not_below_the_log() {
+fn a_share_group_starts_at_its_auto_offset_reset_but_never_below_the_log_start_offset() {
     run(6, SETTINGS, async |rig| {
         let queue = Queue::new(rig, -1).await;
         queue.put(7_200_000).await;
@@ -257,7 +257,7 @@ fn a_group_starts_where_its_property_says_and_not_below_the_log() {
 }
 
 #[test]
-fn a_member_needs_read_on_its_topic_and_its_group() {
+fn a_member_needs_the_read_acl_on_its_topic_and_its_group() {
     const TOPIC_ACL: i8 = 2;
     const GROUP_ACL: i8 = 3;
     let settings = &[
@@ -304,7 +304,7 @@ fn a_member_needs_read_on_its_topic_and_its_group() {
 }
 
 #[test]
-fn a_member_above_its_quota_gets_its_records_and_then_waits() {
+fn a_member_above_its_quota_gets_its_records_and_is_then_throttled() {
     run(8, SETTINGS, async |rig| {
         let entity = vec![EntityData { entity_type: "client-id".into(), entity_name: None, ..Default::default() }];
         let ops = vec![OpData { key: "consumer_byte_rate".into(), value: 100.0, ..Default::default() }];
@@ -322,7 +322,7 @@ fn a_member_above_its_quota_gets_its_records_and_then_waits() {
 }
 
 #[test]
-fn a_member_keeps_its_records_if_their_write_fails() {
+fn a_member_keeps_its_acquired_records_if_the_acknowledgement_cannot_be_stored() {
     let settings =
         &[("share.coordinator.state.topic.num.partitions", "1"), ("share.coordinator.state.topic.min.isr", "3")];
     run(9, settings, async |rig| {
