@@ -63,7 +63,7 @@ impl RawDisk for SimDisk {
     }
 
     fn boot_id(&self) -> Option<String> {
-        let boot = self.world.with(|inner| inner.device_mut(self.host, &self.device).boot);
+        let boot = self.world.with(|inner| inner.device_mut(self.host, &self.device).power_cycle);
         Some(format!("{}.{boot}", self.host.index()))
     }
 
