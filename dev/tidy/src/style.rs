@@ -46,8 +46,6 @@ const OPTIONAL_OUTCOMES: &[Exception] = &[
 fn keeps_released(path: &Path) -> bool {
     path.ends_with("released.rs")
         || path.iter().any(|part| part == "released")
-        || path.starts_with("dev/harness")
-        || path.starts_with("dev/releases")
 }
 
 #[test]
