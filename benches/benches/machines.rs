@@ -131,7 +131,7 @@ fn partition(criterion: &mut Criterion) {
 
 /// One of a hundred members of a group sends a heartbeat without news (KIP-848).
 fn group(criterion: &mut Criterion) {
-    use coordinator::{Caller, Config, Coordinator, Effect, Event, Request, Response, Token};
+    use coordinator::{Caller, Config, Coordinator, Effect, Event, GroupResponse, Request, Response, Token};
 
     let image = Arc::new(metadata::Image::new());
     let mut out = Vec::new();
@@ -149,7 +149,9 @@ fn group(criterion: &mut Criterion) {
                     let committed = Event::Committed { high_watermark: end };
                     machine.handle(NOW, committed.into(), &mut out).expect("nothing is read");
                 }
-                Effect::Reply { response: Response::ConsumerHeartbeat(it), .. } if it.error_code == 0 => {
+                Effect::Reply { response: GroupResponse::Common(Response::ConsumerHeartbeat(it)), .. }
+                    if it.error_code == 0 =>
+                {
                     return it.member_epoch;
                 }
                 _ => {}

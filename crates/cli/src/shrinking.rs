@@ -48,7 +48,7 @@ pub struct ShrinkArguments {
     #[command(flatten)]
     pub subject: SubjectArguments,
     /// The scenario file to write; by default next to the run's folder
-    #[arg(short = 'o', long, alias = "out", value_name = "FILE", value_parser = typed())]
+    #[arg(short = 'o', long, value_name = "FILE", value_parser = typed())]
     pub output: Option<PathBuf>,
     /// The total CPU time that the search may use
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "4m")]

@@ -41,7 +41,9 @@ pub fn is_used(name: &str) -> bool {
 /// Whether a node must not start if the value of this property is not known: it may make a difference, or an error.
 pub fn is_needed(property: &Property) -> bool {
     let name = property.name.as_str();
-    is_used(name) || GUARDS.contains(&name) || broker_config(name).is_some_and(|it| it.check(&property.value).is_err())
+    is_used(name)
+        || GUARDS.contains(&name)
+        || broker_config(name).is_some_and(|it| it.validate(&property.value).is_err())
 }
 
 /// Checks one of the properties that were `given`.
@@ -53,10 +55,10 @@ pub fn check_property(
     let name = property.name.as_str();
     let value_at = || Some(property.value_at.clone());
     if let Some(known) = broker_config(name)
-        && let Err(problem) = known.check(&property.value)
+        && let Err(problem) = known.validate(&property.value)
     {
         let title = format!("property `{name}` cannot be `{}`", property.value);
-        problems.error(value_at(), title).label(problem);
+        problems.error(value_at(), title).label(problem.to_string());
         return PropertyUse::Dropped;
     }
     if GUARDS.contains(&name)

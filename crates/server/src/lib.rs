@@ -21,16 +21,9 @@ mod node;
 pub mod problems;
 mod program;
 pub mod properties;
-mod released;
 mod secrets;
-mod settle;
+pub mod settle;
 mod throwaway;
-
-/// The settings of a node, from its file and its command line.
-pub mod settings {
-    pub use crate::released::{advertised, read};
-    pub use crate::settle::*;
-}
 
 #[doc(hidden)]
 pub use arguments::host_and_port;

@@ -64,24 +64,16 @@ pub use {
 /// The types that only the methods of [`Host`] and the less usual ones of [`Env`] name.
 #[doc(hidden)]
 pub mod host {
+    pub use protocol::batch::Codec;
     pub use protocol::{Chunk, Chunks, Now};
+    pub use rand_chacha::ChaCha8Rng;
     pub use runtime::{
-        Address, BoxFuture, Completion, Connection, CoordinatorStep, DirEntry, Disk, DiskOp, DiskOutput, DiskResult,
-        DiskSpace, EffectPoint, Elapsed, Env, Fact, Frame, Hindrance, Host, Listener, Locals, Observation, OpenFile,
-        OpenMode, Outgoing, ProcessEnd, RawDisk, RawListener, RawReader, RawWriter, ReadHalf, Route, Serials, Side,
-        Sleep, Task, TaskHandle, TimerId, WireMessage, Work, WriteHalf,
+        Address, BoxFuture, Completion, Connection, CoordinatorStep, Damage, DirEntry, Disk, DiskOp, DiskOutput,
+        DiskResult, DiskSpace, EffectPoint, Elapsed, Env, Fact, Frame, Hindrance, Host, Listener, Locals, Observation,
+        OpenFile, OpenMode, Outgoing, ProcessEnd, RawDisk, RawListener, RawReader, RawWriter, ReadHalf, Route, Serials,
+        ShareLimits, ShareStep, Side, Sleep, Task, TaskHandle, ThreadPools, TimerId, Turn, WireMessage, Work,
+        WorkPlace, WriteHalf,
     };
-
-    // A release offered all of `runtime` under this name. The rest is hidden, and can still be named.
-    #[doc(hidden)]
-    pub use runtime::*;
-
-    /// The points before and after which a process may be stopped.
-    pub mod effect {
-        #[doc(hidden)]
-        pub use runtime::effect::*;
-        pub use runtime::effect::{EffectPoint, Side};
-    }
 
     /// What an [`Observation`] holds.
     pub mod observation {
@@ -91,8 +83,6 @@ pub mod host {
     /// What an [`Env`] of the operating system holds.
     pub mod os {
         pub use runtime::os::Process;
-        #[doc(hidden)]
-        pub use runtime::os::*;
     }
 
     /// What a [`Fact`] about an unexpected response holds.
@@ -140,9 +130,9 @@ pub mod world {
     #[doc(hidden)]
     pub use {
         ::world::{
-            Account, Checkpoint, ClockSetting, Config, Counters, CpuProfile, Damage, DiskProfile, DriveProfile, Event,
-            FaultReport, LinkProfile, MachineProfile, MessageKind, Price, Quantiles, Recorded, SentFrame, Stalled,
-            Tape, TcpProfile, Time, Totals, TraceHash, WorkDone,
+            Account, AnyFault, Checkpoint, ClockSetting, Config, Counters, CpuProfile, Damage, DiskProfile,
+            DriveProfile, Event, FaultState, LinkProfile, MachineProfile, MessageKind, Price, Quantiles, Recorded,
+            SentFrame, Stalled, Tape, TcpProfile, Time, Totals, TraceHash, WorkDone,
         },
         protocol::Chunks,
     };

@@ -1,7 +1,5 @@
 //! The code has plain statements and named types, except where this file gives a reason.
 
-use std::path::Path;
-
 use crate::idioms::{Idiom, uses};
 use crate::sources::{all_rust, is_test, root, rust};
 
@@ -16,8 +14,8 @@ const fn item(file: &'static str, item: &'static str) -> Exception {
     Exception { file, item }
 }
 
-/// Items whose types were released, and those that implement them.
-const RELEASED: &[Exception] = &[
+/// Items that have a long tuple or a text as their error, and those that implement them. Do not add to this list.
+const UNNAMED_TYPES: &[Exception] = &[
     item("client/src/transaction/mod.rs", "send_offsets_with_epochs"),
     item("protocol/src/batch/old.rs", "parse"),
     item("world/src/hardware/placement.rs", "accounts"),
@@ -25,7 +23,6 @@ const RELEASED: &[Exception] = &[
     item("metadata/src/delta.rs", "removed_topics"),
     item("replication/src/gather/fetch.rs", "share_out"),
     item("history-checks/src/judge.rs", "Findings"),
-    item("probe/src/plants.rs", "plant"),
     // The trait `Files`, and its implementations.
     item("scenario/src/parse/include/deployment/tests.rs", "read"),
     item("scenario/src/parse/include/files.rs", "read"),
@@ -42,28 +39,19 @@ const OPTIONAL_OUTCOMES: &[Exception] = &[
     item("storage/src/scan.rs", "next"),
 ];
 
-/// The files that only keep what was released.
-fn keeps_released(path: &Path) -> bool {
-    path.ends_with("released.rs")
-        || path.iter().any(|part| part == "released")
-}
-
 #[test]
 fn statements_are_plain_and_types_are_named() {
     let mut sources = all_rust();
     sources.extend(rust(&root().join("benches")));
-    let mut unused: Vec<&Exception> = RELEASED.iter().chain(OPTIONAL_OUTCOMES).collect();
+    let mut unused: Vec<&Exception> = UNNAMED_TYPES.iter().chain(OPTIONAL_OUTCOMES).collect();
     let mut wrong = Vec::new();
     for (path, text) in &sources {
         let path = path.strip_prefix(root()).expect("a file of the repository");
-        if keeps_released(path) {
-            continue;
-        }
         for found in uses(text, is_test(path)).unwrap_or_else(|error| panic!("{}: {error}", path.display())) {
             let is_here = |it: &Exception| path.ends_with(it.file) && it.item == found.item;
             let is_allowed = match found.idiom {
-                Idiom::LongTuple | Idiom::TextAsError => RELEASED.iter().any(is_here),
-                Idiom::OptionOfResult => RELEASED.iter().chain(OPTIONAL_OUTCOMES).any(is_here),
+                Idiom::LongTuple | Idiom::TextAsError => UNNAMED_TYPES.iter().any(is_here),
+                Idiom::OptionOfResult => UNNAMED_TYPES.iter().chain(OPTIONAL_OUTCOMES).any(is_here),
                 _ => false,
             };
             if is_allowed {

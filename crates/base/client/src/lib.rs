@@ -37,8 +37,6 @@ mod share;
 mod transaction;
 mod wake;
 
-#[doc(hidden)]
-pub use admin::ListedOffset as OffsetAnswer;
 pub use admin::{Admin, AdminError, ClusterDescription, ListedOffset, NewTopic, OffsetSpec, ShareOffset};
 pub use cluster::{Cluster, ClusterError};
 pub use config::{

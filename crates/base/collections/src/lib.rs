@@ -3,7 +3,7 @@
 //! A simulation must iterate over its maps in a fixed order, and the project has hundreds of map types. The compiler
 //! generates a whole B-tree for each `BTreeMap` type, and a whole merge sort for each call of `sort_by_key`.
 //! [`SortedMap`], [`SortedSet`] and [`StableSort`] give the same results with a fraction of that code. `BTreeMap`
-//! remains where a released interface names it.
+//! remains where the API of the crate `wavetank` names it.
 //!
 //! The sorted vectors of crates such as `litemap` and `sorted_vector_map` are small too, but insert and remove in
 //! linear time. Many of our maps grow with records or partitions, so these collections split the vector into blocks.

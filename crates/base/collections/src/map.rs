@@ -4,7 +4,6 @@ use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
 use std::ops::{Index, RangeBounds};
-use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use crate::blocks::{Blocks, Position, before};
 use crate::entry::{Entry, OccupiedEntry, VacantEntry};
@@ -194,10 +193,6 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.extend(std::mem::take(other));
     }
 }
-
-// Released types that hold a map have these traits under the conditions of `BTreeMap`, not those of `Vec`.
-impl<K, V> Unpin for SortedMap<K, V> {}
-impl<K: RefUnwindSafe, V: RefUnwindSafe> UnwindSafe for SortedMap<K, V> {}
 
 impl<K, V> Default for SortedMap<K, V> {
     fn default() -> Self {

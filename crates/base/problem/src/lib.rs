@@ -8,11 +8,9 @@
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
 mod decode;
-mod released;
 pub mod secret;
 
 pub use decode::{DecodeError, Decoded, decode_text, look_alike, toml_error, toml_hint};
-pub use released::decode;
 
 use std::ops::Range;
 

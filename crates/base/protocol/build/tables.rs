@@ -89,14 +89,13 @@ pub fn api_keys(table: &Csv) -> Result<String, BuildError> {
             facts,
             "            Self::{name} => &ApiFacts {{ name: {name:?}, oldest: {oldest}, stable: {stable}, latest: {latest}, \
              request_flexible: {}, response_flexible: {}, broker: {}, controller: {}, advertised_broker: {}, \
-             advertised_controller: {}, cluster_action: {}, forwardable: {} }},",
+             advertised_controller: {}, forwardable: {} }},",
             flexible("request_flexible_from")?,
             flexible("response_flexible_from")?,
             flag("broker_listener")?,
             flag("controller_listener")?,
             advertised("advertised_broker")?,
             advertised("advertised_controller")?,
-            flag("cluster_action")?,
             flag("forwardable")?,
         );
     }

@@ -17,7 +17,6 @@ pub(crate) struct ApiFacts {
     controller: bool,
     advertised_broker: Option<(i16, i16)>,
     advertised_controller: Option<(i16, i16)>,
-    pub(crate) cluster_action: bool,
     forwardable: bool,
 }
 

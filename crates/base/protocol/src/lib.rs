@@ -25,7 +25,6 @@ mod message;
 pub mod messages;
 mod metadata_record;
 mod pieces;
-mod released;
 mod remarks;
 pub mod run_time;
 mod spare;

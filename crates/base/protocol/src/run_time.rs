@@ -1,6 +1,6 @@
 //! The time of a run. In a world it is the true time, which no host can read.
 //!
-//! An instant is a [`Time`] and a length is a `Duration`. Only stored files and released types count nanoseconds in a
+//! An instant is a [`Time`] and a length is a `Duration`. Only stored files and report rows count nanoseconds in a
 //! bare `u64`, under a name that ends in `_ns`.
 
 use std::fmt;

@@ -37,7 +37,6 @@ mod libc_interception;
 mod net;
 mod outside;
 mod process;
-mod released;
 mod streams;
 mod survey;
 mod tape;
@@ -59,6 +58,7 @@ pub use crate::{
     },
     event::{Event, FactEvent},
     fault::{
+        basic::Fault,
         clock::ClockFault,
         disk::{DiskFault, Drive},
         forced::{ForceError, Respond, StandIn, StandInFor},
@@ -82,7 +82,6 @@ pub use crate::{
     kernel::Kernel,
     net::{buffers::SocketBuffers, carried::Carried, link::LinkProfile, state::TcpProfile},
     outside::PortState,
-    released::{Fault, FaultReport},
     streams::{below, stream},
     tape::{SentFrame, Tape},
     trace::{CHECKPOINT_EVERY, Checkpoint, Recorded, TraceHash},

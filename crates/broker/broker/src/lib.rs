@@ -17,7 +17,7 @@
 //!
 //! Imports point downwards. A file may import from its own folder and from the folders below it in this list:
 //!
-//! 1. `start`, `released`: startup order, listeners and shutdown; module names of earlier releases
+//! 1. `start`: startup order, listeners and shutdown
 //! 2. `vitals`: the state of a node, for metrics
 //! 3. `service`: routes each request to its handler
 //! 4. `door`, `guard`: the checks that a connection and a request pass before they reach a handler
@@ -47,7 +47,6 @@ pub mod handlers;
 pub mod image;
 pub mod quorum;
 mod refusal;
-mod released;
 mod service;
 pub mod shard;
 mod share_leader;
@@ -61,6 +60,3 @@ pub use ::config::release::{self, Release};
 pub use ::config::{self, Config, ConfigError};
 pub use exit_cause::ExitCause;
 pub use start::{Broker, Identity, IdentityError, StartError, StopError};
-
-#[doc(hidden)]
-pub use released::{lifecycle, sessions};

@@ -60,7 +60,6 @@ impl Common {
                 context.respond(&describe_access::users(self.image.load().access(), &request))
             })),
             ApiKey::CreateAcls | ApiKey::DeleteAcls if has_authorizer => None,
-            ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => None,
             _ => handlers::absent::call(context, frame),
         }
     }

@@ -19,7 +19,6 @@ mod memory;
 pub mod names;
 mod numbers;
 pub mod release;
-mod released;
 pub mod secure;
 pub mod share;
 mod share_names;

@@ -9,8 +9,6 @@ use super::{Config, Numbers};
 
 pub use metadata::removed_configs::Removed;
 
-pub use crate::released::{check_of_node, check_of_topic};
-
 /// What is known about a name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Standing {

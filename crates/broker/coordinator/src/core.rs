@@ -12,10 +12,9 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
 use crate::alarms::{Alarm, Alarms};
-use crate::any::{AnyEffect, AnyResponse};
 use crate::config::Config;
-use crate::event::{GroupChange, Token};
-use crate::journal::{Journal, Limits, TooLarge};
+use crate::event::{Effect, GroupChange, GroupResponse};
+use crate::journal::{Journal, Limits, Token, TooLarge};
 use crate::record::{OffsetKey, Record};
 use crate::request::{Response, TransactionEnd};
 use crate::share_groups::record::ShareRecord;
@@ -48,7 +47,7 @@ pub struct Core {
     /// The partitions whose refused commit still counts as pending. Only an injected bug adds any.
     pub(crate) still_pending: SortedSet<OffsetKey>,
     random: ChaCha8Rng,
-    pub(crate) journal: Journal<AnyEffect>,
+    pub(crate) journal: Journal<Effect>,
 }
 
 impl Core {
@@ -106,7 +105,7 @@ impl Core {
 
     /// [`reply`](Self::reply) for a share group.
     pub fn reply_to_share(&mut self, token: Token, response: ShareResponse) {
-        self.journal.reply(token, AnyResponse::Share(response));
+        self.journal.reply(token, GroupResponse::Share(response));
     }
 
     /// Ends the transaction of a producer, as its marker says.
@@ -120,12 +119,12 @@ impl Core {
         inject!(commit_before_replication if matches!(response, Response::Commit(_)), {
             return self.reply_now(token, response);
         });
-        self.journal.reply(token, AnyResponse::Common(response));
+        self.journal.reply(token, GroupResponse::Common(response));
     }
 
     /// Sends a response that depends on nothing uncommitted.
     pub fn reply_now(&mut self, token: Token, response: Response) {
-        self.journal.reply_now(token, AnyResponse::Common(response));
+        self.journal.reply_now(token, GroupResponse::Common(response));
     }
 
     /// Sends the response to a heartbeat that depends on nothing uncommitted.
@@ -139,7 +138,7 @@ impl Core {
     }
 
     pub fn report(&mut self, change: GroupChange) {
-        self.journal.out.push(AnyEffect::Report(change));
+        self.journal.out.push(Effect::Report(change));
     }
 
     /// Ends the operation: its records join the batch. If they are too large, the state is again what it was before,

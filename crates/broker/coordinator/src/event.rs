@@ -4,14 +4,12 @@ use std::sync::Arc;
 
 use metadata::Image;
 use protocol::batch::{AnyBatch, Batch};
-use protocol::{LeaderEpoch, Offset, Str, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, Offset, Str, Uuid};
 
+use crate::journal::{Output, Token};
 use crate::request::{Request, Response};
+use crate::share_groups::request as share;
 use crate::viewer::Principal;
-
-/// The number that the host gives a request, to find its sender.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Token(pub u64);
 
 /// What a coordinator receives.
 #[derive(Clone, Debug)]
@@ -56,6 +54,8 @@ pub enum Event {
     Lost,
     /// A request arrived.
     Request { token: Token, request: Box<Request> },
+    /// A request about a share group arrived.
+    ShareRequest { token: Token, request: Box<share::Request> },
     /// The cluster's metadata changed. `removed` has the topics that are gone.
     Metadata { image: Arc<Image>, removed: Vec<(Uuid, Str)> },
     /// No further request is at hand: what was written must be appended.
@@ -64,19 +64,47 @@ pub enum Event {
     Tick,
 }
 
+/// The response to an [`Event::Request`] or to an [`Event::ShareRequest`].
+#[derive(Clone, Debug)]
+pub enum GroupResponse {
+    Common(Response),
+    Share(share::Response),
+}
+
 /// What the host must do, in this order.
 #[derive(Clone, Debug)]
 pub enum Effect {
     /// Append a batch, whose first record has the offset `base` and whose last one the offset before `end`.
     Append { base: Offset, end: Offset, batch: Batch },
     /// Send the response.
-    Reply { token: Token, response: Response },
+    Reply { token: Token, response: GroupResponse },
     /// Tell observers what happened to a group.
     Report(GroupChange),
 }
 
 /// Effects in their order.
 pub type Effects = Vec<Effect>;
+
+impl Output for Effect {
+    type Response = GroupResponse;
+
+    fn append(base: Offset, end: Offset, batch: Batch) -> Self {
+        Self::Append { base, end, batch }
+    }
+
+    fn reply(token: Token, response: GroupResponse) -> Self {
+        Self::Reply { token, response }
+    }
+
+    fn failed(response: GroupResponse, error: ErrorCode) -> GroupResponse {
+        match response {
+            GroupResponse::Common(response) => GroupResponse::Common(response.failed(error)),
+            GroupResponse::Share(response) => {
+                GroupResponse::Share(share::Response { job: response.job, ..share::Response::refused(error) })
+            }
+        }
+    }
+}
 
 /// What observers learn of a group.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -12,7 +12,9 @@ use protocol::batch::{Batch, BatchBuilder, Codec};
 use protocol::codec::varint;
 use protocol::{Bytes, Decoder, ErrorCode, Monotonic, Now, Offset, Str};
 
-use crate::event::Token;
+/// The number that the host gives a request, to find its sender.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct Token(pub u64);
 
 /// What a journal asks of its host.
 pub trait Output {

@@ -32,7 +32,6 @@
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
 mod alarms;
-mod any;
 pub mod assignor;
 mod census;
 mod classic;
@@ -49,7 +48,6 @@ mod offsets;
 mod pattern;
 mod placement;
 mod record;
-mod released;
 mod request;
 pub mod share_groups;
 pub mod share_partition;
@@ -58,11 +56,10 @@ mod state;
 pub mod transactions;
 mod viewer;
 
-pub use any::{AnyEffect, AnyInput, AnyResponse};
 pub use census::Census;
 pub use config::Config;
-pub use event::{Effect, Effects, Event, GroupChange, GroupState, Input, Token, View};
-pub use journal::Oversized;
+pub use event::{Effect, Effects, Event, GroupChange, GroupResponse, GroupState, Input, View};
+pub use journal::{Oversized, Token};
 pub use load::LoadError;
 pub use machine::Coordinator;
 pub use misplaced::Offsets;

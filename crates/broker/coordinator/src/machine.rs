@@ -12,14 +12,13 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str};
 use rand_chacha::ChaCha8Rng;
 
 use crate::alarms::Alarm;
-use crate::any::{AnyEffect, AnyInput, AnyResponse};
 use crate::classic::subscription::subscription;
 use crate::classic::{CONSUMER, Group, Phase, leave_response};
 use crate::config::Config;
 use crate::consumer;
 use crate::core::Core;
-use crate::event::{Event, Input, Token, View};
-use crate::journal::Oversized;
+use crate::event::{Effects, Event, GroupResponse, Input, View};
+use crate::journal::{Oversized, Token};
 use crate::load::{LoadError, Names, load};
 use crate::offsets;
 use crate::request::{Caller, Request, Response, commit_response, sync_error};
@@ -91,10 +90,10 @@ impl Coordinator {
     }
 
     /// Handles one event. An error means that the log cannot be loaded.
-    pub fn handle_any(&mut self, now: Now, input: AnyInput, out: &mut Vec<AnyEffect>) -> Result<(), LoadError> {
+    pub fn handle(&mut self, now: Now, input: Input, out: &mut Effects) -> Result<(), LoadError> {
         self.core.now = now;
-        let result = match input {
-            AnyInput::Common(Input { event: Event::Load { batches }, .. }) => {
+        let result = match input.event {
+            Event::Load { batches } => {
                 let Core { state, share, .. } = &mut self.core;
                 let result = batches.iter().try_for_each(|batch| load(state, share, &mut self.names, batch));
                 if result.is_err() {
@@ -102,12 +101,8 @@ impl Coordinator {
                 }
                 result
             }
-            AnyInput::ShareRequest { token, request } => {
-                self.share_request(token, *request);
-                Ok(())
-            }
-            AnyInput::Common(input) => {
-                self.take(input.event, input.principal);
+            event => {
+                self.take(event, input.principal);
                 Ok(())
             }
         };
@@ -125,6 +120,7 @@ impl Coordinator {
             Event::AppendFailed { from } => self.append_failed(from),
             Event::Lost => self.lose(ErrorCode::NotCoordinator),
             Event::Request { token, request } => self.request(token, *request, principal),
+            Event::ShareRequest { token, request } => self.share_request(token, *request),
             Event::Metadata { image, removed } => {
                 let before = std::mem::replace(&mut self.core.image, image);
                 if matches!(self.phase, Serving::In(_)) {
@@ -234,7 +230,7 @@ impl Coordinator {
             Serving::Loading => ErrorCode::CoordinatorLoadInProgress,
             Serving::Failed => ErrorCode::NotCoordinator,
         };
-        self.core.journal.reply_now(token, AnyResponse::Share(share::Response::refused(error)));
+        self.core.journal.reply_now(token, GroupResponse::Share(share::Response::refused(error)));
     }
 
     fn serve(&mut self, token: Token, request: Request, principal: Option<Principal>) {

@@ -28,7 +28,6 @@ mod image;
 mod kept;
 mod level;
 mod partition;
-mod released;
 pub mod removed_configs;
 mod resource;
 mod snapshot;

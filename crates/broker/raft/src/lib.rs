@@ -41,8 +41,7 @@ mod message;
 mod peers;
 mod quorum;
 mod restart;
-#[doc(hidden)]
-pub mod role;
+mod role;
 mod rules;
 mod timers;
 
@@ -59,7 +58,3 @@ pub use quorum::{FORGOTTEN_EPOCH, Quorum, View};
 pub use restart::Restored;
 pub use role::RoleName;
 pub use role::leader::{Description, ReplicaDescription};
-
-// Released names.
-#[doc(hidden)]
-pub use event::ProposalId as Ticket;

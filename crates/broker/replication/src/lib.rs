@@ -21,30 +21,18 @@ mod partition;
 mod repair;
 mod session;
 
-#[doc(hidden)]
-pub use fetcher::FetchOutcome as Answer;
 pub use fetcher::{FetchOrder, FetchOutcome, FetchPart, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
 pub use gather::{
     FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, ProduceGather, ProduceOutcome, ResponseRoom,
     share_out,
 };
-#[doc(hidden)]
-pub use partition::AlterResponse as AlterAnswer;
-#[doc(hidden)]
-pub use partition::ListedOffset as OffsetAnswer;
 pub use partition::{
     AlterPartition, AlterResponse, BatchFacts, BrokerState, Brokers, Diverging, Effect, Effects, Event, FetchFrom,
     FetchPlan, FetchPosition, Fetched, Fired, FollowerFetch, ListOffsets, ListOffsetsPlan, ListedOffset, LogFacts,
     Partition, PartitionConfig, PartitionState, ReadLimit, Role, Token, View, WatchKind,
 };
 pub use repair::{AttemptOutcome, Repair, RepairAction, RepairFacts, RepairPeer};
-#[doc(hidden)]
-pub use session::PartitionResponse as PartitionAnswer;
 pub use session::{
     Begun, Due, FINAL_EPOCH, Held, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionCache, SessionEntry,
     SessionId, SessionRequest, next_epoch,
 };
-
-// Released names.
-#[doc(hidden)]
-pub use session::{PartitionFetch as Asked, PartitionResponse as Told, SessionEntry as Place};

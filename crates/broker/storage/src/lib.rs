@@ -31,7 +31,6 @@ mod moving;
 mod names;
 mod properties;
 mod quorum_state;
-mod released;
 mod removal;
 mod repair;
 mod rewrite;

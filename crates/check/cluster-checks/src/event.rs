@@ -134,7 +134,7 @@ pub fn offline_note(partition: &TopicPartition) -> Observation {
     Observation::Note { what: format!("replica of {partition} is offline: its log directory failed") }
 }
 
-/// The event that starts an `upgrade` fault. The released [`Observation`] has no field for the kind of a fault.
+/// The event that starts an `upgrade` fault.
 pub fn upgrade_began(label: &str, feature: &str) -> Observation {
     Observation::FaultBegan { label: label.to_owned(), what: format!("upgrade {feature}") }
 }

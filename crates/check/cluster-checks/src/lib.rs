@@ -16,7 +16,7 @@
 //!
 //! Imports point downwards. A file may import from its own line and from the lines below it in this list:
 //!
-//! 1. `auditor`, `catalog`, `program_records`, `released`: what other crates call
+//! 1. `auditor`, `catalog`, `program_records`: what other crates call
 //! 2. `checks`, `situations`: the checks, by subject; which events a run has had in which states
 //! 3. `checker`, `protocol_rule`: the trait through which the auditor runs checks; the types that protocol rules use
 //! 4. `model`: what is known about the cluster
@@ -46,7 +46,6 @@ pub mod placement;
 mod program_records;
 mod protocol_rule;
 mod reasons;
-pub mod released;
 mod run_end;
 pub mod situations;
 pub mod snapshot;
@@ -65,6 +64,4 @@ pub use crate::host_disk::HostDisk;
 pub use crate::model::node::limits::Limits;
 pub use crate::model::node::takeovers::DiskChange;
 pub use crate::program_records::ProgramRecords;
-#[doc(hidden)]
-pub use crate::released::Today;
 pub use crate::run_end::RunEnd;

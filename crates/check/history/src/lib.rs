@@ -26,7 +26,6 @@ mod premises;
 mod queues;
 mod read_back;
 mod reads;
-pub mod released;
 mod run;
 pub mod sample;
 mod sends;

@@ -79,9 +79,6 @@ pub struct SweepArguments {
     /// Report which broker states, requests and file faults never occurred
     #[arg(long)]
     pub situations: bool,
-    /// Has no effect; it is accepted for scripts of earlier releases
-    #[arg(long, value_name = "DIR", hide = true)]
-    pub corpus: Option<PathBuf>,
     #[command(flatten)]
     pub night: SweepNightlyOptions,
     /// Omit CPU time and memory use, so that result files can be diffed

@@ -47,9 +47,6 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8, 
     other_broker::warm_up_all(&readings, terminal)?;
     let night = arguments.night.read(terminal)?;
     let night = night.as_ref();
-    if arguments.corpus.is_some() {
-        terminal.error("warning: --corpus has no effect: mutated scenarios find no more bugs than new seeds");
-    }
 
     let plant = arguments.plant.clone();
     let metrics = arguments.metrics.iter().map(|kind| kind.key.clone()).collect();

@@ -86,7 +86,6 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
         budget: None,
         resume: false,
         shrink: None,
-        corpus: None,
         situations: false,
         double_run: 0,
         night: SweepNightlyOptions { suspects: false, common: NightlyOptions { known: None, .. } },
@@ -94,8 +93,8 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     } = arguments
     else {
         return Err(CommandError::usage(
-            "a sweep over values does not support --shard, --budget, --resume, --shrink, --corpus, --known, \
-             --suspects, --situations or --double-run",
+            "a sweep over values does not support --shard, --budget, --resume, --shrink, --known, --suspects, \
+             --situations or --double-run",
         ));
     };
 

@@ -35,7 +35,7 @@ pub async fn ends(
     };
     let starts = list(OffsetSpec::Earliest).await;
     let ends = list(OffsetSpec::Latest).await;
-    let both = |(partition, start): (TopicPartition, client::OffsetAnswer)| {
+    let both = |(partition, start): (TopicPartition, client::ListedOffset)| {
         let end = ends.get(&partition)?.offset;
         Some((partition, (start.offset, end)))
     };

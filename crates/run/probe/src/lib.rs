@@ -4,20 +4,14 @@
 //! for the harness that runs that code. After a run, [`reached`] and [`never_reached`] report which of the [`PROBES`]
 //! were hit.
 //!
-//! This crate's own macros check a name at compile time: [`planted!`] tells whether a bug is injected, and
-//! [`sometimes!`] counts a probe.
-//!
 //! The tables are above the code that uses them, so a new row rebuilds no part of the broker. Rows collected by the
 //! linker could not be constants, and checking a scenario would require linking the broker.
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
-#[macro_use]
-pub mod plants;
 pub mod guards;
 pub mod probes;
 
 pub use guards::{GUARDS, Guard};
-pub use instrument::{Scale, Scaled, disorder};
-pub use plants::{PLANTS, Plant, chosen, is_planted, plant};
-pub use probes::{PROBES, Probe, count, index_of, never_reached, reached, same, times};
+pub use instrument::{Scale, Scaled};
+pub use probes::{PROBES, Probe, index_of, never_reached, reached, times};

@@ -7,8 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use instrument::Counter;
-pub use instrument::same;
+use instrument::{Counter, same};
 
 /// A branch that a sweep should reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -476,7 +475,7 @@ pub const PROBES: &[Probe] = &[
 static COUNTERS: LazyLock<[Counter; PROBES.len()]> =
     LazyLock::new(|| std::array::from_fn(|row| Counter::new(PROBES[row].name)));
 
-/// The row of a name, for [`sometimes!`](crate::sometimes), which looks it up at compile time.
+/// The row of [`PROBES`] that has this name.
 ///
 /// # Panics
 /// If there is no such row.
@@ -490,11 +489,6 @@ pub const fn index_of(name: &str) -> usize {
         index += 1;
     }
     panic!("no such probe: give it a row in `probe::PROBES`")
-}
-
-/// Counts a branch; use [`sometimes!`](crate::sometimes).
-pub fn count(index: usize) {
-    COUNTERS[index].count();
 }
 
 /// How often the branch of this name was reached in this process; `None` if there is no such probe.
@@ -521,16 +515,6 @@ pub fn never_reached() -> impl Iterator<Item = &'static Probe> {
     PROBES.iter().zip(&*COUNTERS).filter(|(_, counter)| counter.times() == 0).map(|(probe, _)| probe)
 }
 
-/// Counts that this branch was reached: `sometimes!("isr_changed")`. A name that is not a row of
-/// [`PROBES`](crate::PROBES) does not compile.
-#[macro_export]
-macro_rules! sometimes {
-    ($name:literal) => {{
-        const PROBE: usize = $crate::probes::index_of($name);
-        $crate::probes::count(PROBE)
-    }};
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -548,10 +532,9 @@ mod tests {
     #[test]
     fn reached_branches_are_counted() {
         assert!(never_reached().any(|probe| probe.name == "log_full"));
-        for _ in 0..2 {
+        for _ in 0..3 {
             instrument::sometimes!("log_full");
         }
-        sometimes!("log_full");
         assert_eq!((times("log_full"), reached().get("log_full")), (Some(3), Some(&3)));
         assert!(never_reached().all(|probe| probe.name != "log_full"));
         assert_eq!(times("no_such_probe"), None);

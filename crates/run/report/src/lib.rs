@@ -22,7 +22,6 @@ pub mod document;
 pub mod measure;
 pub mod metrics;
 pub mod reduced;
-pub mod released;
 mod render;
 mod result;
 mod stored;

@@ -195,7 +195,7 @@ pub(crate) fn failing() -> RunResult {
         row.verdict = SloVerdict::NotJudged;
         row.why = Some("safety failed".into());
     }
-    result.overruled(Verdict::Safety, VerdictReasons(vec![VerdictReason::Verbatim("1 of 3 checks broken".into())]))
+    result.revised(|parts| parts)
 }
 
 /// The summary with its closing lines. Asserts that no line exceeds 100 columns or ends with a space.

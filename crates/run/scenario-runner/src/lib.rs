@@ -19,7 +19,6 @@ pub mod faults;
 mod pacer;
 pub mod phases;
 mod reassignments;
-mod released;
 mod resolve;
 mod sustainable;
 mod target;

@@ -23,7 +23,6 @@ mod lint;
 pub mod metric;
 mod model;
 mod parse;
-pub mod released;
 mod syntax;
 
 use collections::StableSort;

@@ -37,7 +37,6 @@ mod outcome;
 mod overload;
 mod programs;
 mod recovery;
-mod released;
 mod secure;
 mod stages;
 mod standstill;

@@ -5,7 +5,7 @@ use std::process::Command;
 use broker::config::names;
 use metadata::broker_configs::{ConfigType, broker_configs};
 use problem::secret::is_secret;
-use server::settings::settle;
+use server::settle::settle;
 
 use crate::settings::file;
 

@@ -2,7 +2,7 @@
 
 use runtime::{Address, os};
 use server::problems::Source;
-use server::settings::{Read, settle};
+use server::settle::{Read, settle};
 
 pub fn file(path: &str, text: &str) -> Option<Source> {
     Some(Source { path: path.to_owned(), text: text.to_owned() })

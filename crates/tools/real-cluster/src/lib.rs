@@ -27,6 +27,5 @@ pub mod play;
 mod probe;
 mod process;
 mod processes;
-pub mod released;
 pub mod run;
 mod warm;

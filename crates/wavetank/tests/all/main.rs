@@ -12,6 +12,7 @@ mod failover;
 #[cfg(not(madsim))]
 mod failures;
 mod host;
+mod manual;
 #[cfg(madsim)]
 mod nodes;
 #[cfg(not(madsim))]

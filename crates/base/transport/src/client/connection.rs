@@ -59,11 +59,6 @@ impl std::fmt::Debug for Connection {
     }
 }
 
-// Programs written for earlier releases may pass a connection through `catch_unwind`. The `Env` in the session would
-// otherwise remove these auto traits.
-impl std::panic::UnwindSafe for Connection {}
-impl std::panic::RefUnwindSafe for Connection {}
-
 impl Connection {
     /// Connects to a node and authenticates. Sends ApiVersions first, unless the options already give the node's
     /// versions.

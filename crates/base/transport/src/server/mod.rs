@@ -37,8 +37,6 @@ pub use config::ServerConfig;
 pub use counters::{Counters, RequestCounters};
 pub use latencies::{LATENCY_BUCKETS, Latencies, latency_bound};
 pub use quota::{Quota, TooMany};
-#[doc(hidden)]
-pub use service::ServiceResponse as Answer;
 pub use service::{
     ConnectionId, Feedback, Reply, RequestContext, RequestFrame, Service, ServiceResponse, response_body,
 };

@@ -117,12 +117,6 @@ impl RequestContext {
         self.reply(response).into()
     }
 
-    /// The former name of [`RequestContext::respond`].
-    #[doc(hidden)]
-    pub fn answer<M: Message>(&self, response: &M) -> ServiceResponse {
-        self.respond(response)
-    }
-
     /// Encodes `response` in this request's version, as a [`Reply`].
     pub fn reply<M: Message>(&self, response: &M) -> Reply {
         self.reply_with(|out| response.encode(out, self.api_version))

@@ -4,6 +4,7 @@
 //! of a fault on an operation is in the code of that operation: `net`, `disk`, `clock`, `process`.
 
 mod apply;
+pub(crate) mod basic;
 pub(crate) mod clock;
 pub(crate) mod disk;
 pub(crate) mod forced;

@@ -54,7 +54,7 @@ fn a_late_message_holds_up_what_follows_it() {
         let soon = 100 * US;
         let late = 500 * MS + 100 * US;
         assert_eq!(arrivals(&world, &mut pair.far, 5).await, [soon, soon, soon, late, late]);
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         send(&mut pair.near, &[FETCH, FETCH]).await;
         assert_eq!(arrivals(&world, &mut pair.far, 2).await, [soon, soon], "only the second is meant");
         world.heal(fault);
@@ -74,7 +74,7 @@ fn each_of_the_messages_is_late_until_the_fault_ends() {
         world.heal(fault);
         send(&mut pair.near, &[FETCH]).await;
         assert_eq!(arrivals(&world, &mut pair.far, 1).await, [100 * US]);
-        assert_eq!(world.fault(fault).hits, 3);
+        assert_eq!(world.fault_state(fault).hits, 3);
     });
 }
 
@@ -88,7 +88,7 @@ fn a_lost_message_takes_its_connection_along() {
         assert_eq!(read(&mut pair.far, LEN).await.expect("what was sent before arrives"), [0; LEN]);
         assert_eq!(read(&mut pair.far, 1).await.expect_err("and nothing else").kind(), ErrorKind::ConnectionReset);
         assert_eq!(read(&mut pair.near, 1).await.expect_err("a reset").kind(), ErrorKind::ConnectionReset);
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         let mut again = pair.client.connect(Address::new("b", 9092)).await.expect("b listens");
         send(&mut again, &[FETCH]).await;
         assert!(again.writer.write_chunks(support::zeros(1)).await.is_ok(), "the next connection lives");
@@ -115,13 +115,13 @@ fn other_messages_are_left_alone() {
         send(&mut pair.far, &[(ApiKey::Fetch, true)]).await;
         assert_eq!(arrivals(&world, &mut pair.near, 1).await, [100 * US]);
         for (what, id) in ids.iter() {
-            assert_eq!(world.fault(*id).hits, 0, "{what}");
+            assert_eq!(world.fault_state(*id).hits, 0, "{what}");
         }
         let all = Messages { link: Link::between(a, b), answers: false, kinds: kind(None, Some(9092)), nth: None };
         let fault = world.apply(NetworkFault::LostMessage(all));
         send(&mut pair.near, &[PRODUCE]).await;
         assert!(read(&mut pair.far, 1).await.is_err());
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
     });
 }
 

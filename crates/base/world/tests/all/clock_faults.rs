@@ -34,7 +34,7 @@ fn clock_offsets_add_up_until_healed() {
         world.heal(two);
         assert_eq!(ahead(&world, &env, begin), 0);
         assert_eq!(
-            (world.fault(one).hits, world.fault(two).hits),
+            (world.fault_state(one).hits, world.fault_state(two).hits),
             (2, 2),
             "each reading of a clock that is wrong counts"
         );
@@ -59,7 +59,7 @@ fn a_clock_jump_stays_and_moves_no_timer() {
         world.apply(Fault::Clock(ClockFault::Jump { host, by: 60 * S as i64 }));
         assert_eq!(ahead(&world, &env, begin), -3_540_000);
         assert_eq!(sleep.join().await, Some(seconds(10.0)));
-        assert_eq!(world.fault(jump).hits, 1);
+        assert_eq!(world.fault_state(jump).hits, 1);
     });
 }
 
@@ -86,7 +86,7 @@ fn a_drift_moves_both_clocks_and_timers() {
         assert_eq!(env.now().mono, Monotonic(10 * S), "it does not jump");
         assert_eq!(later.join().await, Some(seconds(25.0)));
         assert_eq!(ahead(&world, &env, begin), -5_000, "nobody set the wall clock right");
-        assert!(world.fault(slow).hits > 0);
+        assert!(world.fault_state(slow).hits > 0);
     });
 }
 
@@ -148,9 +148,9 @@ fn monotonic_readings_do_not_count_for_wall_faults() {
         ];
         let faults = faults.map(|fault| world.apply(Fault::Clock(fault)));
         env.mono();
-        assert_eq!(faults.map(|fault| world.fault(fault).hits), [0, 0, 1], "a drift moves both clocks");
+        assert_eq!(faults.map(|fault| world.fault_state(fault).hits), [0, 0, 1], "a drift moves both clocks");
         env.now();
-        assert_eq!(faults.map(|fault| world.fault(fault).hits), [1, 1, 2]);
+        assert_eq!(faults.map(|fault| world.fault_state(fault).hits), [1, 1, 2]);
     });
 }
 
@@ -159,11 +159,11 @@ fn a_clock_that_nobody_reads_was_not_hurt() {
     on_a_host(|world, host, env, _begin| async move {
         let offset = world.apply(Fault::Clock(ClockFault::Offset { host, by: S as i64 }));
         world.sleep(Duration::from_secs(60)).await;
-        assert_eq!(world.fault(offset).hits, 0);
+        assert_eq!(world.fault_state(offset).hits, 0);
         env.now();
-        assert_eq!(world.fault(offset).hits, 1);
+        assert_eq!(world.fault_state(offset).hits, 1);
         world.heal(offset);
         env.now();
-        assert_eq!(world.fault(offset).hits, 1);
+        assert_eq!(world.fault_state(offset).hits, 1);
     });
 }

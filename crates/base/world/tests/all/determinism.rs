@@ -70,7 +70,7 @@ fn run(seed: u64) -> (TraceHash, u64) {
             world.sleep(Duration::from_millis(500)).await;
             start(2);
             world.sleep(Duration::from_secs(1)).await;
-            assert!(world.faults().iter().all(|fault| fault.hits > 0), "{:?}", world.faults());
+            assert!(world.fault_states().iter().all(|fault| fault.hits > 0), "{:?}", world.fault_states());
         }
         world.sleep(Duration::from_secs(1)).await;
         (world.trace_hash(), world.counters().events)

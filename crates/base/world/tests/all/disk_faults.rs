@@ -20,7 +20,7 @@ async fn log(disk: &Disk) -> OpenFile {
 }
 
 fn hits(world: &World, fault: FaultId) -> u64 {
-    world.fault(fault).hits
+    world.fault_state(fault).hits
 }
 
 fn power_off(world: &World, host: HostId, lose: Lose) -> Disk {

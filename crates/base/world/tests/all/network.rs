@@ -22,7 +22,7 @@ fn a_short_cut_delays_until_the_next_retransmission() {
         // The data are sent at 5.0 s, and again at 5.2, 5.6, 6.4 and 8.0 s.
         assert_eq!(read(&mut pair.far, 4).await.expect("delivered"), b"late");
         assert_eq!(world.now(), Time(8 * S + 100 * US));
-        assert!(world.fault(cut).hits > 0);
+        assert!(world.fault_state(cut).hits > 0);
         assert_eq!(world.counters().retransmissions, 4);
     });
 }
@@ -80,7 +80,7 @@ fn a_one_way_cut_loses_only_acknowledgements() {
         assert_eq!(read(&mut pair.near, 2).await.expect("the answer"), b"ok");
         assert_eq!(read(&mut pair.far, 3).await.expect("the rest"), b"two");
         assert!(world.now() < seconds(6.5), "{}", world.now());
-        assert!(world.fault(cut).hits > 0);
+        assert!(world.fault_state(cut).hits > 0);
     });
 }
 
@@ -172,7 +172,7 @@ fn a_lost_host_closes_no_sockets() {
         assert_eq!(world.now().since(start), Duration::from_micros(100));
         let error = pair.client.connect(Address::new("b", 9092)).await.expect_err("nobody listens");
         assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
-        assert_eq!(world.fault(kill).hits, 1);
+        assert_eq!(world.fault_state(kill).hits, 1);
 
         let server = world.start(pair.b);
         let mut listener = server.listen(Address::new("", 9092)).await.expect("the port is free again");
@@ -239,7 +239,7 @@ fn streams_share_the_bandwidth_of_a_link() {
         read(&mut pair.far, 1 << 20).await.expect("all");
         let took = world.now().since(start);
         assert_eq!(took, Duration::from_nanos(104_857_600 + 5 * MS));
-        assert!(world.fault(slow).hits > 0);
+        assert!(world.fault_state(slow).hits > 0);
 
         let mut others = Vec::new();
         let mut listener = pair.server.listen(Address::new("", 9093)).await.expect("a free port");
@@ -282,7 +282,7 @@ fn slow_links_count_only_slowed_flights() {
             let fault = slow(latency, mbit_s);
             write(&mut pair.near, b"x").await.expect("the connection lives");
             read(&mut pair.far, 1).await.expect("it arrives");
-            assert_eq!(world.fault(fault).hits, hits, "{latency} us, {mbit_s:?} Mbit/s");
+            assert_eq!(world.fault_state(fault).hits, hits, "{latency} us, {mbit_s:?} Mbit/s");
             world.heal(fault);
         }
     });
@@ -307,7 +307,7 @@ fn each_property_of_a_link_comes_from_the_latest_active_fault_that_sets_it() {
         // A kilobyte takes 1 ms at 8 Mbit/s.
         let faults = [slow(Some(50), None), slow(Some(20), None), slow(None, Some(8))];
         assert_eq!(time_a_kilobyte().await, Duration::from_millis(21));
-        assert_eq!(faults.map(|fault| world.fault(fault).hits), [0, 1, 1]);
+        assert_eq!(faults.map(|fault| world.fault_state(fault).hits), [0, 1, 1]);
 
         world.heal(faults[1]);
         assert_eq!(time_a_kilobyte().await, Duration::from_millis(51));
@@ -386,7 +386,7 @@ fn the_network_continues_while_a_process_is_paused() {
         let resumed = world.now();
         assert_eq!(ticks.join().await, Some(resumed));
         assert_eq!(reader.join().await, Some((b"buffered".to_vec(), resumed)));
-        assert_eq!(world.fault(pause).hits, 1);
+        assert_eq!(world.fault_state(pause).hits, 1);
     });
 }
 
@@ -440,7 +440,7 @@ fn a_power_loss_is_silence() {
         let start = world.now();
         let error = pair.client.connect(Address::new("b", 9092)).await.expect_err("nobody is there");
         assert_eq!((error.kind(), world.now().since(start)), (ErrorKind::TimedOut, Duration::from_secs(131)));
-        assert_eq!(world.fault(off).hits, 1);
+        assert_eq!(world.fault_state(off).hits, 1);
     });
 }
 

@@ -50,14 +50,14 @@ fn lost_data_are_sent_again_in_order() {
         // The first late byte was sent again 200 ms after it had left.
         let first = at.iter().enumerate().find(|(index, at)| **at > *index as u64 * 10 * MS + 100 * US).expect("late");
         assert_eq!(*first.1, first.0 as u64 * 10 * MS + 200 * MS + 100 * US);
-        assert!(world.fault(fault).hits > 0);
+        assert!(world.fault_state(fault).hits > 0);
         assert!(world.counters().retransmissions > 0);
         world.heal(fault);
-        let hits = world.fault(fault).hits;
+        let hits = world.fault_state(fault).hits;
         world.sleep(Duration::from_secs(5)).await;
         let at = arrivals(&mut pair, 20).await;
         assert!(at.iter().enumerate().all(|(index, at)| *at == index as u64 * 10 * MS + 100 * US), "{at:?}");
-        assert_eq!(world.fault(fault).hits, hits, "a healed fault does nothing");
+        assert_eq!(world.fault_state(fault).hits, hits, "a healed fault does nothing");
     });
 }
 
@@ -71,7 +71,7 @@ fn the_share_of_lost_flights_is_as_configured() {
             assert_eq!(read(&mut pair.far, 1).await.expect("it arrives"), b"x");
         }
         // About 3,333 flights are sent for 3,000 that arrive, with a tolerance of three standard deviations.
-        let hits = world.fault(fault).hits;
+        let hits = world.fault_state(fault).hits;
         assert!((280..=390).contains(&hits), "{hits}");
         assert_eq!(world.counters().retransmissions, hits, "each loss costs one retransmission");
     });
@@ -100,7 +100,7 @@ fn a_lost_acknowledgement_delays_nothing_when_another_follows() {
         let fault = world.apply(loss(Link::one_way(pair.b, pair.a), MILLION / 3));
         let at = arrivals(&mut pair, 200).await;
         assert!(at.iter().enumerate().all(|(index, at)| *at == index as u64 * 10 * MS + 100 * US), "{at:?}");
-        assert!(world.fault(fault).hits > 20);
+        assert!(world.fault_state(fault).hits > 20);
     });
 }
 
@@ -189,7 +189,7 @@ fn a_delayed_message_delays_only_its_stream() {
         let first = at.iter().enumerate().find(|(index, at)| **at > *index as u64 * 10 * MS + 100 * US).expect("late");
         assert_eq!(*first.1, first.0 as u64 * 10 * MS + 2 * S + 100 * US);
         assert_eq!(at[first.0 + 1], *first.1, "what is behind it waits for it");
-        assert!(world.fault(fault).hits > 0);
+        assert!(world.fault_state(fault).hits > 0);
         assert_eq!(world.counters().retransmissions, 0, "late is not lost");
     });
 }
@@ -218,7 +218,7 @@ fn a_flapping_link_is_cut_and_restored_in_turn() {
         assert_eq!(read(&mut pair.far, 3).await.expect("healed"), b"six");
         assert_eq!(world.now(), Time(3_700 * MS + 100 * US));
         assert_eq!(world.pending(), before, "a healed link flaps no more");
-        assert!(world.fault(flap).hits > 0);
+        assert!(world.fault_state(flap).hits > 0);
     });
 }
 
@@ -240,14 +240,14 @@ fn resets_break_both_ends_of_chosen_connections() {
         assert_eq!(read(&mut pair.near, 1).await.expect_err("reset").kind(), ErrorKind::ConnectionReset);
         assert_eq!(read(&mut pair.far, 1).await.expect_err("reset").kind(), ErrorKind::ConnectionReset);
         assert_eq!(world.now(), start, "at once");
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         write(&mut other, b"fine").await.expect("accepted");
         assert_eq!(read(&mut other_far, 4).await.expect("untouched"), b"fine");
         // A link in the other direction, since it matters which side opened the connection.
         let back = Fault::Network(NetworkFault::ResetConnections(ResetOf::Link(Link::one_way(pair.b, c))));
-        assert_eq!(world.fault(world.apply(back)).hits, 0);
+        assert_eq!(world.fault_state(world.apply(back)).hits, 0);
         let of_host = world.apply(Fault::Network(NetworkFault::ResetConnections(ResetOf::Host(pair.b))));
-        assert_eq!(world.fault(of_host).hits, 1, "that of c; those inside b stay");
+        assert_eq!(world.fault_state(of_host).hits, 1, "that of c; those inside b stay");
         assert_eq!(read(&mut other, 1).await.expect_err("reset").kind(), ErrorKind::ConnectionReset);
         write(&mut own, b"self").await.expect("accepted");
         assert_eq!(read(&mut own_far, 4).await.expect("untouched"), b"self");
@@ -269,7 +269,7 @@ fn refusing_connections_keeps_the_old_ones() {
         write(&mut pair.near, b"old").await.expect("accepted");
         assert_eq!(read(&mut pair.far, 3).await.expect("it lives"), b"old");
         pair.server.connect(Address::new("b", 9092)).await.expect("a host reaches itself");
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         world.heal(fault);
         pair.client.connect(Address::new("b", 9092)).await.expect("healed");
     });
@@ -296,7 +296,7 @@ fn swizzle(seed: u64) -> Vec<(u64, String)> {
             pair.until(6.0).await;
             write(&mut pair.near, b"late").await.expect("accepted");
             assert_eq!(read(&mut pair.far, 4).await.expect("all is healed in the end"), b"late");
-            assert!(world.fault(fault).hits > 0);
+            assert!(world.fault_state(fault).hits > 0);
             pair.until(60.0).await;
             assert_eq!(world.pending(), before, "nothing of it is left");
             drop(pair);
@@ -381,7 +381,7 @@ fn a_hanging_process_accepts_and_receives_nothing() {
         let (got, at, _far) = reader.join().await.expect("the reader ends");
         assert_eq!((got.as_slice(), at), (&b"request"[..], healed));
         assert_eq!(read(&mut pair.near, 6).await.expect("answered"), b"answer");
-        assert_eq!(world.fault(hang).hits, 1, "one delivery was kept from it");
+        assert_eq!(world.fault_state(hang).hits, 1, "one delivery was kept from it");
     });
 }
 

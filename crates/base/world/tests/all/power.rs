@@ -14,7 +14,7 @@ async fn lose(world: &World, host: HostId, lose: Lose, torn_write: Option<u64>) 
     let fault = world.apply(ProcessFault::PowerOff { hosts: vec![host], lose, torn_write });
     let env = world.start(host);
     let disk = env.disk("data");
-    let (of, loss) = world.fault(fault).losses.pop().expect("one host");
+    let (of, loss) = world.fault_state(fault).losses.pop().expect("one host");
     assert_eq!(of, host);
     (env, disk, loss)
 }
@@ -272,7 +272,7 @@ fn disk_operations_take_their_time_in_order() {
         let start = world.now();
         disk.sync(&file).await.expect("a sync");
         assert_eq!(world.now().since(start), Duration::from_millis(200));
-        assert_eq!(world.fault(slow).hits, 1);
+        assert_eq!(world.fault_state(slow).hits, 1);
         world.heal(slow);
         let start = world.now();
         disk.sync(&file).await.expect("a sync");
@@ -288,9 +288,9 @@ fn a_slow_disk_counts_only_what_it_slows() {
         let nothing = world.apply(slow(Some(Duration::from_nanos(1)), 1));
         let file = disk.open("log", OpenMode::Create).await.expect("a file");
         disk.append(&file, chunks(b"abc")).await.expect("an append");
-        assert_eq!(world.fault(syncs).hits, 0, "writes are as fast as ever");
+        assert_eq!(world.fault_state(syncs).hits, 0, "writes are as fast as ever");
         disk.sync(&file).await.expect("a sync");
-        assert_eq!((world.fault(syncs).hits, world.fault(nothing).hits), (1, 0));
+        assert_eq!((world.fault_state(syncs).hits, world.fault_state(nothing).hits), (1, 0));
     });
 }
 
@@ -331,7 +331,7 @@ fn a_power_loss_without_effect_is_not_counted() {
     on_a_disk(1, |world, host, disk| async move {
         let off = || {
             let fault = ProcessFault::PowerOff { hosts: vec![host], lose: Lose::Unsynced, torn_write: None };
-            world.fault(world.apply(fault)).hits
+            world.fault_state(world.apply(fault)).hits
         };
         let file = disk.open("log", OpenMode::Create).await.expect("a file");
         disk.append(&file, chunks(b"abc")).await.expect("an append");

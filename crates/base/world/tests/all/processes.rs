@@ -43,10 +43,10 @@ fn a_process_can_end_around_an_effect() {
             let done = Arc::new(AtomicU32::new(0));
             drive(&world.start(host), &done);
             let fault = world.apply(crash_at(host, side, 3));
-            assert_eq!(world.fault(fault).hits, 0, "nothing has happened yet");
+            assert_eq!(world.fault_state(fault).hits, 0, "nothing has happened yet");
             assert_eq!(world.ended(host).await, End::Killed);
             assert_eq!((done.load(Relaxed), world.now().0), (done_at_end, 3_000_000), "{side:?}");
-            assert_eq!(world.fault(fault).hits, 1);
+            assert_eq!(world.fault_state(fault).hits, 1);
             world.sleep(Duration::from_millis(20)).await;
             assert_eq!(done.load(Relaxed), done_at_end, "the other tasks of the process are gone too");
             assert_eq!(*ends.lock().expect("one thread"), [(ProcessEnd::Killed, String::new())], "no panic");
@@ -65,14 +65,14 @@ fn a_crash_point_applies_once() {
         drive(&world.start(host), &done);
         world.sleep(Duration::from_millis(10)).await;
         assert!(world.is_running(host), "one crash point, one crash");
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
 
         let fault = world.apply(crash_at(host, Side::After, 5));
         world.sleep(Duration::from_millis(2)).await;
         world.heal(fault);
         world.sleep(Duration::from_millis(10)).await;
         assert!(world.is_running(host), "called off");
-        assert_eq!(world.fault(fault).hits, 0);
+        assert_eq!(world.fault_state(fault).hits, 0);
     });
 }
 
@@ -84,7 +84,7 @@ fn a_wiped_host_has_an_empty_disk() {
         disk.create_dir("t-0").await.expect("a directory");
         disk.replace("t-0/state", Bytes::from_static(b"durable").into()).await.expect("a file");
         let fault = world.apply(ProcessFault::Wipe(host));
-        assert_eq!((world.is_running(host), world.fault(fault).hits), (false, 1));
+        assert_eq!((world.is_running(host), world.fault_state(fault).hits), (false, 1));
         let disk = world.start(host).disk("data");
         assert_eq!(disk.list("").await.expect("a root"), []);
         assert_eq!(disk.read_all("t-0/state").await.expect_err("gone").kind(), ErrorKind::NotFound);
@@ -93,7 +93,7 @@ fn a_wiped_host_has_an_empty_disk() {
 
         let idle = world.add_host("idle");
         let fault = world.apply(ProcessFault::Wipe(idle));
-        assert_eq!(world.fault(fault).hits, 0, "there was nothing to lose");
+        assert_eq!(world.fault_state(fault).hits, 0, "there was nothing to lose");
     });
 }
 
@@ -106,7 +106,7 @@ fn a_twin_has_its_own_durable_copy() {
         disk.create_dir("t/0").await.expect("a directory");
         disk.replace("t/0/log", Bytes::from_static(b"both").into()).await.expect("a file");
         let fault = world.apply(ProcessFault::Twin { of: host, on: twin });
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         let copy = world.start(twin).disk("data");
         copy.replace("t/0/own", Bytes::from_static(b"twin's").into()).await.expect("a file");
         assert_eq!(disk.read_all("t/0/own").await.expect_err("not here").kind(), ErrorKind::NotFound);

@@ -39,8 +39,6 @@ fn every_word_of_the_world_is_a_fault() {
     assert_eq!(faults, words(&[By::World]));
 }
 
-// These families are released and cannot grow, so their lists stay complete.
-
 fn network() -> impl Iterator<Item = Fault> {
     let host = HostId(0);
     let link = Link::between(host, HostId(1));

@@ -1,23 +1,17 @@
 //! Responds to requests for functions that a node or a listener does not have, as Kafka responds to them without
-//! those: an authorizer and SASL. The responses about voters are released names, which no node uses.
+//! those: an authorizer and SASL.
 
 use protocol::messages::create_acls_response::AclCreationResult;
 use protocol::messages::delete_acls_response::DeleteAclsFilterResult;
 use protocol::messages::{
-    AddRaftVoterRequest, AddRaftVoterResponse, CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest,
-    DeleteAclsResponse, DescribeAclsRequest, DescribeAclsResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
-    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
+    CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest,
+    DescribeAclsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
+    SaslHandshakeResponse,
 };
 use protocol::{ApiKey, ErrorCode, Str};
 use transport::server::{RequestContext, RequestFrame, ServiceResponse};
 
 use super::read;
-
-/// ListGroups of a broker that coordinates no group. A released name.
-#[doc(hidden)]
-pub fn groups() -> protocol::messages::ListGroupsResponse {
-    protocol::messages::ListGroupsResponse::default()
-}
 
 const NO_AUTHORIZER: Str = Str::from_static("this cluster has no authorizer");
 
@@ -57,10 +51,6 @@ pub fn call(context: &RequestContext, frame: &RequestFrame) -> Option<ServiceRes
                 ..Default::default()
             })
         }),
-        ApiKey::AddRaftVoter => read::<AddRaftVoterRequest>(context, frame).map(|_| context.respond(&add_voter())),
-        ApiKey::RemoveRaftVoter => {
-            read::<RemoveRaftVoterRequest>(context, frame).map(|_| context.respond(&remove_voter()))
-        }
         _ => return None,
     };
     Some(response.unwrap_or(ServiceResponse::CLOSE))
@@ -71,26 +61,6 @@ pub fn acls() -> DescribeAclsResponse {
     DescribeAclsResponse {
         error_code: ErrorCode::SecurityDisabled.code(),
         error_message: Some(NO_AUTHORIZER),
-        ..Default::default()
-    }
-}
-
-const FIXED_VOTERS: &str = "this version does not change the voters of a quorum: the present ones remain";
-
-/// The response to AddRaftVoter.
-pub fn add_voter() -> AddRaftVoterResponse {
-    AddRaftVoterResponse {
-        error_code: ErrorCode::UnsupportedVersion.code(),
-        error_message: Some(Str::from_static(FIXED_VOTERS)),
-        ..Default::default()
-    }
-}
-
-/// The response to RemoveRaftVoter.
-pub fn remove_voter() -> RemoveRaftVoterResponse {
-    RemoveRaftVoterResponse {
-        error_code: ErrorCode::UnsupportedVersion.code(),
-        error_message: Some(Str::from_static(FIXED_VOTERS)),
         ..Default::default()
     }
 }

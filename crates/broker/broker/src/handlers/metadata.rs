@@ -33,9 +33,6 @@ pub struct Requester<'a> {
     pub version: i16,
 }
 
-#[doc(hidden)]
-pub use Requester as Asker;
-
 /// Topics that only Kafka itself should use.
 pub(super) const INTERNAL: &[&str] = &[OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
 

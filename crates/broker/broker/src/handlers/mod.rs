@@ -37,10 +37,6 @@ use transport::server::{RequestContext, RequestFrame};
 use crate::image::ImageCell;
 use crate::shard::Shards;
 
-// Released names.
-#[doc(hidden)]
-pub use HandlerContext as Serving;
-
 /// `IsolationLevel` of consumers that do not read records of open or aborted transactions
 /// (`isolation.level=read_committed`).
 const READ_COMMITTED: i8 = 1;

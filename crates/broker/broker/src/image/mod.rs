@@ -331,7 +331,6 @@ pub fn apply(image: &Image, batch: &CommittedBatch) -> (Image, Delta) {
 }
 
 /// The event that reports a committed change, if there is one.
-#[doc(hidden)]
 pub fn observation(changed: &Changed) -> Option<Observation> {
     match &changed.change {
         Change::Partition { id, topic, new, .. } => Some(Observation::PartitionCommitted {

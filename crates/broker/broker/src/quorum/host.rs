@@ -11,12 +11,8 @@ use std::sync::Arc;
 
 use protocol::{LeaderEpoch, NodeId, Offset};
 
-use super::committed::ProposalId;
+use super::committed::{CommittedBatch, ProposalId, State};
 use super::writer::StateWriter;
-
-// Released names.
-#[doc(hidden)]
-pub use super::committed::{CommittedBatch, ProposalId as Ticket, State};
 
 /// An event for the hosted machine, in the order of the log.
 ///

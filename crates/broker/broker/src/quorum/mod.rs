@@ -31,7 +31,6 @@ mod origin;
 mod peers;
 mod reach;
 mod records;
-mod released;
 mod snapshots;
 mod survey;
 mod voters;
@@ -49,7 +48,3 @@ pub use survey::Unknown;
 pub(crate) use voters::{Entry, OwnEntry};
 pub use wire::METADATA_TOPIC;
 pub use writer::StateWriter;
-
-// Released names.
-#[doc(hidden)]
-pub use committed::ProposalId as Ticket;

@@ -58,7 +58,6 @@ mod opening;
 mod partition;
 mod placement;
 pub(crate) mod produce_order;
-mod released;
 mod repair;
 pub mod requests;
 pub mod rules;
@@ -80,6 +79,3 @@ pub use message::{Opened, ShardMessage};
 pub use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 pub(crate) use requests::groups::{GroupReplyTo, GroupRequest};
 pub use sessions::{SessionKey, Sessions};
-
-#[doc(hidden)]
-pub use released::*;

@@ -16,10 +16,6 @@ use replication::PartitionConfig;
 use storage::LogConfig;
 use transport::client::ChannelTimers;
 
-// Released names.
-#[doc(hidden)]
-pub use log_upkeep as keeping;
-
 /// The part of a log's configuration that the shard carries out itself.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LogUpkeep {

@@ -8,7 +8,7 @@ use super::group::{Group, Phase};
 use super::member::Member;
 use crate::alarms::Alarm;
 use crate::core::Core;
-use crate::event::Token;
+use crate::journal::Token;
 use crate::record::{OffsetKey, Record};
 use crate::request::{Caller, Response, join_error, sync_error};
 

@@ -7,7 +7,7 @@ use protocol::messages::JoinGroupRequest;
 use protocol::messages::group_metadata_value::MemberMetadata;
 use protocol::{Bytes, Monotonic, Str};
 
-use crate::event::Token;
+use crate::journal::Token;
 use crate::request::Caller;
 
 use super::embedded::{read_assignment, read_subscription};

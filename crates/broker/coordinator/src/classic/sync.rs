@@ -7,7 +7,7 @@ use protocol::{Bytes, ErrorCode, Str};
 
 use super::group::{Group, Phase};
 use crate::core::Core;
-use crate::event::Token;
+use crate::journal::Token;
 use crate::request::{Response, sync_error};
 
 impl Group {

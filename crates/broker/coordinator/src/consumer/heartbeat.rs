@@ -20,7 +20,7 @@ use super::valid::{LEAVES, PAUSES, check};
 use super::{settings, upgrade};
 use crate::classic::{self, Phase};
 use crate::core::Core;
-use crate::event::Token;
+use crate::journal::Token;
 use crate::pattern::{Alphabet, Pattern};
 use crate::request::{Caller, Response as Reply};
 use crate::viewer::{Principal, Viewer};

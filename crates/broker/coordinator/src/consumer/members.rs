@@ -25,7 +25,7 @@ use crate::classic::embedded::{read_subscription, written};
 use crate::classic::{self, CONSUMER, ID_REQUIRED_FROM, leave_response, milliseconds, rebalance_ms};
 use crate::config::Migration;
 use crate::core::Core;
-use crate::event::Token;
+use crate::journal::Token;
 use crate::request::{Caller, Response, join_error, sync_error};
 
 impl Groups {

@@ -10,7 +10,7 @@ use super::jobs::forget_deleted_topics;
 use super::request::{Answer, Operation, Request, Response};
 use crate::consumer::refusal::ApiError;
 use crate::core::Core;
-use crate::event::Token;
+use crate::journal::Token;
 
 impl ShareGroups {
     /// Begins with what the log has: every member gets a new session.

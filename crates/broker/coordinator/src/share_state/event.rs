@@ -9,8 +9,7 @@ use protocol::messages::{ShareSnapshotValue, write_share_group_state_request};
 use protocol::{ErrorCode, LeaderEpoch, Offset};
 
 use super::record::Key;
-use crate::event::Token;
-use crate::journal::Output;
+use crate::journal::{Output, Token};
 
 /// The configuration of a share coordinator. The names of its properties begin with `share.coordinator.`.
 #[derive(Clone, Debug)]

@@ -13,8 +13,8 @@ use timeline::TimelineMap;
 use super::decide::decide;
 use super::event::{Config, Effect, Event, Request, Response};
 use super::record::{Change, Key, Stored};
-use crate::event::{Token, View};
-use crate::journal::{Journal, Limits, Oversized};
+use crate::event::View;
+use crate::journal::{Journal, Limits, Oversized, Token};
 use crate::load::LoadError;
 use crate::state::set;
 

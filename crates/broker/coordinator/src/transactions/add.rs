@@ -10,7 +10,7 @@ use super::core::Core;
 use super::record::{Phase, Transaction};
 use super::request::{Response, add_response};
 use super::table::Found;
-use crate::event::Token;
+use crate::journal::Token;
 
 pub fn add(core: &mut Core, token: Token, request: &AddPartitionsToTxnTransaction, epoch_each: bool) {
     let response = if request.verify_only {

@@ -13,8 +13,7 @@ use super::event::Effect;
 use super::record::{Transaction, encode};
 use super::request::Response;
 use super::table::{Found, Table};
-use crate::event::Token;
-use crate::journal::{Journal, Limits, Oversized};
+use crate::journal::{Journal, Limits, Oversized, Token};
 
 const COMMIT: Timer =
     Timer::of(TimerKind::Timeout, "request.timeout.ms", "a write of the transaction coordinator to time out");

@@ -13,7 +13,7 @@ use super::core::Core;
 use super::record::{LAST_EPOCH, NO_EPOCH, NO_ID, Phase, Transaction};
 use super::request::{Request, Response};
 use super::table::Found;
-use crate::event::Token;
+use crate::journal::Token;
 
 pub fn end(core: &mut Core, token: Token, request: EndTxnRequest, epoch_each: bool) {
     let ended = if epoch_each { end_with_epoch(core, &request) } else { end_plainly(core, &request) };

@@ -8,8 +8,7 @@ use protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 use super::request::{Request, Response};
-use crate::event::Token;
-use crate::journal::Output;
+use crate::journal::{Output, Token};
 
 /// The number of a request with markers. No two coordinators of a partition use the same one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

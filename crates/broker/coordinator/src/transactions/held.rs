@@ -8,7 +8,7 @@ use collections::{SortedMap, SortedSet};
 use protocol::{Monotonic, Str};
 
 use super::request::Request;
-use crate::event::Token;
+use crate::journal::Token;
 
 /// The requests about one id, in the order of their arrival, and the end of their wait.
 pub type Waiting = (Monotonic, Vec<(Token, Request)>);

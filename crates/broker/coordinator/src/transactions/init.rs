@@ -12,7 +12,7 @@ use super::record::{LAST_EPOCH, NO_EPOCH, NO_ID, Phase, Transaction};
 use super::request::{Request, Response};
 use super::table::Found;
 use super::upkeep::fence;
-use crate::event::Token;
+use crate::journal::Token;
 
 pub fn init(core: &mut Core, token: Token, request: InitProducerIdRequest) {
     let id = request.transactional_id.as_ref().map(Str::detached).unwrap_or_default();

@@ -17,8 +17,7 @@ use super::record::Phase;
 use super::request::{Request, Response};
 use super::table::Found;
 use super::{add, admin, end, init, upkeep};
-use crate::event::Token;
-use crate::journal::Oversized;
+use crate::journal::{Oversized, Token};
 
 const HOLD: Timer = Timer::of(
     TimerKind::Timeout,

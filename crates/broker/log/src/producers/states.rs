@@ -106,12 +106,6 @@ impl ProducerStates {
         Verdict::Follows
     }
 
-    /// The released name of [`Self::check`].
-    #[doc(hidden)]
-    pub fn judge(&self, producer: BatchProducer, records: u32) -> Verdict {
-        self.check(producer, records)
-    }
-
     /// Checks the marker at the end of a producer's transaction before its append. `epoch_each`: the producer gets an
     /// epoch for each transaction, and the marker has the next one (KIP-890).
     ///

@@ -17,7 +17,6 @@ use crate::broker_configs::{ConfigType, broker_config};
 use crate::config_value::{Read, ValueError, is_true, read, trimmed};
 use crate::resource::{Configs, ResourceKind};
 
-pub use crate::released::group;
 pub use docs::topic_doc;
 pub use offset_reset::OffsetReset;
 pub use operation::Operation;

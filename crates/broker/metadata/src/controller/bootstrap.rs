@@ -6,18 +6,9 @@ use protocol::messages::feature_level_record::FeatureLevelRecord;
 use protocol::{Bytes, MetadataRecord as Record, Str};
 
 use crate::configs;
-use crate::feature::{GROUP_VERSION, SHARE_VERSION, TRANSACTION_VERSION};
+use crate::feature::{ELR_VERSION, GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, TRANSACTION_VERSION};
 use crate::level::MetadataVersion;
 use crate::resource::ConfigResource;
-
-// Released names.
-#[doc(hidden)]
-pub use crate::feature::{ELR_VERSION, FEATURES, METADATA_VERSION, METADATA_VERSION_LEVEL, levels};
-
-/// The version in which the newest level writes a record.
-pub fn record_version(record: &Record) -> i16 {
-    MetadataVersion::NEWEST.record_version(record)
-}
 
 /// A record in the frame of the log, as the newest level writes it.
 pub fn framed(record: &Record) -> Bytes {

@@ -80,10 +80,6 @@ use crate::digest::Digest;
 use crate::feature::METADATA_VERSION;
 use crate::level::MetadataVersion;
 
-// Released names.
-#[doc(hidden)]
-pub use event::AppendId as Ticket;
-
 const IDLE: Timer =
     Timer::of(TimerKind::Repeat, "metadata.max.idle.interval.ms", "the next record of an idle controller");
 const BALANCE: Timer =

@@ -2,14 +2,6 @@
 
 pub mod leader;
 
-// Released names. These modules never had a public item.
-pub mod candidate {}
-pub mod follower {}
-pub mod observer {}
-pub mod prospective {}
-pub mod resigned {}
-pub mod unattached {}
-
 use std::time::Duration;
 
 use collections::SortedSet;

@@ -102,12 +102,6 @@ impl RunResult {
         })
     }
 
-    /// Sets a verdict that does not follow from the parts. The released `RunResult` needs this, because its verdict is
-    /// a public field.
-    pub(crate) fn overruled(self, verdict: Verdict, why: VerdictReasons) -> Self {
-        Self { verdict, why, ..self }
-    }
-
     pub const fn verdict(&self) -> Verdict {
         self.verdict
     }

@@ -11,7 +11,7 @@ use crate::stored::intervals::Intervals;
 use crate::tests::{failing, result};
 use crate::{
     EventCount, Exemption, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult, WorkRow,
-    read_result, released,
+    read_result,
 };
 
 /// Results that three earlier commits wrote. Each list of rows is shortened to its first row.
@@ -102,12 +102,6 @@ fn empty_truncated_or_concatenated_json_and_unknown_versions_are_rejected() {
         assert!(matches!(read(text), Err(ReadError::Damaged { .. })), "{text}");
     }
     assert!(matches!(read(r#"{"schema_version": 2}"#), Err(ReadError::UnknownVersion { version: 2, .. })));
-}
-
-#[test]
-fn converting_to_the_released_type_does_not_change_the_report_files() {
-    let result = with_optional_keys();
-    assert_eq!(released::files(&result.clone().into(), ""), files(&result, ""));
 }
 
 /// A run of two hours, in which three loads send 1,000 records per second each. Nothing is acknowledged for the two

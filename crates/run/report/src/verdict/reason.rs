@@ -57,10 +57,7 @@ pub enum VerdictReason {
     /// FAIL: The metrics failed a consistency check, which is a bug in `simctl`.
     InconsistentMetrics(Vec<String>),
     /// FAIL: The trace hash differs from the hash given with `--expect`.
-    UnexpectedTrace {
-        actual: String,
-        expected: String,
-    },
+    UnexpectedTrace { actual: String, expected: String },
     /// FAIL: The second run of `--twice` produced a different trace.
     SecondRunDiverged(String),
     /// FAIL: Checks found violations that the scenario does not allow.
@@ -68,39 +65,24 @@ pub enum VerdictReason {
     /// FAIL: Processes panicked, or exited although no fault explains the exit.
     Crashes(usize),
     /// FAIL: The user's code panicked in a Rust test.
-    TestPanicked {
-        host: String,
-    },
+    TestPanicked { host: String },
     /// FAIL: SLOs were missed.
     SlosMissed(usize),
     /// INCONCLUSIVE: SLOs had no samples.
-    SlosNotChecked {
-        first: String,
-        count: usize,
-    },
+    SlosNotChecked { first: String, count: usize },
     /// INCONCLUSIVE: Neither the scaled timeline nor a full-size window can decide an SLO.
     SloFinerThanScale(String),
     /// INCONCLUSIVE: A full-size window fell behind, although the scaled timeline kept up.
     OverloadedAtFullSize(String),
     /// INCONCLUSIVE: Events listed in `reach` did not happen.
-    GoalsNotReached {
-        count: usize,
-        total: usize,
-    },
+    GoalsNotReached { count: usize, total: usize },
     /// INCONCLUSIVE: No check had anything to check, and no SLO was met.
     NothingChecked,
     /// INCONCLUSIVE: Checks could not decide on items that may be violations, such as missing records.
-    ItemsNotChecked {
-        checks: Vec<String>,
-        why: String,
-    },
+    ItemsNotChecked { checks: Vec<String>, why: String },
     /// INCONCLUSIVE: Most acknowledged records could not be checked for loss. Records that retention or compaction
     /// removed do not count.
-    DurabilityNotChecked {
-        unchecked: u64,
-        total: u64,
-        why: String,
-    },
+    DurabilityNotChecked { unchecked: u64, total: u64, why: String },
     /// INCONCLUSIVE: The run did not go as planned. For example, a program never connected.
     Obstacle(String),
     /// INCONCLUSIVE: The load generator could not offer the planned rate, so a missed SLO proves nothing.
@@ -110,23 +92,15 @@ pub enum VerdictReason {
     /// INCONCLUSIVE: Fewer records were acknowledged than offered while no fault was active.
     Shortfall(String),
     /// INCONCLUSIVE: Ctrl-C stopped the run.
-    Interrupted {
-        after_ns: u64,
-    },
+    Interrupted { after_ns: u64 },
     /// INCONCLUSIVE: Ctrl-C stopped the second run of `--twice`.
     SecondRunInterrupted,
     /// PASS: A shortfall is acceptable, because an SLO was met or because a ramp or a quota caused it.
     AcceptedShortfall(String),
     /// PASS: The scenario has no SLO, so the metrics may have any value.
-    NoSlo {
-        remarks: Vec<String>,
-    },
+    NoSlo { remarks: Vec<String> },
     /// PASS: The cluster did not recover, which the scenario or its fault budget allows.
-    AllowedStuck {
-        classes: Vec<String>,
-    },
-    // Text that a caller wrote into the released form of a result. It has its own punctuation.
-    Verbatim(String),
+    AllowedStuck { classes: Vec<String> },
 }
 
 impl VerdictReason {
@@ -185,8 +159,7 @@ impl fmt::Display for VerdictReason {
             | Self::GeneratorLimited(text)
             | Self::MissingWork(text)
             | Self::Shortfall(text)
-            | Self::AcceptedShortfall(text)
-            | Self::Verbatim(text) => f.write_str(text),
+            | Self::AcceptedShortfall(text) => f.write_str(text),
         }
     }
 }
@@ -217,7 +190,7 @@ impl VerdictReasons {
         for (index, reason) in self.0.iter().enumerate() {
             phrases.push(match (reason, self.0.get(index + 1)) {
                 (VerdictReason::Interrupted { .. }, _) if index > 0 => format!("({reason})"),
-                (_, None | Some(VerdictReason::Interrupted { .. } | VerdictReason::Verbatim(_))) => reason.to_string(),
+                (_, None | Some(VerdictReason::Interrupted { .. })) => reason.to_string(),
                 _ => format!("{reason},"),
             });
         }

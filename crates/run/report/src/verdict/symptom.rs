@@ -221,11 +221,11 @@ mod tests {
 
     #[test]
     fn a_result_has_the_fingerprint_of_its_first_violation_or_else_of_its_verdict() {
-        let why = crate::VerdictReasons(vec![crate::VerdictReason::MissingWork(String::new())]);
-        let result = crate::tests::result().overruled(Verdict::Inconclusive, why.clone());
+        let mut result = crate::tests::result();
+        result.evaluation.idle.push(crate::IdleRow { what: String::new(), missing: String::new(), excuse: None });
+        let mut result = result.revised(|parts| parts);
         assert_eq!(fingerprint(&result).unwrap().to_string(), "inconclusive/no-work: leader-failover");
 
-        let mut result = result.overruled(Verdict::Safety, why);
         result.evaluation.marks.insert(LOSS.to_owned(), Mark::Damaged);
         let unnamed = history_checks::Violation::new("any text");
         let named_in_other_check = unnamed.clone().with(history_checks::RULE_LABEL, "acks-one/gone");
@@ -233,6 +233,7 @@ mod tests {
             [(named_in_other_check, "acked-durable/gone+damaged"), (unnamed, "acked-durable/unnamed+damaged")]
         {
             result.findings.checks = vec![crate::tests::lost_record_row(violation, &[])];
+            result = result.revised(|parts| parts);
             let json = serde_json::to_value(&result).unwrap();
             assert_eq!(json["fingerprint"], expected);
             assert_eq!(json["checks"][0]["evidence"], serde_json::json!([]));

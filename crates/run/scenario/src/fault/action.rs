@@ -11,16 +11,16 @@ use crate::fault::families::{
 };
 use crate::fault::message::MessageTerm;
 
-/// Defines an enum with a variant for each fault name.
+/// Defines [`FaultKind`] with a variant for each fault name.
 macro_rules! fault_kinds {
-    ($enum:ident: $($name:ident = $word:literal;)*) => {
+    ($($name:ident = $word:literal;)*) => {
         /// A kind of fault, without a target or arguments.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-        pub enum $enum {
+        pub enum FaultKind {
             $(#[doc = concat!("`", $word, "`")] $name,)*
         }
 
-        impl $enum {
+        impl FaultKind {
             /// All kinds.
             pub const ALL: &'static [Self] = &[$(Self::$name,)*];
 
@@ -39,9 +39,7 @@ macro_rules! fault_kinds {
     };
 }
 
-pub(crate) use fault_kinds;
-
-fault_kinds! { FaultKind:
+fault_kinds! {
     Cut = "cut";
     Isolate = "isolate";
     SlowLink = "slow_link";
@@ -103,7 +101,7 @@ fault_kinds! { FaultKind:
     Drain = "drain";
 }
 
-/// What a fault does. The enums of the first families are released and cannot grow: a new fault gets a variant here.
+/// What a fault does.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Action {
     Network(NetworkAction),
@@ -234,7 +232,7 @@ impl Action {
     }
 }
 
-/// Implements `From` for variants of the `Action` in scope.
+/// Implements `From` for variants of [`Action`].
 macro_rules! from_families {
     ($($variant:ident($family:ty)),*) => {$(
         impl From<$family> for Action {
@@ -244,8 +242,6 @@ macro_rules! from_families {
         }
     )*};
 }
-
-pub(crate) use from_families;
 
 from_families! {
     Network(NetworkAction), Process(ProcessAction), Disk(DiskAction), Clock(ClockAction), Topic(TopicAction),

@@ -1,4 +1,4 @@
-//! The argument types of the faults that belong to no released family.
+//! The argument types of the faults that belong to no family in `families`.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The optional keys that several faults share, or that a released family has no field for.
+//! The optional keys that several faults share.
 
 use std::time::Duration;
 

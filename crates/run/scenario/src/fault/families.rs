@@ -1,6 +1,4 @@
 //! The arguments of the faults in the first releases, with an enum for each family.
-//!
-//! These types are released and cannot grow. A new fault gets its own variant of `Action`.
 
 use std::collections::BTreeMap;
 use std::slice;

@@ -23,7 +23,6 @@ mod trigger;
 mod until;
 
 pub use action::{Action, FaultKind};
-pub(crate) use action::{fault_kinds, from_families};
 pub use arguments::{
     BrokerConfig, DirectoryFault, ELR_FEATURE, ForcedError, Heal, Mistake, Reassignment, ReassignmentGoal,
     SecurityFault, Upgrade, VoterFault, VoterOrder,

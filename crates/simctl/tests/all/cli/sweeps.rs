@@ -97,7 +97,7 @@ fn a_passing_sweep_of_random_clusters_keeps_its_metrics_off_the_screen() {
 fn shards_add_up_their_situations_and_keep_their_traces() {
     let workdir = Workdir::new();
     let sweep = "sweep canary --seeds 2 --jobs 1";
-    workdir.run(&format!("{sweep} --corpus corpus --out plain"), 0, "--corpus has no effect");
+    workdir.run(&format!("{sweep} --out plain"), 0, "PASS");
     workdir.run(&format!("{sweep} --situations --shard 1/2 --out shards"), 0, "situations occurred");
     workdir.run(&format!("{sweep} --situations --shard 2/2 --out shards"), 0, "situations occurred");
 

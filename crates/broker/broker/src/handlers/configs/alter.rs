@@ -44,14 +44,7 @@ pub trait Alter: Request + Clone {
     fn put(&mut self, resources: Vec<Self::Resource>);
     fn id(resource: &Self::Resource) -> ResourceId;
     /// Checks what a broker can check of the changes.
-    fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), ApiError> {
-        Self::judge(values.config, resource)
-    }
-    /// The released form of `check`, which knows only the node's file. An impl must define one of the two.
-    #[doc(hidden)]
-    fn judge(config: &config::Config, resource: &Self::Resource) -> Result<(), ApiError> {
-        Self::check(&BrokerValues::new(&metadata::Image::new(), config), resource)
-    }
+    fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), ApiError>;
     /// The values of a resource after the request, as far as it sets and deletes them.
     fn changed(_resource: &Self::Resource, before: Configs) -> Configs {
         before

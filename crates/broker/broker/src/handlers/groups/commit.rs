@@ -75,12 +75,6 @@ fn respond(
     OffsetCommitResponseTopic { name, topic_id, partitions, ..Default::default() }
 }
 
-/// Adds the responses for one topic to those that are there. A released name.
-#[doc(hidden)]
-pub fn merge(topics: &mut Vec<OffsetCommitResponseTopic>, topic: OffsetCommitResponseTopic) {
-    merge_all(topics, vec![topic]);
-}
-
 /// Adds the responses for topics to those that are there.
 pub(crate) fn merge_all(topics: &mut Vec<OffsetCommitResponseTopic>, more: Vec<OffsetCommitResponseTopic>) {
     many::merge(

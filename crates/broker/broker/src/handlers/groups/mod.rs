@@ -41,9 +41,6 @@ pub enum Submitted<R = Response> {
     Now(Box<R>),
 }
 
-#[doc(hidden)]
-pub use Submitted as Asked;
-
 /// Passes a request to the coordinator of a group.
 pub fn ask(broker: &HandlerContext, image: &Image, group: &str, request: Request) -> Submitted {
     ask_as(broker, image, group, request, None)

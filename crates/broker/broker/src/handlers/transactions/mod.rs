@@ -45,9 +45,6 @@ pub fn to_verify(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -
     (joins || verifies()).then_some(Transactional { id, joins })
 }
 
-#[doc(hidden)]
-pub use to_verify as question;
-
 /// Passes a request to the coordinator of a transactional id.
 fn ask(broker: &HandlerContext, image: &Image, id: &str, request: Request) -> Submitted<Response> {
     match partition(image, id) {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{
-    AnyEffect as GroupEffect, AnyInput, AnyResponse, Coordinator, Event as GroupEvent, Input, LoadError, Oversized,
-    Request, share_groups,
+    Coordinator, Effect as GroupEffect, Event as GroupEvent, GroupResponse, Input, LoadError, Oversized, Request,
+    share_groups,
 };
 use metadata::Image;
 use protocol::{ErrorCode, Monotonic, Now};
@@ -60,9 +60,9 @@ impl Hostable for Coordinator {
 
 impl Machine for Coordinator {
     type Request = GroupRequest;
-    type Response = AnyResponse;
+    type Response = GroupResponse;
     type ReplyTo = GroupReplyTo;
-    type Event = AnyInput;
+    type Event = Input;
     type LoadError = LoadError;
     type Effect = GroupEffect;
 
@@ -83,7 +83,7 @@ impl Machine for Coordinator {
         self.take_oversized()
     }
 
-    fn event(event: Event<GroupRequest>) -> AnyInput {
+    fn event(event: Event<GroupRequest>) -> Input {
         let event = match event {
             Event::Load(batches) => GroupEvent::Load { batches },
             Event::Elected { epoch, start, high_watermark } => GroupEvent::Elected { epoch, start, high_watermark },
@@ -91,43 +91,43 @@ impl Machine for Coordinator {
             Event::AppendFailed(from) => GroupEvent::AppendFailed { from },
             Event::Lost => GroupEvent::Lost,
             Event::Request(token, GroupRequest::Common { request, principal }) => {
-                return AnyInput::Common(Input::request(token, request, principal));
+                return Input::request(token, request, principal);
             }
-            Event::Request(token, GroupRequest::Share(request)) => return AnyInput::ShareRequest { token, request },
+            Event::Request(token, GroupRequest::Share(request)) => GroupEvent::ShareRequest { token, request },
             Event::Metadata(image, removed) => GroupEvent::Metadata { image, removed },
             Event::Flush => GroupEvent::Flush,
             Event::Tick => GroupEvent::Tick,
         };
-        AnyInput::Common(event.into())
+        event.into()
     }
 
-    fn traced(input: &AnyInput) -> &dyn std::fmt::Debug {
-        if let AnyInput::Common(input) = input { &input.event } else { input }
+    fn traced(input: &Input) -> &dyn std::fmt::Debug {
+        &input.event
     }
 
-    fn step(&mut self, now: Now, input: AnyInput, out: &mut Vec<GroupEffect>) -> Result<(), LoadError> {
-        self.handle_any(now, input, out)
+    fn step(&mut self, now: Now, input: Input, out: &mut Vec<GroupEffect>) -> Result<(), LoadError> {
+        self.handle(now, input, out)
     }
 
     fn effect(effect: GroupEffect) -> Effect<Self> {
         match effect {
             GroupEffect::Append { base, end, batch } => Effect::Append { base, end, batch },
             GroupEffect::Reply { token, response } => Effect::Reply(token, response),
-            _ => Effect::Own(effect),
+            GroupEffect::Report(_) => Effect::Own(effect),
         }
     }
 
-    fn refused(request: &GroupRequest, error: ErrorCode) -> AnyResponse {
+    fn refused(request: &GroupRequest, error: ErrorCode) -> GroupResponse {
         match request {
-            GroupRequest::Common { request, .. } => AnyResponse::Common(request.refused(error)),
-            GroupRequest::Share(_) => AnyResponse::Share(share_groups::Response::refused(error)),
+            GroupRequest::Common { request, .. } => GroupResponse::Common(request.refused(error)),
+            GroupRequest::Share(_) => GroupResponse::Share(share_groups::Response::refused(error)),
         }
     }
 
-    fn respond(to: GroupReplyTo, response: AnyResponse) {
+    fn respond(to: GroupReplyTo, response: GroupResponse) {
         match (to, response) {
-            (GroupReplyTo::Common(to), AnyResponse::Common(response)) => drop(to.send(response)),
-            (GroupReplyTo::Share(to), AnyResponse::Share(response)) => drop(to.send(response)),
+            (GroupReplyTo::Common(to), GroupResponse::Common(response)) => drop(to.send(response)),
+            (GroupReplyTo::Share(to), GroupResponse::Share(response)) => drop(to.send(response)),
             _ => unreachable!("a response is of the same kind as its request"),
         }
     }

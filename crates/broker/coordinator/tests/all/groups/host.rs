@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{Caller, Config, Coordinator, Effect, Event, GroupChange, Record, Request, Response, Token};
+use coordinator::{
+    Caller, Config, Coordinator, Effect, Event, GroupChange, GroupResponse, Record, Request, Response, Token,
+};
 use metadata::Image;
 use protocol::batch::{AnyBatch, Batch, BatchBuilder, Codec};
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -97,10 +99,11 @@ impl Host {
                     self.end = end;
                     self.log.push(batch.assign(base, self.epoch));
                 }
-                Effect::Reply { token, response } => {
+                Effect::Reply { token, response: GroupResponse::Common(response) } => {
                     let before = self.replies.insert(token, response);
                     assert!(before.is_none(), "two responses to one request");
                 }
+                Effect::Reply { response, .. } => panic!("a response about a share group: {response:?}"),
                 Effect::Report(change) => self.changes.push(change),
             }
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use collections::SortedMap;
 use coordinator::share_groups::{Answer, Failures, Job, Operation, Partitions, Request, Response, Work, assign};
-use coordinator::{AnyEffect, AnyInput, AnyResponse, Caller, Config, Event, Token};
+use coordinator::{Caller, Config, Effect, Event, GroupResponse, Token};
 use proptest::prelude::*;
 use protocol::messages::share_group_describe_response::DescribedGroup;
 use protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
@@ -19,12 +19,12 @@ fn partition(partition: i32) -> TopicIdPartition {
 fn ask(host: &mut Host, operation: Operation) -> Response {
     let request = Box::new(Request { group: "g".into(), operation });
     let mut effects = Vec::new();
-    host.machine.handle_any(host.now, AnyInput::ShareRequest { token: Token(0), request }, &mut effects).unwrap();
+    host.machine.handle(host.now, Event::ShareRequest { token: Token(0), request }.into(), &mut effects).unwrap();
     host.apply(Event::Flush);
     let committed = Event::Committed { high_watermark: host.end };
-    host.machine.handle_any(host.now, AnyInput::Common(committed.into()), &mut effects).unwrap();
+    host.machine.handle(host.now, committed.into(), &mut effects).unwrap();
     match &effects[..] {
-        [AnyEffect::Reply { response: AnyResponse::Share(response), .. }] => Response::clone(response),
+        [Effect::Reply { response: GroupResponse::Share(response), .. }] => Response::clone(response),
         other => panic!("{other:?}"),
     }
 }

@@ -1,4 +1,4 @@
-//! Changes of ACLs, quotas and users. They are no variants of `Request`, which is a released type.
+//! Changes of ACLs, quotas and users.
 
 mod acls;
 mod draft;

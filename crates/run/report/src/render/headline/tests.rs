@@ -28,7 +28,7 @@ fn key_metrics_ignore_phases_that_are_not_measured() {
 fn a_run_with_a_safety_violation_reports_lost_records_only_if_it_found_some() {
     let mut result = result();
     assert_eq!(metric(&result, "lost").unwrap().0, "0");
-    result = result.overruled(Verdict::Safety, crate::VerdictReasons::default());
+    result = result.with_finding(crate::VerdictReason::Crashes(1));
     assert_eq!(metric(&result, "lost"), None);
     result.measurements.measured.lost = 15;
     assert_eq!(metric(&result, "lost").unwrap().0, "15");

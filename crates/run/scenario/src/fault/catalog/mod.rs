@@ -40,7 +40,6 @@ const FAMILIES: &[Family] = &[
 ];
 
 impl FaultKind {
-    /// This is a `const fn` because released methods that depend on it are.
     const fn find(self) -> (&'static Family, &'static FaultSpec) {
         let mut families = FAMILIES;
         while let [family, other_families @ ..] = families {

@@ -95,7 +95,7 @@ enum Partitioner {
 const PARTITIONERS: &[(&str, Partitioner)] =
     &[("round-robin", Partitioner::RoundRobin), ("sticky", Partitioner::Sticky), ("per-batch", Partitioner::PerBatch)];
 
-/// `Shape::is_sticky` is released, so the third partitioner has a field of its own.
+/// Both sticky partitioners set `Shape::is_sticky`. They differ only in when they switch to another partition.
 const PARTITIONER: Place<Load, Option<Partitioner>> = Place::Computed(
     |load| {
         let shape = &load.options.shape;

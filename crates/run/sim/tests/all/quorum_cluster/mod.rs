@@ -22,7 +22,7 @@ use runtime::observation::ProcessEnd;
 use runtime::{Env, Observation, Post, inbox};
 use storage::{LogDir, MetaProperties};
 use transport::ApiRanges;
-use transport::server::{self, Answer, RequestContext, RequestFrame, ServerConfig, Service};
+use transport::server::{self, RequestContext, RequestFrame, ServerConfig, Service, ServiceResponse};
 use world::{DiskFault, Drive, FaultId, HostId, Link, Lose, NetworkFault, ProcessFault, World};
 
 pub const VOTERS: i32 = 3;
@@ -54,7 +54,7 @@ pub struct Cluster {
 struct Controllers(quorum::Handle);
 
 impl Service for Controllers {
-    fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
+    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
         if context.api_key != ApiKey::ApiVersions {
             return self.0.call(context, frame);
         }
@@ -65,7 +65,7 @@ impl Service for Controllers {
             ..ApiVersion::default()
         };
         let api_keys = ApiRanges::stable().iter().map(api).collect();
-        context.answer(&ApiVersionsResponse { api_keys, ..ApiVersionsResponse::default() })
+        context.respond(&ApiVersionsResponse { api_keys, ..ApiVersionsResponse::default() })
     }
 }
 

@@ -1,15 +1,12 @@
-//! The faults of the first releases, whose enum cannot grow, and the methods that name it.
+//! The faults that users of the library apply by hand. [`AnyFault`] also has those that only scenarios can cause.
 
-use protocol::run_time::Time;
-
-use crate::disk::loss::PowerLoss;
 use crate::fault::clock::ClockFault;
 use crate::fault::disk::DiskFault;
-use crate::fault::network::{Messages, NetworkFault};
+use crate::fault::network::NetworkFault;
 use crate::fault::process::ProcessFault;
 use crate::fault::refinement::Refinement;
-use crate::fault::registry::{AnyFault, FaultState};
-use crate::ids::{FaultId, HostId};
+use crate::fault::registry::AnyFault;
+use crate::ids::FaultId;
 use crate::world::World;
 
 /// A fault. [`World::apply`] begins it, and [`World::heal`] ends it if it lasts.
@@ -72,41 +69,6 @@ impl From<Fault> for AnyFault {
     }
 }
 
-impl Messages {
-    /// An `nth` that no message has, so that none is struck.
-    pub const FORCED: Option<u64> = Some(0);
-}
-
-/// What became of a fault.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FaultReport {
-    pub id: FaultId,
-    /// The name of the fault in reports.
-    pub label: String,
-    pub fault: Fault,
-    /// When it began.
-    pub began: Time,
-    /// When it was healed; `None` while it lasts.
-    pub ended: Option<Time>,
-    /// How often it had an effect. A fault with 0 hits made no difference.
-    pub hits: u64,
-    /// What the hosts lost in a power loss.
-    pub losses: Vec<(HostId, PowerLoss)>,
-}
-
-/// `None` for a fault that [`World::apply`] cannot begin.
-fn report_of(state: FaultState) -> Option<FaultReport> {
-    let FaultState { id, label, fault, began, ended, hits, losses, .. } = state;
-    let fault = match fault {
-        AnyFault::Network(fault) => Fault::Network(fault),
-        AnyFault::Process(fault) => Fault::Process(fault),
-        AnyFault::Disk(fault) => Fault::Disk(fault),
-        AnyFault::Clock(fault) => Fault::Clock(fault),
-        _ => return None,
-    };
-    Some(FaultReport { id, label, fault, began, ended, hits, losses })
-}
-
 impl World {
     /// Applies a fault now.
     pub fn apply(&self, fault: impl Into<Fault>) -> FaultId {
@@ -122,15 +84,5 @@ impl World {
     /// Like [`World::apply_as`], with further arguments.
     pub fn apply_refined(&self, label: String, fault: Fault, refinement: Refinement) -> FaultId {
         self.begin_fault(label, fault.into(), refinement)
-    }
-
-    /// Every [`Fault`] so far.
-    pub fn faults(&self) -> Vec<FaultReport> {
-        self.fault_states().into_iter().filter_map(report_of).collect()
-    }
-
-    /// The report on a fault that [`World::apply`] has begun.
-    pub fn fault(&self, id: FaultId) -> FaultReport {
-        report_of(self.fault_state(id)).expect("`fault_state` reports on the faults that `apply` cannot begin")
     }
 }
