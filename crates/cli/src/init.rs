@@ -122,8 +122,7 @@ pub fn init(arguments: &InitArguments, terminal: &mut Terminal) -> Result<u8, Co
 fn init_from(arguments: &InitArguments, from: &On, file: &Path, terminal: &mut Terminal) -> Result<u8, CommandError> {
     // Check that the file can be written before the cluster is observed for a minute.
     create(file, "").and_then(|()| std::fs::remove_file(file)).map_err(|error| refusal(file, &error))?;
-    let mut options = Options::default();
-    options.name = name(file);
+    let mut options = Options { name: name(file), ..Options::default() };
     if let On::Kafka(bootstrap) = from {
         options.bootstrap.clone_from(bootstrap);
     }

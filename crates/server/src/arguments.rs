@@ -77,7 +77,6 @@ pub struct Arguments {
 }
 
 #[derive(Args, Clone, Debug)]
-#[non_exhaustive]
 pub struct SecurityArguments {
     /// Enable TLS, SASL and ACLs with a generated test CA and user; prints the path of the client properties
     #[arg(long, conflicts_with = "config")]

@@ -97,7 +97,6 @@ pub fn of_node(config: &Config, all: Vec<Property>, problems: &mut Problems) -> 
 
 /// Why a `client.properties` gives no credentials.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ClientFileError {
     #[error("failed to read {path}: {error}")]
     Read { path: String, error: transport::ReadError },

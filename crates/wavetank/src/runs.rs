@@ -93,8 +93,7 @@ impl Scenario {
     /// # Errors
     /// As [`Self::run`].
     pub fn run_with_history(&self, seed: u64) -> Result<(Report, History), Error> {
-        let mut extras = Extras::default();
-        extras.keeps_history = true;
+        let extras = Extras { keeps_history: true, ..Extras::default() };
         self.carry_out(seed, extras).map(|(report, history)| (report, history.expect("it was asked for")))
     }
 

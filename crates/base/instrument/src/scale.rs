@@ -11,7 +11,6 @@ use std::time::Duration;
 
 /// Something that a world may scale.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Scale {
     /// The most bytes that background work reads or writes at once.
     PieceBytes,
@@ -43,7 +42,6 @@ thread_local! {
 
 /// The property of a scenario that sets a [`Scale`].
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct ScaleProperty {
     pub scale: Scale,
     pub name: &'static str,

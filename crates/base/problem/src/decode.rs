@@ -29,7 +29,6 @@ impl Decoded {
 
 /// Why bytes are not text.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum DecodeError {
     #[error("all its {bytes} bytes are 0, which can happen after a power failure or on a full disk")]
     Zeros { bytes: usize },

@@ -10,7 +10,6 @@ include!(concat!(env!("OUT_DIR"), "/any_request.rs"));
 
 /// What the body of a request contains.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Weight {
     /// The elements of all arrays, and the unknown tagged fields.
     pub entries: usize,

@@ -9,7 +9,6 @@ use protocol::{LeaderEpoch, Offset, Str, Uuid};
 
 /// A step of the coordinator of one partition.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum CoordinatorStep {
     /// It begins to read its log, as the leader of `epoch`. Offsets or transactional ids expire after `lifetime`, and
     /// it looks for them once in an `interval`.

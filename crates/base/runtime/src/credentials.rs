@@ -44,7 +44,6 @@ pub enum LoginSource {
 
 /// The two kinds of listeners, for which a node has different credentials.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Peer {
     /// A listener for clients and brokers.
     Broker,

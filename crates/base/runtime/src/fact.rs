@@ -19,7 +19,6 @@ use crate::wire::WireMessage;
 
 /// Something that happened on a host.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Fact {
     /// Reported by the world: the process has written this message to a connection.
     MessageWritten(Arc<WireMessage>),
@@ -109,7 +108,6 @@ pub enum Fact {
 
 /// How a fault keeps a host from acting on time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Hindrance {
     /// Its process stands still.
     Standstill,

@@ -8,7 +8,6 @@ use crate::sync::lock;
 
 /// The credentials of a process, and at most one value of each type that a program of one's own keeps there.
 #[derive(Default, Debug)]
-#[non_exhaustive]
 pub struct Locals {
     pub(crate) credentials: Mutex<ProcessCredentials>,
     values: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,

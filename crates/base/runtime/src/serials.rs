@@ -7,7 +7,6 @@ use crate::sync::lock;
 
 /// The next serial number of each purpose, for one start of a process.
 #[derive(Default, Debug)]
-#[non_exhaustive]
 pub struct Serials(Mutex<BTreeMap<String, u32>>);
 
 impl Serials {

@@ -12,7 +12,6 @@ use protocol::{LeaderEpoch, Offset, Str};
 
 /// A step of the leader that keeps the records of one partition for one share group.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum ShareStep {
     /// It has read its state and begins to serve. `start` is the stored start offset or, without one, the result of
     /// `share.auto.offset.reset`.
@@ -31,7 +30,6 @@ pub enum ShareStep {
 
 /// The properties of a share group that are in force at an acquisition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ShareLimits {
     /// `share.record.lock.duration.ms`.
     pub lock: Duration,

@@ -12,7 +12,6 @@ use protocol::{NodeId, Str, TopicPartition};
 /// A kind of event that may explain a response. It must concern the [`Subject`], and lie in the time since
 /// [`Breach::since_ns`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Excuse {
     /// A replica that lacks committed records, or has damaged ones, became the leader.
     Loss,
@@ -83,7 +82,6 @@ impl Excuse {
 
 /// A rule that a response has broken.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Breach {
     /// The name of the rule: `api-conduct/offset-gone`. Empty if the rule has none.
     pub rule: &'static str,
@@ -109,7 +107,6 @@ impl Breach {
 
 /// What a model is about.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Subject {
     /// A group, and with it its partition of `__consumer_offsets`.
     pub group: Option<Str>,
@@ -123,7 +120,6 @@ pub struct Subject {
 
 /// The times of a request.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Exchange {
     /// The node that was asked.
     pub node: NodeId,
@@ -147,7 +143,6 @@ impl Exchange {
 
 /// A violation with its circumstances.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Surprise {
     /// The rule.
     pub breach: Breach,

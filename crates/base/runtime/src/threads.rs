@@ -4,7 +4,6 @@ use protocol::{NodeId, TopicIdPartition};
 
 /// The sizes of a broker's thread pools. None is 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ThreadPools {
     /// `num.network.threads`.
     pub network: usize,
@@ -25,7 +24,6 @@ impl ThreadPools {
 
 /// Where Kafka would do the work that a task charges next. It applies until the task waits or names another place.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WorkPlace {
     /// The network thread of this task's connection. The first use assigns that thread for good.
     NetworkThread,

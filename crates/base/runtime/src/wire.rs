@@ -18,7 +18,6 @@ pub struct Frame {
 
 /// What a writer is about to write.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Outgoing<'a> {
     /// Its API, direction and size.
     pub frame: Frame,
@@ -43,7 +42,6 @@ impl<'a> Outgoing<'a> {
 
 /// The way of a message.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Route {
     /// The name of the host that writes it.
     pub from: Arc<str>,
@@ -57,7 +55,6 @@ pub struct Route {
 
 /// A request or a response that a process has written to a connection.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct WireMessage {
     /// Its API, direction and size.
     pub frame: Frame,

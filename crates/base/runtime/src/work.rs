@@ -3,7 +3,6 @@
 /// A kind of work. Brokers and clients report theirs with [`Env::charge_for`](crate::Env::charge_for); a simulated
 /// world adds that of the operating system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Work {
     /// A request is decoded.
     Request,

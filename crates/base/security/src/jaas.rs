@@ -10,7 +10,6 @@ use crate::properties::Secret;
 
 /// One entry.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Module {
     pub class: String,
     pub options: SortedMap<String, Secret>,
@@ -18,7 +17,6 @@ pub struct Module {
 
 /// What is wrong with a text of JAAS, and where.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ParseError {
     pub position: Position,
     pub kind: ErrorKind,
@@ -26,14 +24,12 @@ pub struct ParseError {
 
 /// A place in a text. Both numbers begin at 1.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Position {
     pub line: usize,
     pub column: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum ErrorKind {
     /// Something else stands where this part of the syntax should.
     Expected(&'static str),

@@ -24,7 +24,6 @@ struct Replace {
 
 /// Why the text of the rules cannot be read. Rules are numbered from 1.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RulesError {
     #[error("rule {number} {error}")]
     Rule { number: usize, error: RuleError },
@@ -34,7 +33,6 @@ pub enum RulesError {
 
 /// What is wrong with one rule.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RuleError {
     #[error("is neither DEFAULT nor begins with `RULE:`")]
     UnknownKind,
@@ -48,7 +46,6 @@ pub enum RuleError {
 
 /// Why a subject is no user.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum MappingError {
     #[error("rule {number} of ssl.principal.mapping.rules fails for {subject:?}: {error}")]
     RuleFails { number: usize, subject: String, error: ReplaceError },
@@ -58,7 +55,6 @@ pub enum MappingError {
 
 /// Why a rule cannot be applied to a subject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplaceError {
     #[error(transparent)]
     TooCostly(#[from] TooCostly),

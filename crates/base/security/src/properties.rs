@@ -36,7 +36,6 @@ impl fmt::Debug for Secret {
 
 /// What is wrong with a property. Neither text has a secret.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Mistake {
     pub property: String,
     pub cause: String,

@@ -19,7 +19,6 @@ pub const TEXT: &str = "text/plain; charset=utf-8";
 
 /// A request.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Request {
     pub method: String,
     /// As it was sent, with percent signs.
@@ -80,7 +79,6 @@ pub async fn serve<F: Future<Output = ()> + Send + 'static>(
 
 /// Why a request is not taken. It is shown as the status of the response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RequestError {
     #[error("400 Bad Request")]
     Malformed,

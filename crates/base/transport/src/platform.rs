@@ -11,7 +11,6 @@ use crate::platform_error::{CommandError, DownloadError, NO_FILES, ReadError};
 
 /// The role for which a TLS configuration is built.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Side {
     Client,
     /// A listener that does not request a client certificate (`ssl.client.auth=none`).

@@ -8,7 +8,6 @@ pub(crate) const NO_FILES: &str = "this node cannot read key stores or trust sto
 
 /// Why a file cannot be read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReadError {
     #[error("{NO_FILES}")]
     Unsupported,
@@ -25,7 +24,6 @@ pub enum ReadError {
 
 /// Why a download failed. A `message` quotes the token issuer or a library, with secrets redacted.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum DownloadError {
     #[error("{NO_FILES}")]
     Unsupported,
@@ -49,7 +47,6 @@ pub enum DownloadError {
 
 /// Why a shell command gave no output.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CommandError {
     #[error("{NO_FILES}")]
     Unsupported,

@@ -22,7 +22,6 @@ pub struct Event {
 
 /// A fact with its time and host.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct FactEvent {
     /// The number of the last event before it.
     pub after: u64,

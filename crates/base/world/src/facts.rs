@@ -109,11 +109,12 @@ impl Inner {
             return None;
         }
         let conn = self.net.get(id.conn)?;
-        let mut route = Route::default();
-        route.from = Arc::clone(&self.hosts[conn.pipes[id.side].from.index()].name);
-        route.to = Arc::clone(&self.hosts[conn.pipes[id.side].to.index()].name);
-        route.connection = id.conn.number();
-        route.port = conn.ends[1].port;
+        let route = Route {
+            from: Arc::clone(&self.hosts[conn.pipes[id.side].from.index()].name),
+            to: Arc::clone(&self.hosts[conn.pipes[id.side].to.index()].name),
+            connection: id.conn.number(),
+            port: conn.ends[1].port,
+        };
         let mut message = WireMessage::new(outgoing, route, self.now);
         if outgoing.frame.is_answer {
             let place = conn.unanswered.iter().position(|request| request.correlation_id == outgoing.correlation_id);

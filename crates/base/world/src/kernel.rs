@@ -2,7 +2,6 @@
 
 /// The settings of the kernels. The default sends nothing from files and limits nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Kernel {
     /// Disks give parts of files that connections send directly. This is the size from which that is worth its cost.
     pub sendfile: Option<u64>,

@@ -10,7 +10,6 @@ use crate::words::Kind;
 
 /// What an attempt to connect meets.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum PortState {
     Open,
     /// The machine answers with RST.

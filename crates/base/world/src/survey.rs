@@ -16,7 +16,6 @@ const BACKLOG_NS: u64 = 1_000_000;
 
 /// A file without its content.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ListedFile {
     /// Its path on the disk.
     pub path: String,

@@ -8,7 +8,6 @@ use std::fmt;
 
 /// The manual's list is generated from these comments.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum ExitCause {
     /// The disk is full. Expected after `disk_full`, but only during startup or in Kafka compatibility mode.
     DiskFull,

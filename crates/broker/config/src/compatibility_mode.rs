@@ -3,7 +3,6 @@
 /// The value of `wavetank.conduct`. It switches the differences that change throughput, latency or the length of an
 /// outage. Differences that keep records safe are the same under both.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub enum Conduct {
     /// This broker's own, which avoids waits.
     #[default]

@@ -6,7 +6,6 @@ use super::numbers::Numbers;
 
 /// A value that does not go with that of another property.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Contradiction {
     pub name: &'static str,
     pub value: i64,

@@ -18,7 +18,6 @@ pub const MOVE_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
 /// The directories that the properties of a node name.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Layout {
     /// The entries of `log.dirs`, without repetitions.
     pub for_replicas: Vec<String>,
@@ -31,7 +30,6 @@ pub struct Layout {
 /// An entry of `cordoned.log.dirs` names no log directory.
 #[derive(Debug, thiserror::Error)]
 #[error("`{entry}` is not in `log.dirs`; name some of {known}, or only `*` for all")]
-#[non_exhaustive]
 pub struct UnknownDirectory {
     entry: String,
     known: String,

@@ -9,7 +9,6 @@ pub const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 
 /// How a controller formats a new directory. The variants are the three options of `kafka-storage format`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum InitialControllers {
     /// This node is the only voter.
     Standalone,

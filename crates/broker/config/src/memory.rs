@@ -16,7 +16,6 @@ const TAILS: &str = "wavetank.log.tail.total.bytes";
 const TAIL_BYTES: usize = 64 << 20;
 
 /// Limits in bytes.
-#[non_exhaustive]
 pub struct MemoryLimits {
     /// `queued.max.request.bytes`. Kafka's default, -1, stands for this project's: there is always a limit.
     pub requests: usize,

@@ -40,7 +40,6 @@ pub fn sessions_max(config: &Config) -> usize {
 /// What the share-partitions of one group obey: the group's own values within the bounds of the broker, or else those
 /// of the broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct GroupSettings {
     /// `share.record.lock.duration.ms`.
     pub lock_duration: Duration,

@@ -10,7 +10,6 @@ use super::error::ConfigError;
 
 /// Why a value is refused. The sentence leaves out the name and the value, which the caller knows.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RefusedValue {
     /// The value does not have the form that its property needs.
     #[error("{problem}")]

@@ -13,7 +13,6 @@ use crate::viewer::Principal;
 
 /// What a coordinator receives.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Input {
     pub event: Event,
     /// Who sent the request of an [`Event::Request`]. Without a principal, a member sees every topic.

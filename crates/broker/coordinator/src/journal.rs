@@ -91,7 +91,6 @@ pub struct TooLarge;
 
 /// An operation that was refused because its records exceed `max.message.bytes` of the coordinator's topic.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Oversized {
     /// The group or the transactional id.
     pub name: Str,

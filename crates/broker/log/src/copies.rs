@@ -7,7 +7,6 @@ use instrument::inject;
 
 /// A directory with a log of the partition's present topic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ReplicaCopy {
     pub kind: CopyKind,
     /// Whether it is in the log directory that the metadata name.
@@ -21,7 +20,6 @@ impl ReplicaCopy {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum CopyKind {
     /// It has the name of the partition.
     Current,
@@ -33,7 +31,6 @@ pub enum CopyKind {
 
 /// What a broker cannot see.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Unseen {
     Nothing,
     /// A log directory is offline.
@@ -44,7 +41,6 @@ pub enum Unseen {
 
 /// Why a replica stays offline.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Undecided {
     #[error("its log may be in a directory that is offline; repair that or take it out of `log.dirs`, and start again")]
     MayBeOffline,

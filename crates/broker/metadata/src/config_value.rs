@@ -61,7 +61,6 @@ pub fn printed(kind: ConfigType, value: &str) -> String {
 
 /// What is wrong with the value of a configuration.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ValueError {
     #[error("neither true nor false")]
     NotBoolean,

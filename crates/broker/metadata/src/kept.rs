@@ -49,7 +49,6 @@ pub(crate) fn entity<'a>(parts: impl Iterator<Item = (&'a Str, &'a Option<Str>)>
 
 /// The same in the form in which requests look it up.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Access {
     pub acls: Acls,
     pub quotas: Quotas,

@@ -6,7 +6,6 @@ use crate::message::VoterKey;
 
 /// A change of one voter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum VoterChange {
     Add(VoterKey),
     Remove(VoterKey),
@@ -16,7 +15,6 @@ pub enum VoterChange {
 
 /// Why the voters do not change, in the order of the checks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum ChangeRefusal {
     NotLeader,
     /// The leader has committed nothing in its epoch, so a change of a former leader may still win.
@@ -37,7 +35,6 @@ pub enum ChangeRefusal {
 
 /// A control batch whose only record names the voters. Its append completes like that of any other batch.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct VotersBatch {
     /// The number for the completion.
     pub generation: u64,

@@ -104,7 +104,6 @@ impl OpenHow {
 
 /// The arguments of [`Log::open_partition`](crate::Log::open_partition): [`OpenHow`] and further facts about the log.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Opening {
     pub how: OpenHow,
     pub redundancy: Redundancy,

@@ -66,7 +66,6 @@ pub struct FoundPartition {
 
 /// A `-future` directory that an interrupted move between log directories has left.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct FoundFuture {
     pub dir: String,
     pub partition: TopicPartition,

@@ -10,7 +10,6 @@ use protocol::{LeaderEpoch, Offset};
 /// [`Log::open`](crate::Log::open) can rebuild. For all other writes this error means that the disk is full.
 #[derive(Debug, thiserror::Error)]
 #[error("no space left on the disk for a file that can be rebuilt")]
-#[non_exhaustive]
 pub struct NoRoomToSpare;
 
 impl NoRoomToSpare {

@@ -17,7 +17,6 @@ pub struct MetaProperties {
 
 /// Why `meta.properties` cannot be parsed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PropertiesError {
     #[error("`{line}` is no property")]
     NoProperty { line: String },

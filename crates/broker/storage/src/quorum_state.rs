@@ -65,7 +65,6 @@ struct VersionOnly {
 
 /// Why `quorum-state` cannot be parsed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum QuorumStateError {
     #[error(transparent)]
     Json(#[from] serde_json::Error),

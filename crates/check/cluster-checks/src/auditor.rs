@@ -37,7 +37,6 @@ enum Input {
 
 /// The number of items that one check has exempted for one reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ExemptedItems {
     /// The name of the check, such as `high-watermark-safe`.
     pub slug: &'static str,

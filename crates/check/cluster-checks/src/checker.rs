@@ -16,7 +16,6 @@ use crate::snapshot::StateSnapshot;
 
 /// Disk contents or host state that the simulator shows to the checks between two events.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub enum Inspection<'a> {
     /// A process is about to start on this disk.
     BeforeStart(&'a HostDisk),
@@ -38,7 +37,6 @@ pub(crate) struct CollectedFacts {
 
 /// How often authentication, ACLs and quotas have rejected or delayed one user.
 #[derive(Clone, Default, Debug)]
-#[non_exhaustive]
 pub struct UserAccessStats {
     pub failed_logins: u64,
     /// The number of requests with an authorization failure.

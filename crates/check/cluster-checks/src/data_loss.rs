@@ -7,7 +7,6 @@ use protocol::{Offset, Str, TopicPartition};
 
 /// A leader election lost committed records of a partition, and the scenario permits that.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct DataLoss {
     pub partition: TopicPartition,
     /// When a replica without the records became the leader.

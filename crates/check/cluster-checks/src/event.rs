@@ -48,7 +48,6 @@ impl history_checks::Event for Stamped {
 
 /// A [`Fact`] with its time and host. Unlike an event, a fact is not part of the trace hash.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct StampedFact {
     /// The id of the last event before this fact.
     pub after: u64,

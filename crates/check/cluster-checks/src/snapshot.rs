@@ -9,7 +9,6 @@ use protocol::{Chunks, Timestamp, Uuid};
 
 /// The hosts of the cluster at one instant.
 #[derive(Default, Debug)]
-#[non_exhaustive]
 pub struct StateSnapshot {
     pub at: Time,
     /// The id of the last event before the snapshot.
@@ -23,7 +22,6 @@ pub struct StateSnapshot {
 }
 
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct HostSnapshot {
     pub host: Arc<str>,
     /// The properties in the node's configuration file.

@@ -17,7 +17,6 @@ reasons! {
 
 /// Why a broker may have considered a record, a tombstone or a producer's state expired.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum ExpiryReason {
     /// The true age had reached the limit.
     ByAge,

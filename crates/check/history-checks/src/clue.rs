@@ -12,7 +12,6 @@ use crate::judgement::{CLUE_LABEL, Violation};
 
 /// A time or a log position that a violation is about.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Clue<'a> {
     /// Nanoseconds since the start of the run.
     Time(u64),

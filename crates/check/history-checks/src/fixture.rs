@@ -65,10 +65,12 @@ impl Fixture {
     }
 
     pub(crate) fn of(history: History) -> Self {
-        let mut run = Run::default();
-        run.setup = Setup { topics: vec![sample::topic()], ..Setup::default() };
-        run.history = Cow::Owned(history);
-        run.ended_ns = 100;
+        let run = Run {
+            setup: Setup { topics: vec![sample::topic()], ..Setup::default() },
+            history: Cow::Owned(history),
+            ended_ns: 100,
+            ..Run::default()
+        };
         Self { run }
     }
 

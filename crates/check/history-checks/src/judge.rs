@@ -52,7 +52,6 @@ pub fn find_black_box_check(id: &str) -> Option<BlackBoxCheck> {
 
 /// The items that a check has skipped for one reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ExemptItems {
     /// The name of the check, such as `acked-durable`.
     pub slug: &'static str,

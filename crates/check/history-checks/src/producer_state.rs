@@ -52,7 +52,7 @@ pub const fn state_loss_exemption(cause: Forgetting) -> Reason {
         Forgetting::LogStart => PRODUCER_BELOW_LOG_START,
         Forgetting::NewTopic => PRODUCER_IN_EARLIER_TOPIC,
         Forgetting::FarBack => PRODUCER_BEYOND_RECOVERY_SCAN,
-        _ => PRODUCER_LOST_IN_ELECTION,
+        Forgetting::Loss => PRODUCER_LOST_IN_ELECTION,
     }
 }
 

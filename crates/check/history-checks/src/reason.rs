@@ -2,7 +2,6 @@
 
 /// What a [`Reason`] means for the items that it covers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum ReasonKind {
     /// Kafka does this on purpose, so the guarantee includes it. Examples are compaction, deletion and expiry.
     ByDesign,
@@ -16,7 +15,6 @@ pub enum ReasonKind {
 
 /// A reason for which a check skips items. Declare it with [`reasons!`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub struct Reason {
     /// The stable identifier in `result.json` and in regression scenarios, such as `unclean-election`.
     pub id: &'static str,

@@ -26,7 +26,6 @@ impl Rule {
 /// What a rule is about. The first three tags say how serious a violation is, and the others select what the failure
 /// timeline shows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Tag {
     /// For a client, committed records, offsets or metadata are lost, changed, duplicated, wrongly visible or
     /// unreadable at the end of the run. Or a client got access without authorization.

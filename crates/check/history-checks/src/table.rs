@@ -4,7 +4,6 @@ use Input::{Clients, Disks, Events, Messages, MetadataLog};
 
 /// A row of [`CHECKS`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Check {
     /// The id of the check in docs/internals/checks.md, such as `C-ACK`.
     pub id: &'static str,
@@ -18,7 +17,6 @@ pub struct Check {
 
 /// A source of evidence for a check.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Input {
     /// What the clients sent and received, and the final read-back of all partitions.
     Clients,

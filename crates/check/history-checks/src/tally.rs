@@ -18,7 +18,6 @@ pub fn in_report_order(exempted: ExemptionCounts) -> Vec<(Reason, u64)> {
 
 /// The running totals of one check.
 #[derive(Clone, Default, Debug)]
-#[non_exhaustive]
 pub struct Tally {
     /// The number of items that were checked. Exempted items are not included.
     pub checked: u64,

@@ -27,7 +27,6 @@ pub struct Incident {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum IncidentKind {
     /// The process of a member ended at this record.
     Crashed { partition: u32, offset: Offset },

@@ -9,7 +9,6 @@ use crate::ids::ClientId;
 
 /// What was seen of a group apart from its members. All lists are in order of time.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct GroupFacts {
     /// Times, and the number of members from then on. They stand in for expiries where those cannot be observed.
     pub sizes: Vec<(u64, u32)>,
@@ -38,7 +37,6 @@ pub struct GroupFacts {
 
 /// A group went back to an earlier state because its log lost committed records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Rollback {
     /// When the first of them was written; 0 if that is not known.
     pub written_ns: u64,
@@ -63,7 +61,6 @@ impl Rollback {
 
 /// Something after which no broker can keep the guarantees for one transaction.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub struct Upset {
     /// The id and epoch of a producer.
     pub producer: (i64, i16),
@@ -79,7 +76,6 @@ impl Upset {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum UpsetBy {
     /// A request of one transaction arrived during a later one with the same epoch.
     LateRequest,

@@ -2,7 +2,6 @@
 
 /// A client of a load.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub struct ClientId {
     /// Index into `History::loads`.
     pub load: u16,

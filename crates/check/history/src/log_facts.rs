@@ -13,7 +13,6 @@ use crate::setup::Retention;
 
 /// The facts of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct LogFacts {
     /// Whether every such event is here. Then nothing is exempted by a setting, or by the loss of one copy.
     pub are_complete: bool,
@@ -27,7 +26,6 @@ pub struct LogFacts {
 
 /// The facts of one partition.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct PartitionFacts {
     /// In order of their epochs.
     pub elections: Vec<LossyElection>,
@@ -49,7 +47,6 @@ pub struct PartitionFacts {
 
 /// A leader was elected that lacked committed records.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct LossyElection {
     pub leader_epoch: LeaderEpoch,
     /// The offsets that it lacked, and those that former leaders committed afterwards.
@@ -97,7 +94,6 @@ impl LossyElection {
 
 /// A leader stored or refused a batch of a producer whose earlier batches it did not know.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ForgottenProducer {
     pub client: ClientId,
     /// The leader did not know the producer's batches below this offset.
@@ -116,7 +112,6 @@ impl ForgottenProducer {
 
 /// Why a leader did not know a producer's batches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Forgetting {
     /// `producer.id.expiration.ms` had passed.
     Expiry,
@@ -132,7 +127,6 @@ pub enum Forgetting {
 
 /// A replica raised the start of its log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct LogStart {
     pub node: NodeId,
     pub offset: Offset,
@@ -154,7 +148,6 @@ impl LogStart {
 
 /// A wall clock was wrong for some time.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct WrongClock {
     /// [`NodeId::NONE`] for the host of a client.
     pub node: NodeId,

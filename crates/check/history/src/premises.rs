@@ -23,7 +23,6 @@ pub enum Premise {
 
 /// A premise that was not seen to hold for these offsets of a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct MissingPremise {
     pub premise: Premise,
     pub offsets: Range<Offset>,

@@ -8,7 +8,6 @@ use crate::reads::Reads;
 
 /// Loads and partitions are indexes into the lists of the history. All lists are in order of time.
 #[derive(Clone, Default, Debug)]
-#[non_exhaustive]
 pub struct Queues {
     /// The share group of each load that has one.
     pub groups: SortedMap<u16, String>,
@@ -30,7 +29,6 @@ pub struct QueueCount {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum QueueAct {
     /// A poll returned a record with the delivery count 1.
     Delivered,
@@ -60,7 +58,6 @@ pub struct QueueStart {
 /// At the end of a run all members accept each record at once. That lasts until the coordinator reports no lag, or
 /// until its report has not changed for longer than locks, sessions and timeouts can explain.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct QueueDrain {
     pub group: String,
     pub began_ns: u64,

@@ -19,7 +19,6 @@ use crate::setup::Setup;
 /// Besides what clients saw it has the few facts about the cluster that exempt something, such as a loss in a power
 /// failure. A run without such facts is checked more strictly.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Run<'a> {
     /// The topics, and the settings that guarantees depend on.
     pub setup: Setup,
@@ -67,7 +66,6 @@ pub struct Run<'a> {
 
 /// The times in which a cluster has to serve again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Recovery {
     /// When all faults had ended and all hosts were up.
     pub healed_ns: u64,
@@ -85,7 +83,6 @@ impl Recovery {
 
 /// What a file calls a value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum ValueName {
     Number(u64),
     Text(Box<str>),

@@ -22,7 +22,6 @@ const MEMBER_END: (usize, usize) = (36, 4);
 
 /// The header of a batch of records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct BatchSpan {
     pub base: i64,
     pub last: i64,

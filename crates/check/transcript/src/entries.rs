@@ -54,7 +54,6 @@ impl Moment {
 
 /// A request or a response.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Message {
     pub sent: Moment,
     pub read: Option<Moment>,
@@ -64,7 +63,6 @@ pub struct Message {
 
 /// A request with its response.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Exchange {
     pub api: ApiKey,
     pub from: Arc<str>,
@@ -87,7 +85,6 @@ impl Exchange {
 
 /// A record of a coordinator, or a marker, that a leader has handed to its log.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Written {
     pub at: Moment,
     pub host: Arc<str>,
@@ -133,7 +130,6 @@ impl Written {
 
 /// Compaction has replaced some segments of a replica.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Cleaning {
     pub at: Moment,
     pub host: Arc<str>,
@@ -176,7 +172,6 @@ impl Cleaning {
 
 /// A line of a node's own log.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct LogLine {
     pub at: Moment,
     pub host: Arc<str>,
@@ -189,7 +184,6 @@ pub struct LogLine {
 
 /// What is known of a panic beside its message.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Panic {
     pub at: Moment,
     pub host: Arc<str>,
@@ -241,7 +235,6 @@ fn simplify_symbol(symbol: &str) -> String {
 
 /// All lists are in order of time.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Transcript {
     pub exchanges: Vec<Exchange>,
     pub written: Vec<Written>,
@@ -251,7 +244,6 @@ pub struct Transcript {
 }
 
 /// A message with its way.
-#[non_exhaustive]
 pub struct SentMessage<'a> {
     pub exchange: &'a Exchange,
     pub message: &'a Message,

@@ -47,7 +47,6 @@ impl fmt::Display for FieldUse {
 
 /// What one request contains.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct RequestFields {
     pub uses: SortedSet<FieldUse>,
     pub groups: Vec<Str>,

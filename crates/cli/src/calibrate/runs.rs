@@ -114,8 +114,7 @@ pub fn simulated(loads: impl Iterator<Item = impl AsRef<str>>, profile: &str) ->
 
 fn simulate(plan: &Scenario) -> std::io::Result<Run> {
     let options = load::simulation_options(&plan.name, &[], 1);
-    let mut extras = sim::Extras::default();
-    extras.is_interrupted = Some(local_machine::interrupt::is_requested);
+    let extras = sim::Extras { is_interrupted: Some(local_machine::interrupt::is_requested), ..sim::Extras::default() };
     let result = sim::run(plan, &options, extras, &mut |_| {}).map_err(std::io::Error::other)?.result;
     if result.findings.was_interrupted {
         return Err(std::io::ErrorKind::Interrupted.into());

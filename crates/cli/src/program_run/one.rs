@@ -248,8 +248,8 @@ impl Test<'_> {
         };
 
         let options = simulation_options(&self.file.display().to_string(), sets, seed);
-        let mut extras = Extras::default();
-        extras.detail = if folder.is_some() { USUAL } else { Detail::default() };
+        let mut extras =
+            Extras { detail: if folder.is_some() { USUAL } else { Detail::default() }, ..Extras::default() };
         let played = match folder.map(Journal::in_folder) {
             Some(journal) => {
                 let run = journal::run_name(build_name(&options.build), seed, &digest(&plan.resolved()));

@@ -231,8 +231,7 @@ pub fn options(arguments: &RealArguments) -> String {
 
 /// The notes and options that the report shows about the real cluster.
 fn real_target(real: &RealArguments, order: &Order, clean_up: String) -> RealTarget {
-    let mut target = RealTarget::default();
-    target.notes = order.notes.clone();
+    let mut target = RealTarget { notes: order.notes.clone(), ..RealTarget::default() };
     target.notes.push(("clean-up".to_owned(), clean_up));
     target.options = options(real);
     target.is_watch = real.until_interrupted;

@@ -153,9 +153,8 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> Result<u8, 
         inconclusive_reasons.push(format!("no SLO was checked, because shard {} is missing", missing.join(", ")));
     }
 
-    let mut target = RealTarget::default();
-    target.notes = notes;
-    target.options = options.replace("--shard 1/", "--shard K/");
+    let mut target =
+        RealTarget { notes, options: options.replace("--shard 1/", "--shard K/"), ..RealTarget::default() };
     let note = format!("{} of {} merged; the notes above describe the first shard", present.len(), head.shards);
     target.notes.push(("shards".to_owned(), note));
     target.notes.extend(failed_clean_ups.iter().map(|why| ("clean-up".to_owned(), why.clone())));

@@ -10,12 +10,14 @@ use crate::view::ProgramView;
 
 pub(crate) fn of(view: ProgramView<'_>) -> Activity {
     let program = view.program();
-    let mut activity = Activity::default();
-    activity.requests = program.requests;
-    activity.first_request_ns = program.first_request_at.map(|at| at.0);
-    activity.writes = writes(view);
-    activity.reads = reads(view);
-    activity.groups = groups(view);
+    let mut activity = Activity {
+        requests: program.requests,
+        first_request_ns: program.first_request_at.map(|at| at.0),
+        writes: writes(view),
+        reads: reads(view),
+        groups: groups(view),
+        ..Activity::default()
+    };
     let mut ids: Vec<_> = view.sends.transactional_ids.iter().filter(|((index, _), _)| *index == view.index).collect();
     ids.stable_sort_by_key(|(_, used_at)| **used_at);
     activity.transactional_ids = ids.into_iter().map(|((_, id), _)| id.to_string()).collect();
@@ -85,8 +87,7 @@ fn writes(view: ProgramView<'_>) -> Vec<TopicWritten> {
         let log = &view.traffic.logs[send.log];
         let way = (send.acks, send.is_idempotent, send.transaction.is_some());
         let row = rows.entry((log.topic(), way)).or_insert_with(|| {
-            let mut row = TopicWritten::default();
-            row.topic = log.topic().to_owned();
+            let mut row = TopicWritten { topic: log.topic().to_owned(), ..TopicWritten::default() };
             (row.acks, row.is_idempotent, row.is_transactional) = way;
             row.committed = row.is_transactional.then_some(0);
             row
@@ -110,9 +111,7 @@ fn reads(view: ProgramView<'_>) -> Vec<TopicRead> {
     for (log, fetched) in view.fetches.of(view.index) {
         let log = &view.traffic.logs[log];
         let row = rows.entry(log.topic()).or_insert_with(|| {
-            let mut row = TopicRead::default();
-            row.topic = log.topic().to_owned();
-            row.is_read_committed = true;
+            let row = TopicRead { topic: log.topic().to_owned(), is_read_committed: true, ..TopicRead::default() };
             row
         });
         add(&mut row.partitions, log.partition.partition);
@@ -127,23 +126,26 @@ fn groups(view: ProgramView<'_>) -> Vec<GroupUsed> {
     for (name, group) in view.groups.of(view.index) {
         let mut topics: SortedSet<&str> = group.shares.keys().map(|log| view.traffic.logs[*log].topic()).collect();
         topics.extend(group.subscription.iter().flatten().map(|topic| &**topic));
-        let mut row = GroupUsed::default();
-        row.name = name.to_string();
-        row.protocol = group.protocol;
-        row.is_static = group.is_static;
-        row.session_ms = view.session(group).as_millis() as u64;
-        row.commits = group.commits;
-        row.topics = topics.into_iter().map(str::to_owned).collect();
+        let row = GroupUsed {
+            name: name.to_string(),
+            protocol: group.protocol,
+            is_static: group.is_static,
+            session_ms: view.session(group).as_millis() as u64,
+            commits: group.commits,
+            topics: topics.into_iter().map(str::to_owned).collect(),
+        };
         rows.push(row);
     }
     for (name, queue) in view.queues.of(view.index) {
         let membership = &queue.programs[&view.index];
-        let mut row = GroupUsed::default();
-        row.name = name.to_string();
-        row.protocol = GroupProtocol::Share;
-        row.session_ms = view.queues.session.as_millis() as u64;
-        row.commits = if membership.acknowledged_at.is_some() { Commits::Acknowledgements } else { Commits::Never };
-        row.topics = membership.subscription.iter().map(ToString::to_string).collect();
+        let row = GroupUsed {
+            name: name.to_string(),
+            protocol: GroupProtocol::Share,
+            session_ms: view.queues.session.as_millis() as u64,
+            commits: if membership.acknowledged_at.is_some() { Commits::Acknowledgements } else { Commits::Never },
+            topics: membership.subscription.iter().map(ToString::to_string).collect(),
+            ..GroupUsed::default()
+        };
         rows.push(row);
     }
     rows

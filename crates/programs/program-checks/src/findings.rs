@@ -60,9 +60,7 @@ impl Findings {
         }
         entry.affected += 1;
 
-        let mut row = AffectedInput::default();
-        row.check = slug.to_owned();
-        row.input = input;
+        let mut row = AffectedInput { check: slug.to_owned(), input, ..AffectedInput::default() };
         for line in view.with_incidents(story) {
             row.timeline.push(format!("{}  {:<8}  {}", Seconds(line.at_ns), line.host, line.text));
         }

@@ -71,9 +71,11 @@ fn link(inputs: &Sampled<'_>, outputs: &Sampled<'_>, written: &SortedMap<&str, S
     for (in_input, given) in common_parts(inputs).into_iter().filter(|(_, values)| values.len() == inputs.len()) {
         for (in_output, copied) in &of_outputs {
             if copied.len() >= OUTPUTS_MIN && copied.is_subset(&given) {
-                let mut copies = CopiesSeen::default();
-                copies.in_input = in_input.to_string();
-                copies.in_output = in_output.to_string();
+                let mut copies = CopiesSeen {
+                    in_input: in_input.to_string(),
+                    in_output: in_output.to_string(),
+                    ..CopiesSeen::default()
+                };
 
                 // A router sends the remaining inputs to other topics.
                 let mut copied = copied.clone();

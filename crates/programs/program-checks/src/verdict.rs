@@ -27,7 +27,6 @@ const NONE_CHECKED: &str = "nothing could be checked: a program must get a recor
 
 /// What the checker says of the programs of a run.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Verdict {
     /// One for each of [`PROGRAM_CHECKS`].
     pub findings: Vec<Finding>,

@@ -25,7 +25,6 @@ use crate::words::line;
 
 /// What the checker must know of a run beside its traffic.
 #[derive(Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct Ending<'a> {
     pub faults: &'a [FaultSpan],
     pub keep: Keep,

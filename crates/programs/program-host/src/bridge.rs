@@ -19,7 +19,6 @@ const PORTS_EVERY: u64 = 1_000_000;
 
 /// Something that happened outside, or was done to a process there.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Note {
     pub at: Time,
     /// The host of the instance; empty if it is about none.
@@ -28,7 +27,6 @@ pub struct Note {
 }
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum BridgeEvent {
     Started,
     Signalled(Signal),

@@ -32,7 +32,6 @@ pub struct Instance {
 
 /// How far an instance has come.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Status {
     /// Whether any of its processes has sent a request.
     pub has_sent_request: bool,

@@ -28,7 +28,6 @@ pub trait Outside {
 
 /// What comes into the world.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Input {
     /// An instance has connected to its port for a broker. No two connections have the same number.
     Connected { connection: u64, host: String, server: String },
@@ -62,7 +61,6 @@ pub enum Input {
 
 /// How the things that an instance uses beside Kafka fail: the HTTP endpoint, supporting programs and files.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum DependencyFault {
     /// The endpoint responds with 503.
     Errors,
@@ -76,7 +74,6 @@ pub enum DependencyFault {
 
 /// Whether something outside Kafka enters or leaves a program.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Direction {
     Input,
     Effect,
@@ -92,7 +89,6 @@ fn read_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Er
 
 /// How a process has ended.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Exit {
     Code(i32),
     Signal(i32),
@@ -112,7 +108,6 @@ impl fmt::Display for Exit {
 
 /// What leaves the world.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Output {
     /// The port of an instance for a broker is in this state from now on. It is opened when it is first named.
     Port {
@@ -176,7 +171,6 @@ pub enum Output {
 
 /// SIGTERM, SIGKILL, SIGSTOP and SIGCONT.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Signal {
     Terminate,
     Kill,

@@ -90,7 +90,6 @@ impl<W: Write> Outside for Recording<'_, W> {
 
 /// Why a journal cannot be used, as a sentence about "it".
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum JournalError {
     #[error("the file is not a journal, or another version of simctl wrote it")]
     UnknownFormat,

@@ -16,7 +16,6 @@ const SIZE_MAX: u64 = 1 << 20;
 
 /// Why a file of commands cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CommandFileError {
     #[error("failed to read {path}: {error}")]
     Read { path: String, error: io::Error },

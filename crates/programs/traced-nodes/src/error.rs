@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use crate::command_file::CommandFileError;
 
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TracedError {
     #[error(transparent)]
     BrokerFile(#[from] CommandFileError),

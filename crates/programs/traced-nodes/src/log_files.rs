@@ -6,7 +6,6 @@ use protocol::batch::{Batch, Batches};
 use protocol::{Bytes, TopicPartition};
 
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum LogChange {
     /// A leader or a follower has written this batch.
     Appended(Batch),

@@ -244,7 +244,6 @@ impl Nodes {
                 ProcessEvent::Socket(SocketRequest::Connect(attempt)) => {
                     env.spawn_detached("relay", relays.connect(env.clone(), attempt));
                 }
-                ProcessEvent::Socket(_) => {}
                 ProcessEvent::Disk(request) => drop(disk.send(request)),
             }
         }

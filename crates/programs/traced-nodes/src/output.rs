@@ -22,7 +22,6 @@ const LAST_LINES: usize = 20;
 
 /// A warning or an error in the log of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Warning {
     pub at: Time,
     pub host: String,

@@ -45,7 +45,6 @@ struct Pending {
 }
 
 /// What is left of the processes after a run.
-#[non_exhaustive]
 pub struct Outcome {
     /// The influences that the seed did not control.
     pub leaks: Vec<String>,
@@ -237,10 +236,11 @@ impl<'a> Runner<'a> {
 
             let clock = world.clock_error(process.id);
             if std::mem::replace(&mut process.clock, clock) != clock {
-                let mut error = ClockError::default();
-                error.date_ahead_ns = clock.offset;
-                error.drift_ppm = clock.drift_ppm;
-                error.is_date_frozen = clock.frozen;
+                let error = ClockError {
+                    date_ahead_ns: clock.offset,
+                    drift_ppm: clock.drift_ppm,
+                    is_date_frozen: clock.frozen,
+                };
                 self.tracer.set_clock_error(process.job, error);
             }
         }

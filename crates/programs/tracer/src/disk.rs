@@ -53,7 +53,6 @@ impl DiskOperation {
 pub struct DiskTicket(pub(crate) u32);
 
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct DiskRequest {
     pub job: Job,
     pub ticket: DiskTicket,

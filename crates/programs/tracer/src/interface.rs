@@ -13,7 +13,6 @@ pub struct Job(pub(crate) u32);
 
 /// All processes of a job have ended. The status is that of the first one.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct JobExit {
     pub job: Job,
     pub status: ExitStatus,
@@ -21,7 +20,6 @@ pub struct JobExit {
 
 /// What the caller can do to a job.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Signal {
     /// Sends SIGTERM to its process group.
     Terminate,
@@ -34,7 +32,6 @@ pub enum Signal {
 /// The simulated computer of a job. All TCP sockets of such a job are simulated, and it sees neither the statistics of
 /// the real computer nor anything else about its files that differs between runs.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Machine {
     /// Its host name.
     pub name: String,
@@ -64,7 +61,6 @@ pub const CHECKPOINT_PATH: &str = "/proc/self/checkpoint";
 /// shared mappings become private.
 #[derive(Clone, Debug)]
 #[expect(clippy::disallowed_types, reason = "real processes need real files")]
-#[non_exhaustive]
 pub enum Checkpoint {
     /// A process that opens [`CHECKPOINT_PATH`] is written to this empty file. Its call then fails with ENOENT.
     Save(Arc<std::fs::File>),
@@ -76,7 +72,6 @@ pub enum Checkpoint {
 /// Shows a real file or folder under a path that is the same in every run. Programs hash their paths, so another path
 /// gives another run.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Mount {
     pub shown: PathBuf,
     pub real: PathBuf,
@@ -90,7 +85,6 @@ impl Mount {
 
 /// How the clocks of a job differ from the tracer's.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct ClockError {
     /// How far the date is ahead now.
     pub date_ahead_ns: i64,
@@ -101,7 +95,6 @@ pub struct ClockError {
 
 /// An influence that the seed does not control. A run with a leak may not be repeatable.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Leak {
     /// The address of a peer that is not traced.
     Peer(String),

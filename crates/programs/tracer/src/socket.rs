@@ -26,7 +26,6 @@ const BUFFER_BYTES: usize = 100 << 10;
 pub(crate) const FILLER_BYTES: usize = 56 << 10;
 
 /// What a program has asked of the network.
-#[non_exhaustive]
 pub enum SocketRequest {
     Connect(ConnectionAttempt),
     Listen(Listener),
@@ -110,7 +109,6 @@ impl Endpoint {
 }
 
 /// A program waits for the answer to its SYN. Dropping the attempt refuses the connection.
-#[non_exhaustive]
 pub struct ConnectionAttempt {
     pub job: Job,
     /// An IPv4 address also if the program has used an IPv6 socket for it.
@@ -156,7 +154,6 @@ impl AsFd for ConnectionAttempt {
 }
 
 /// A port at which a program listens. Its descriptor becomes readable when the program closes the port.
-#[non_exhaustive]
 pub struct Listener {
     pub job: Job,
     pub port: u16,

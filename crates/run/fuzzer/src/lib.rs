@@ -44,6 +44,6 @@ pub fn start(env: &Env, scenario: &Scenario, recorder: &Recorder, id: ClientId, 
         FuzzerKind::Records => env.spawn_detached("unusual records", records::run(caller)),
         FuzzerKind::Transactions => env.spawn_detached("unusual transactions", transactions::run(caller)),
         FuzzerKind::Access => env.spawn_detached("unusual access", access::run(caller)),
-        _ => env.spawn_detached("unusual administrator", admin::run(caller)),
+        FuzzerKind::Admin => env.spawn_detached("unusual administrator", admin::run(caller)),
     };
 }

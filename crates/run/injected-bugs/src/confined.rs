@@ -9,7 +9,6 @@ use crate::table::row_named;
 
 /// The event that a bug waits for, and what it acts on from then on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Occasion {
     /// Each host on which a fault has changed a file.
     Damage,

@@ -39,7 +39,6 @@ use table::row_named;
 
 /// Why a bug cannot be injected.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PlantError {
     #[error("this build cannot inject bugs (feature `planted` is off)")]
     FeatureOff,

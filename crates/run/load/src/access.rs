@@ -27,7 +27,6 @@ const UNLIMITED: f64 = 1e15;
 
 /// A change that may be made any number of times.
 #[derive(Clone, PartialEq, Debug)]
-#[non_exhaustive]
 pub enum Change {
     CreateAcls(CreateAclsRequest),
     DeleteAcls(DeleteAclsRequest),

@@ -15,7 +15,6 @@ use crate::record::Recorder;
 
 /// A request with everything that it needs.
 #[derive(Clone)]
-#[non_exhaustive]
 pub enum TopicRequest {
     Delete(Uuid),
     Create(NewTopic),

@@ -74,10 +74,12 @@ pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
 
 /// The properties of a load's producers that a [`ClientConfig`] does not have.
 pub(crate) fn limits_of(scenario: &Scenario, shape: &Shape) -> ProducerLimits {
-    let mut limits = ProducerLimits::default();
-    limits.max_block = shape.number("max.block.ms").map(Duration::from_millis);
-    limits.retries = shape.number("retries").and_then(|retries| u32::try_from(retries).ok());
-    limits.switches_with_each_batch = shape.switches_with_each_batch;
+    let mut limits = ProducerLimits {
+        max_block: shape.number("max.block.ms").map(Duration::from_millis),
+        retries: shape.number("retries").and_then(|retries| u32::try_from(retries).ok()),
+        switches_with_each_batch: shape.switches_with_each_batch,
+        ..ProducerLimits::default()
+    };
     // In a scaled timeline, a batch and a buffer each represent many real ones, and not in the same proportion.
     limits.reserves_whole_batches = scenario.cluster.conduct().is_kafka() && scenario.scale.applied().is_none();
     // Beside Wavetank's broker, the guard `resent-batch` stands in for this.

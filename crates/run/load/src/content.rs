@@ -89,7 +89,7 @@ impl Contents {
                 let line = &lines[(self.first_line + fields.seq as usize) % lines.len()];
                 Draft::Text([&[0; ID], line.as_bytes()].concat())
             }
-            _ => Draft::Random(size),
+            Values::Random => Draft::Random(size),
         }
     }
 

@@ -13,7 +13,6 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Which replicas of a broker are to move, and where.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Moves {
     pub node: NodeId,
     /// Without it, each replica goes to the online directory after its own.

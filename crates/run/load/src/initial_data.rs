@@ -21,7 +21,6 @@ const MAX_UNACKNOWLEDGED: u64 = 4 << 20;
 
 #[derive(Debug, thiserror::Error)]
 #[error("the cluster did not accept the `initial_size` of the topic {topic}")]
-#[non_exhaustive]
 pub struct NotWritten {
     pub topic: String,
 }

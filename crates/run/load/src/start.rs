@@ -223,7 +223,7 @@ impl Loads<'_> {
             let curve = match &load.options.shape.rate {
                 RateSource::Phases => Some(self.of_phases.clone()),
                 RateSource::Steps(steps) => Some(Curve::of(self.origin, steps)),
-                _ => None,
+                RateSource::Fixed => None,
             };
             let worker = Worker::new(&load.options.shape, self.origin);
             self.start_autoscaler(hosts, index, &input, &worker);

@@ -38,7 +38,7 @@ pub(crate) fn each_done_after(tasks: &[Task<'_>], threads: u32, order: ThreadOrd
         let earlier = match order {
             ThreadOrder::Partition => last_of_sequence.insert((task.partition, None), index),
             ThreadOrder::Key => last_of_sequence.insert((task.partition, task.key), index),
-            _ => None,
+            ThreadOrder::None => None,
         };
         match earlier {
             Some(earlier) => next[earlier] = Some(index),

@@ -10,7 +10,6 @@ use crate::config::config;
 /// A topic that the cluster has not created.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot create the topic {topic}: {error}")]
-#[non_exhaustive]
 pub struct CreateError {
     pub topic: Str,
     pub error: AdminError,

@@ -3,7 +3,6 @@
 //! The code reports a guard by name through `instrument::guards`, and the run then says what Kafka risks there.
 
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Guard {
     pub name: &'static str,
     pub risk: Risk,
@@ -17,7 +16,6 @@ pub struct Guard {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Risk {
     Loss,
     MetadataLoss,
@@ -55,7 +53,6 @@ impl Risk {
 
 /// The event by which an armed guard has changed an outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Condition {
     /// A replica has older records, but not all up to the guard's offset.
     ReplicaIsBehind,

@@ -130,8 +130,8 @@ pub fn cluster_changes(plan: &Scenario, played: &Played, seen: &[Time]) -> Clust
     let moves_leaders = plan.cluster.brokers > 1 && plan.fuzzer().any(|kind| kind == FuzzerKind::Admin);
     let settle_ns = Config::of(plan, scenario::setup::setup(plan)).settle_ns;
     let is_short = |name: &String| name.ends_with("expiration.ms") || name == "offsets.retention.minutes";
-    let mut changes = ClusterChanges::default();
-    changes.has_short_lifetimes = plan.cluster.config.keys().any(is_short);
+    let mut changes =
+        ClusterChanges { has_short_lifetimes: plan.cluster.config.keys().any(is_short), ..ClusterChanges::default() };
     // A change is seen only after it is committed, and the other brokers hear of it later still.
     for seen in seen.iter().filter(|seen| **seen >= origin) {
         changes.unsettled_ns.push(seen.0.saturating_sub(settle_ns)..=seen.0.saturating_add(settle_ns));

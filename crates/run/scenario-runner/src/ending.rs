@@ -96,7 +96,6 @@ impl Reading {
 }
 
 /// What the checks need to know of the end.
-#[non_exhaustive]
 pub struct Ended {
     /// If the cluster has recovered, its bound is no longer than the time until the end.
     pub healed: Healed,

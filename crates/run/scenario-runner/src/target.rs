@@ -127,7 +127,6 @@ pub struct Placement<'a> {
 }
 
 /// A fault that is due, with the hosts that its terms stand for now.
-#[non_exhaustive]
 pub struct Fault<'a> {
     /// The index that it gets in the timeline.
     pub index: usize,

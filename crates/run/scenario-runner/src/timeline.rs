@@ -45,7 +45,6 @@ pub struct Cue {
 
 /// A fault that has begun.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct BegunFault {
     pub span: FaultSpan,
     pub(crate) sides: Option<Sides>,
@@ -87,7 +86,6 @@ pub struct Timeline<'a> {
 }
 
 /// What a timeline leaves for the result.
-#[non_exhaustive]
 pub struct Played {
     pub windows: Vec<Window>,
     pub faults: Vec<PlayedFault>,

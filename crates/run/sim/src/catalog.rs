@@ -10,7 +10,6 @@ pub use history_checks::{ReasonKind, Tag};
 
 /// A rule under one of its names. A rule that several checks report has a name in each.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct NamedRule {
     /// As fingerprints have it: `answered-in-time/waiting-fetch`.
     pub name: String,

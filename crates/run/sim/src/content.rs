@@ -53,7 +53,6 @@ fn search(message: &WireMessage, content: Content) -> Option<bool> {
             message.decode::<m::BrokerHeartbeatResponse>()?.should_shut_down
         }
         (Content::Shutdown, _) => message.decode::<m::BrokerHeartbeatRequest>()?.want_shut_down,
-        _ => false,
     })
 }
 

@@ -34,7 +34,6 @@ pub struct Evidence {
 
 /// What is needed beside the [`Evidence`] to say what a metric waited for.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct WaitEvidence {
     /// What set each event of the world going, as far as the run was asked to keep that.
     pub causes: Causes,

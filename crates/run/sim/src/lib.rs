@@ -73,7 +73,6 @@ pub use world::{CHECKPOINT_EVERY, SentFrame};
 
 /// What a run keeps, and what takes part in it, beyond its scenario.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Extras<'a> {
     pub detail: Detail,
     /// Of how many events the causes are kept: the last ones up to the time of `detail`.

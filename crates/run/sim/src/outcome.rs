@@ -35,7 +35,6 @@ pub struct Options {
 
 /// Why a run has no result.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RunError {
     #[error(transparent)]
     Configuration(#[from] BadConfiguration),
@@ -52,7 +51,6 @@ pub enum RunError {
 
 /// Everything that a run leaves.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Finished {
     /// The scenario with what the seed has drawn.
     pub plan: Scenario,
@@ -74,7 +72,6 @@ pub struct Finished {
 
 /// What a run has kept of its events.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Trace {
     /// The lines of the trace, if one was wanted.
     pub lines: Vec<String>,

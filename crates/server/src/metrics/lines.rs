@@ -3,7 +3,6 @@
 use std::fmt::{Display, Write as _};
 
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Lines(pub String);
 
 impl Lines {

@@ -50,7 +50,6 @@ pub fn for_report(plan: &Scenario) -> RecordingOptions {
 
 /// Why a run has no result.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PlayError {
     #[error("the run of {scenario} with seed {seed} did not end: {why}")]
     DidNotEnd { scenario: String, seed: u64, why: Box<RunError> },
@@ -160,10 +159,8 @@ impl RecordedRun {
         let recorder = transcribes.then(|| Recorder::new(detail.most, detail.until_ns));
         let mut replay = journal.map(Journal::replay).transpose()?;
 
-        let mut extras = Extras::default();
-        extras.detail = detail;
-        extras.causes = causes;
-        extras.is_interrupted = original.and_then(|run| run.is_interrupted);
+        let mut extras =
+            Extras { detail, causes, is_interrupted: original.and_then(|run| run.is_interrupted), ..Extras::default() };
         // A repetition only collects evidence, all of which comes from the scenario's timeline. The extra measurement
         // windows of a reduced run can be skipped, because the original run already has the result.
         extras.skips_windows = original.is_some();

@@ -9,7 +9,6 @@ use crate::port::Port;
 
 /// Why the brokers cannot listen where they are told.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ListenError {
     #[error("{host} is not an address of this machine: {error}")]
     Host { host: String, error: io::Error },

@@ -342,7 +342,6 @@ impl Gateway {
                         self.services.add_listener(host, listener, inputs);
                     }
                 }
-                _ => {}
             }
         }
 
@@ -524,6 +523,7 @@ impl Outside for Gateway {
             Output::Signal { host, start, signal: Signal::Terminate | Signal::Kill } => {
                 self.push(Input::Exited { host, start, exit: Exit::Code(0), last_lines: String::new() });
             }
+            Output::Signal { signal: Signal::Pause | Signal::Resume, .. } => {}
             Output::Response { connection, response } => {
                 let Some(host) = self.connections.get(&connection).map(Connection::host) else { return };
                 let frame = response.into_frame(&mut |server| self.address(&host, server));
@@ -552,7 +552,8 @@ impl Outside for Gateway {
                     link.reply(id, text, bootstraps);
                 }
             }
-            _ => {}
+            // Only a process that runs inside the world needs its host's `Env`.
+            Output::Booted { .. } => {}
         }
     }
 }

@@ -98,7 +98,7 @@ impl Port {
                     attached => attached.map(|()| true)?,
                 };
             }
-            _ => {}
+            PortState::Open => {}
         }
         self.state = state;
         Ok(())

@@ -95,7 +95,7 @@ impl SimulatedClock {
             Signal::Terminate => tracer::Signal::Terminate,
             Signal::Pause => tracer::Signal::Pause,
             Signal::Resume => tracer::Signal::Resume,
-            _ => tracer::Signal::Kill,
+            Signal::Kill => tracer::Signal::Kill,
         };
         // A killed process is gone at once.
         self.next_look = Duration::ZERO;

@@ -49,7 +49,7 @@ impl Supervisor {
             program_host::Signal::Terminate => Signal::TERM,
             program_host::Signal::Pause => Signal::STOP,
             program_host::Signal::Resume => Signal::CONT,
-            _ => Signal::KILL,
+            program_host::Signal::Kill => Signal::KILL,
         };
         // If the supervisor has ended, its report is on the way.
         drop(self.socket.write_all(&[signal.as_raw() as u8]));

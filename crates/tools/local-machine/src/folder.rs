@@ -189,7 +189,6 @@ pub fn save_as(path: &Path, plain: &str, bytes: &[u8]) -> io::Result<()> {
 /// A file that cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[error("failed to read {}: {error}", path.display())]
-#[non_exhaustive]
 pub struct ReadError {
     pub path: PathBuf,
     pub error: io::Error,

@@ -25,7 +25,6 @@ const DAY_MS: u64 = 86_400_000;
 
 /// Why a plan does not fit a cluster.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum AdaptError {
     #[error("the scenario does not fit the cluster ({}): {}", differences.join("; "), problems.join("; "))]
     Rejected { differences: Vec<String>, problems: Vec<String> },

@@ -28,7 +28,6 @@ const DELETES_BY_ID: i16 = 6;
 
 /// Why something of a run is left.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CleanError {
     #[error(transparent)]
     Manifest(#[from] ManifestError),

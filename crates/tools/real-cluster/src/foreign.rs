@@ -16,7 +16,6 @@ use crate::warm::WarmMemory;
 
 /// Why a fault has not begun, or not ended.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CallError {
     #[error(transparent)]
     Hook(#[from] HookError),

@@ -60,7 +60,6 @@ impl fmt::Display for HookName {
 
 /// Why a command has not succeeded.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum HookError {
     #[error("the hooks file has no {hook}")]
     Missing { hook: HookName },

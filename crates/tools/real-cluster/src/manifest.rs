@@ -64,7 +64,6 @@ struct Header {
 
 /// Why a manifest cannot be written or read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ManifestError {
     #[error("failed to write {}: {error}", path.display())]
     Write { path: PathBuf, error: io::Error },

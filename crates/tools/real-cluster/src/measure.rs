@@ -20,7 +20,6 @@ use crate::run::{self, Abilities, FaultMechanism, Finished, SurveyError, survey}
 
 /// The metrics of a run against real brokers.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct RealRun {
     pub windows: Vec<Window>,
     pub measured: Measured,
@@ -33,7 +32,6 @@ pub struct RealRun {
 
 /// Why there are no metrics.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum MeasureError {
     #[error(transparent)]
     Order(#[from] OrderError),
@@ -52,7 +50,6 @@ pub enum MeasureError {
 
 /// Why a plan is not measured on processes of this machine.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum NotMeasurable {
     #[error(
         "on real brokers, this command supports only `kill` of a node at a fixed time, and not the targets \

@@ -39,7 +39,6 @@ const RATE_USUAL: f64 = 5e4;
 
 /// Why a plan is not played.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum OrderError {
     #[error("{option} needs --on kafka:HOST:PORT")]
     OptionNeedsForeign { option: &'static str },

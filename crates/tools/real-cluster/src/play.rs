@@ -39,7 +39,6 @@ const ENDLESS: u64 = 3_650 * 86_400 * SECOND;
 
 /// Why there is no run.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PlayError {
     #[error(transparent)]
     Login(#[from] ClientFileError),

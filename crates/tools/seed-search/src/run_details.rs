@@ -10,7 +10,6 @@ const MAX_RAMP_STEPS: usize = 500;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct RunDetails {
     /// The largest number of latency samples of a workload in a measured phase.
     pub samples: Option<u64>,

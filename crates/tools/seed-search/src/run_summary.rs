@@ -77,7 +77,6 @@ fn rounded(value: f64) -> Option<f64> {
 /// Percentiles of a latency. They are stored as a list of three numbers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "[u64; 3]", into = "[u64; 3]")]
-#[non_exhaustive]
 pub struct Percentiles {
     pub p50_us: u64,
     pub p99_us: u64,

@@ -12,7 +12,6 @@ const FORMS: &str = "a range like `1..101` (end excluded), or a list like `5,9,1
 
 /// Why a text names no seeds.
 #[derive(PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SeedsError {
     #[error("`{text}` is not a seed: expected a non-negative integer, {FORMS}")]
     NoSeed { text: String },
@@ -167,7 +166,6 @@ pub struct Shard {
 /// A text names no shard.
 #[derive(PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the form is M/N with M from 1 to N, like 2/8")]
-#[non_exhaustive]
 pub struct InvalidShard;
 
 impl Shard {

@@ -16,7 +16,6 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'
 
 /// Why a text is no token.
 #[derive(PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TokenError {
     #[error("the token is damaged at `{part}`; copy it again from token.txt or report.html")]
     Damaged { part: String },

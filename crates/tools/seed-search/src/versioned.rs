@@ -10,7 +10,6 @@ const FIRST_VERSION: u32 = 1;
 
 /// Why such a file cannot be read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum FormatError {
     #[error("{} is damaged: {cause}", file.display())]
     Damaged { file: PathBuf, cause: serde_json::Error },

@@ -148,8 +148,7 @@ impl Test {
 
     fn carry_out(&self, seed: u64, processes: Processes) -> Result<Report, Error> {
         let run = |outside: &mut dyn Outside| {
-            let mut extras = Extras::default();
-            extras.outside = Some(outside);
+            let extras = Extras { outside: Some(outside), ..Extras::default() };
             self.scenario.carry_out(seed, extras).map(|(report, _)| report)
         };
         #[cfg(all(madsim, feature = "madsim"))]

@@ -91,7 +91,6 @@ pub struct ListedOffset {
 
 /// How far a share group has come in a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ShareOffset {
     /// The partition.
     pub partition: TopicPartition,

@@ -10,7 +10,6 @@ use crate::config::Assignor;
 
 /// The assignors of Java's consumer. [`Assignor`] has only two of them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum ClassicAssignor {
     /// Each member gets a range of each topic's partitions.
     Range,

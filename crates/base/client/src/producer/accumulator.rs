@@ -29,7 +29,6 @@ pub const MAX_BLOCK: Duration = Duration::from_secs(60);
 
 /// Settings of a producer that [`ClientConfig`] does not have.
 #[derive(Clone, Copy, Default, Debug)]
-#[non_exhaustive]
 pub struct ProducerLimits {
     /// `max.block.ms`. With it a record waits for room in the buffer also if the producer is not like Java's.
     pub max_block: Option<Duration>,

@@ -9,7 +9,6 @@ const QUEUEING_FACTOR: u32 = 2;
 
 /// How long a producer has been held back so far.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-#[non_exhaustive]
 pub struct ProducerWaits {
     /// The time in which records were blocked although `buffer.memory` held no backlog: all of its batches were in
     /// flight, or they were mostly empty.

@@ -5,7 +5,6 @@ use protocol::Offset;
 
 /// What is to become of a record that a member holds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Acknowledge {
     /// The log has no record for the user at this offset. The consumer reports that by itself.
     Gap = 0,

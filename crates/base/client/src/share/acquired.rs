@@ -10,7 +10,6 @@ use crate::decompression::charge_decompression;
 
 /// The records of one batch that a member holds.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Acquired {
     /// Their partition.
     pub partition: TopicPartition,
@@ -26,7 +25,6 @@ pub struct Acquired {
 
 /// A record of a share group.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SharedRecord {
     /// The record.
     pub record: Record,

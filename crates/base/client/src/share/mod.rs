@@ -36,7 +36,6 @@ const JOINS: i32 = 0;
 
 /// What has gone wrong for a member that can go on.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum ShareEvent {
     /// Acknowledgements were refused, or have no response.
     NotAcknowledged {

@@ -168,8 +168,7 @@ fn a_batch_that_is_reserved_whole_blocks_the_records_of_other_partitions() {
             });
             let linger = Duration::from_millis(100);
             let config = ClientConfig { batch_size: 10_000, buffer_memory: 15_000, linger, ..config(1) };
-            let mut limits = ProducerLimits::default();
-            limits.reserves_whole_batches = reserves_whole_batches;
+            let limits = ProducerLimits { reserves_whole_batches, ..ProducerLimits::default() };
             let producer = Producer::new(&env, config).like_java(true).with_limits(limits);
             producer.send(record(1)).await;
 
@@ -187,8 +186,7 @@ fn a_batch_that_is_reserved_whole_blocks_the_records_of_other_partitions() {
 fn the_older_partitioner_leaves_a_partition_when_its_batch_is_sent() {
     for switches_with_each_batch in [false, true] {
         against(3, move |env, _| async move {
-            let mut limits = ProducerLimits::default();
-            limits.switches_with_each_batch = switches_with_each_batch;
+            let limits = ProducerLimits { switches_with_each_batch, ..ProducerLimits::default() };
             let producer = Producer::new(&env, config(3)).with_limits(limits);
             producer.send(record(1)).await;
 

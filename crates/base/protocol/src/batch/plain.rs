@@ -17,7 +17,6 @@ use crate::time::Timestamp;
 
 /// One record in the plain bytes of its batch.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct PlainRecord<'a> {
     /// The place of its bytes among those of all records.
     pub place: Range<usize>,

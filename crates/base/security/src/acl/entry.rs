@@ -19,7 +19,6 @@ pub const ALLOW: i8 = 3;
 const LAST_RESOURCE: i8 = 7;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Resource {
     Topic = 2,
     Group,
@@ -28,7 +27,6 @@ pub enum Resource {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Operation {
     All = 2,
     Read,
@@ -88,7 +86,6 @@ pub fn problem_of(acl: &Acl) -> Option<&'static str> {
 /// A number of a filter has no meaning.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{}", self.message())]
-#[non_exhaustive]
 pub struct UnknownNumber;
 
 impl UnknownNumber {

@@ -2,7 +2,6 @@
 
 /// What is wrong with a pattern, or what of it is not supported.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PatternError {
     #[error("it has a `(` without its `)`")]
     UnclosedGroup,
@@ -40,5 +39,4 @@ pub enum PatternError {
 /// A search was given up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("its pattern needs more than a million backtracking steps for this text")]
-#[non_exhaustive]
 pub struct TooCostly;

@@ -2,7 +2,6 @@
 
 /// It quotes nothing of the token.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum InvalidToken {
     #[error("the token is not a JWT")]
     NotJwt,

@@ -14,7 +14,6 @@ pub struct Issued {
 
 /// Why a response has no token. It quotes nothing of the response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum IssuedError {
     #[error("its output is not text")]
     NotText,

@@ -14,7 +14,6 @@ pub struct KeySet(Vec<Value>);
 
 /// Why a text is no JWKS.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum KeySetError {
     #[error("it is not JSON ({0})")]
     NotJson(serde_json::Error),

@@ -15,7 +15,6 @@ use token::Token;
 
 /// What a listener demands of a token.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Rules {
     pub issuer: Option<String>,
     /// The token must name one of them. If there is none, a signed token must name none.

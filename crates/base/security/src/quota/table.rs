@@ -16,7 +16,6 @@ pub type Entity = Vec<(Str, Option<Str>)>;
 pub type Account = (Option<Str>, Option<Str>);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Key {
     Produce,
     Fetch,

@@ -87,7 +87,6 @@ enum State {
 
 /// Why a client gives up a login after the broker's reply.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplyError {
     #[error("the broker's challenge is not valid")]
     InvalidChallenge,

@@ -4,7 +4,6 @@ use crate::jwt::InvalidToken;
 
 /// It quotes nothing that the client has sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum AuthenticationError {
     /// Also for an unknown user.
     #[error("Invalid username or password")]

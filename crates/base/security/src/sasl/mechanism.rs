@@ -3,7 +3,6 @@
 use super::scram::Hash;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Mechanism {
     Plain,
     Scram(Hash),

@@ -17,7 +17,6 @@ pub const ITERATIONS: RangeInclusive<i32> = 4_096..=16_384;
 
 /// The numbers are those of Kafka's messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Hash {
     Sha256 = 1,
     Sha512 = 2,
@@ -82,7 +81,6 @@ fn xor(a: &[u8], b: &[u8]) -> Vec<u8> {
 
 /// Why a list of users cannot be read. It quotes nothing of the list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum UsersError {
     #[error("it does not begin with SCRAM-SHA-256 or SCRAM-SHA-512")]
     WrongBeginning,
@@ -92,7 +90,6 @@ pub enum UsersError {
 
 /// What is wrong with one user of a list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum UserError {
     #[error("has no mechanism, or no brackets")]
     NoMechanism,

@@ -9,7 +9,6 @@ use crate::platform_error::{CommandError, DownloadError};
 
 /// Why no OAuth token could be obtained from the source that the configuration `property` names.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TokenError {
     #[error("{property}: {error}")]
     Download { property: &'static str, error: DownloadError },

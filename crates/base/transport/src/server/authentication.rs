@@ -12,7 +12,6 @@ type Sasl = (Arc<[Offer]>, Arc<dyn Users>);
 
 /// The TLS and SASL settings of a listener.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct Authentication {
     /// The TLS configuration, with the `ssl.principal.mapping.rules`.
     pub tls: Option<(Encryption, PrincipalRules)>,
@@ -27,7 +26,6 @@ pub struct Authentication {
 
 /// A service's decision on a newly accepted connection.
 #[derive(Clone, Copy, Default, Debug)]
-#[non_exhaustive]
 pub struct Admission {
     /// The listener waits this long before it serves this connection or accepts another one.
     pub pause: Duration,

@@ -7,7 +7,6 @@ use crate::fault::network::{Link, MessageKind, Messages};
 
 /// `force_error`: requests get an error, and have no effect on their server.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ForceError {
     /// From the clients to the servers.
     pub link: Link,

@@ -10,7 +10,6 @@ pub type Chooser = Box<dyn Fn(&WireMessage) -> bool + Send>;
 
 /// Further arguments of a fault. The default changes nothing.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Refinement {
     /// Of faults of messages: only these messages are struck and counted.
     pub chooses: Option<Chooser>,

@@ -14,7 +14,6 @@ use crate::ids::{FaultId, HostId};
 /// A fault. [`World::begin_fault`](crate::World::begin_fault) begins it, and [`World::heal`](crate::World::heal)
 /// ends it if it lasts.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum AnyFault {
     /// A fault of links or connections.
     Network(NetworkFault),
@@ -66,7 +65,6 @@ impl From<ClockFault> for AnyFault {
 
 /// What became of a fault.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct FaultState {
     pub id: FaultId,
     /// The name of the fault in reports.

@@ -16,7 +16,6 @@ use crate::ids::HostId;
 
 /// How much of one kind of work a host has done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct WorkDone {
     pub times: u64,
     pub records: u64,

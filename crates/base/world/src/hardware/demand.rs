@@ -8,7 +8,6 @@ use crate::world::World;
 
 /// Something that a host has, and that can be busy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Facility {
     /// The drive of its machine, including the write-back that dirty pages still need.
     Drive,
@@ -33,7 +32,6 @@ pub enum Facility {
 
 /// How long a facility has been busy so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Demand {
     pub host: HostId,
     pub facility: Facility,

@@ -16,7 +16,6 @@ use crate::streams::Streams;
 
 /// Figures of all hosts so far, with or without machines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Totals {
     /// Requests that were sent.
     pub requests: u64,

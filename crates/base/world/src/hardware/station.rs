@@ -2,7 +2,6 @@
 
 /// How a resource has been used so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Account {
     /// How many jobs it can serve at a time.
     pub servers: u64,

@@ -2,7 +2,6 @@
 
 /// `SO_SNDBUF` and `SO_RCVBUF` of a socket, in bytes of data. `None` leaves a buffer to the kernel.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct SocketBuffers {
     pub(crate) send: Option<usize>,
     pub(crate) receive: Option<usize>,

@@ -4,7 +4,6 @@ use protocol::ApiKey;
 
 /// The bytes of requests and responses that have arrived, without the headers of TCP and IP.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Carried {
     /// Of Produce.
     pub produce: u64,

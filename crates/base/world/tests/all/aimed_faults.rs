@@ -144,9 +144,11 @@ fn hold_second(pair: &Pair) -> Arc<Mutex<Vec<Arc<WireMessage>>>> {
             runtime::lock(&list).push(message);
         }
     }));
-    let mut refinement = Refinement::default();
-    refinement.holds = true;
-    refinement.chooses = Some(Box::new(|message| message.body.to_vec()[0] == 1));
+    let refinement = Refinement {
+        holds: true,
+        chooses: Some(Box::new(|message| message.body.to_vec()[0] == 1)),
+        ..Refinement::default()
+    };
     let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(1));
     let fault = NetworkFault::LateMessage { of, by: Duration::from_secs(1) };
     pair.world.apply_refined("hold".to_owned(), fault.into(), refinement);

@@ -324,8 +324,10 @@ fn aimed_bit_rot_hits_a_share_of_the_durable_places_and_at_least_one() {
             disk.sync(&file).await.expect("a sync");
             disk.append(&file, chunks(&[0; 1_000])).await.expect("not at rest");
 
-            let mut refinement = world::Refinement::default();
-            refinement.places = Some(Box::new(|file| (0..file.size()).step_by(100).map(|at| at..at + 4).collect()));
+            let refinement = world::Refinement {
+                places: Some(Box::new(|file| (0..file.size()).step_by(100).map(|at| at..at + 4).collect())),
+                ..world::Refinement::default()
+            };
             let rot = DiskFault::BitRot { disk: on(host), files: Glob::new("log"), share };
             let fault = world.begin_fault("aimed".to_owned(), rot.into(), refinement);
 

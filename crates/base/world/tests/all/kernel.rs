@@ -9,16 +9,14 @@ use world::{DiskFault, Drive, Glob, Kernel, Refinement, Which, World};
 use crate::support::{Pair, read};
 
 fn of_files(world: &World, fault: DiskFault, pattern: &str) {
-    let mut refinement = Refinement::default();
-    refinement.files = Some(Glob::new(pattern));
+    let refinement = Refinement { files: Some(Glob::new(pattern)), ..Refinement::default() };
     world.apply_refined("some".to_owned(), fault.into(), refinement);
 }
 
 #[test]
 fn a_part_of_a_file_is_sent_until_the_file_is_cut() {
     World::run(1, |world| async move {
-        let mut kernel = Kernel::default();
-        kernel.sendfile = Some(1);
+        let kernel = Kernel { sendfile: Some(1), ..Kernel::default() };
         world.set_kernel(kernel);
         let (sender, bodies) = std::sync::mpsc::channel();
         world.on_fact(Box::new(move |fact| drop(sender.send(fact.what.message().map(|it| it.body.to_vec())))));
@@ -46,8 +44,7 @@ fn a_part_of_a_file_is_sent_until_the_file_is_cut() {
 #[test]
 fn files_and_sockets_share_a_limit() {
     World::run(1, |world| async move {
-        let mut kernel = Kernel::default();
-        kernel.open_files = Some(3);
+        let kernel = Kernel { open_files: Some(3), ..Kernel::default() };
         world.set_kernel(kernel);
         let [server, client] = ["a", "b"].map(|name| world.start(world.add_host(name)));
         let disk = server.disk("data");

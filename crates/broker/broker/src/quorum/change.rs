@@ -79,7 +79,7 @@ impl From<ChangeRefusal> for ChangeError {
             ChangeRefusal::Behind => {
                 Self::new(RequestTimedOut, "no observer with this id and this directory id has caught up")
             }
-            _ => Self::new(NotLeaderOrFollower, "this node does not lead the quorum"),
+            ChangeRefusal::NotLeader => Self::new(NotLeaderOrFollower, "this node does not lead the quorum"),
         }
     }
 }

@@ -130,7 +130,7 @@ impl Mover {
         let (directory, error) = match error {
             CopyError::Source(error) => (self.from, error),
             CopyError::Target(error) => (self.to, error),
-            _ => return,
+            CopyError::Differs { .. } => return,
         };
         if error.is_of_disk() && !error.is_full() {
             self.directories.take_offline(directory, &format!("move of {}: {error}", self.name));

@@ -28,7 +28,6 @@ pub enum StartError {
 
 /// Why a node has not stopped cleanly. Its next start recovers the logs.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum StopError {
     /// A log could not be closed, a checkpoint could not be written, or another part of the node has failed.
     #[error("{0}")]

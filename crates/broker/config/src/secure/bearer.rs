@@ -35,7 +35,6 @@ struct Issuer {
 
 /// Why the issuer's keys were not read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum KeysError {
     #[error(transparent)]
     Download(#[from] DownloadError),
@@ -46,12 +45,14 @@ pub enum KeysError {
 impl Bearer {
     pub(super) fn read(scope: &Scope<'_>, options: Properties, platform: &Arc<dyn Platform>) -> Result<Self, Mistake> {
         let issuer = scope.text(KEYS_URL).map(|url| Issuer { url: url.to_owned(), keys: Mutex::default() });
-        let mut rules = Rules::default();
-        rules.issuer = scope.text(ISSUER).map(str::to_owned);
-        rules.audiences = scope.list(AUDIENCE).into_iter().map(str::to_owned).collect();
-        rules.subject_claim = claim(scope, "sasl.oauthbearer.sub.claim.name", "sub")?;
-        rules.scope_claim = claim(scope, "sasl.oauthbearer.scope.claim.name", "scope")?;
-        rules.skew_ms = i64::from(scope.number("sasl.oauthbearer.clock.skew.seconds", 30_u32)?) * 1_000;
+        let mut rules = Rules {
+            issuer: scope.text(ISSUER).map(str::to_owned),
+            audiences: scope.list(AUDIENCE).into_iter().map(str::to_owned).collect(),
+            subject_claim: claim(scope, "sasl.oauthbearer.sub.claim.name", "sub")?,
+            scope_claim: claim(scope, "sasl.oauthbearer.scope.claim.name", "scope")?,
+            skew_ms: i64::from(scope.number("sasl.oauthbearer.clock.skew.seconds", 30_u32)?) * 1_000,
+            ..Rules::default()
+        };
         if issuer.is_none() {
             if !scope.flag("wavetank.oauthbearer.unsigned.enable")? {
                 let fix = "set the issuer's JWKS URL; or for a test, set wavetank.oauthbearer.unsigned.enable=true";

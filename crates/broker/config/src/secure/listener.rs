@@ -17,7 +17,6 @@ use super::protocol::Protocol;
 const REVOCATION: &str = "com.sun.net.ssl.checkRevocation";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 
-#[non_exhaustive]
 pub struct ListenerSecurity {
     /// Without SASL, whose users only a running node knows.
     pub authentication: Authentication,
@@ -37,10 +36,12 @@ impl ListenerSecurity {
         platform: &Arc<dyn Platform>,
     ) -> Result<Self, Mistake> {
         refuse_classes(scope)?;
-        let mut authentication = Authentication::default();
-        authentication.frame_bytes_max = scope.number("sasl.server.max.receive.size", 524_288)?;
-        authentication.failure_delay = scope.duration("connection.failed.authentication.delay.ms", 100)?;
-        authentication.timeout = scope.duration("wavetank.authentication.timeout.ms", 30_000)?;
+        let mut authentication = Authentication {
+            frame_bytes_max: scope.number("sasl.server.max.receive.size", 524_288)?,
+            failure_delay: scope.duration("connection.failed.authentication.delay.ms", 100)?,
+            timeout: scope.duration("wavetank.authentication.timeout.ms", 30_000)?,
+            ..Authentication::default()
+        };
         // As in Kafka, the common value is not for listeners with SASL.
         let side = if protocol.has_sasl() { side(&scope.own()) } else { side(scope) }?;
         if protocol.has_tls() {

@@ -25,7 +25,6 @@ use crate::{Config, ConfigError};
 type Reloaded<'a> = (&'a Encryption, Arc<dyn Tls>);
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Authorizer {
     pub super_users: SortedSet<String>,
     /// `allow.everyone.if.no.acl.found`.

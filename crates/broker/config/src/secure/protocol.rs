@@ -4,7 +4,6 @@ use crate::Config;
 
 /// The numbers are those of a broker's registration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub enum Protocol {
     #[default]
     Plaintext,

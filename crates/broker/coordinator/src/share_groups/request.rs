@@ -12,7 +12,6 @@ use crate::request::Caller;
 
 /// The configuration of share groups. A group can have values of its own, within the bounds.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Config {
     /// `group.share.session.timeout.ms`.
     pub session: Bounded,
@@ -39,7 +38,6 @@ pub struct Request {
 }
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Operation {
     Heartbeat(Caller, ShareGroupHeartbeatRequest),
     Describe,
@@ -61,7 +59,6 @@ pub enum Operation {
 pub type Failures = SortedMap<TopicIdPartition, ErrorCode>;
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Response {
     pub answer: Result<Answer, ApiError>,
     /// The host must end it with [`Operation::EndJob`]. If the answer is an error, the job fails without an attempt.
@@ -75,7 +72,6 @@ impl Response {
 }
 
 #[derive(Clone, PartialEq, Debug)]
-#[non_exhaustive]
 pub enum Answer {
     Heartbeat(ShareGroupHeartbeatResponse),
     Described(DescribedGroup),
@@ -85,7 +81,6 @@ pub enum Answer {
 
 /// What the host must ask of share coordinators for a group.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Job {
     pub id: Uuid,
     pub parts: SortedMap<TopicIdPartition, Work>,

@@ -5,7 +5,6 @@ use std::ops::Range;
 use protocol::ErrorCode;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Acknowledgement {
     /// The member found no record at this offset.
     Gap = 0,

@@ -12,7 +12,6 @@ pub type Token = u64;
 
 /// The properties of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Limits {
     /// `share.record.lock.duration.ms`.
     pub lock: Duration,
@@ -32,7 +31,6 @@ impl Limits {
 
 /// The states that the share coordinator stores, with their numbers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum StoredState {
     Available = 0,
     Acknowledged = 2,
@@ -41,7 +39,6 @@ pub enum StoredState {
 
 /// A `StateBatch`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct StoredRange {
     pub offsets: Range<i64>,
     pub state: StoredState,
@@ -62,7 +59,6 @@ impl StoredRange {
 
 /// What a fetch may still get.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Demand {
     pub member: Str,
     pub records: i64,
@@ -79,7 +75,6 @@ impl Demand {
 }
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct LogBatch {
     pub offsets: Range<i64>,
     /// Whether its transaction was aborted and the group reads only committed records.
@@ -88,7 +83,6 @@ pub struct LogBatch {
 
 /// A part of the log.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct LogRead {
     /// The log has no other batches within these offsets. The first batch may begin before them.
     pub offsets: Range<i64>,
@@ -107,7 +101,6 @@ impl LogRead {
 }
 
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Event<'a> {
     /// Acquires what is available in a part of the log.
     Offer {
@@ -135,14 +128,12 @@ pub enum Event<'a> {
 
 /// An entry of `AcquiredRecords`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Acquired {
     pub offsets: Range<i64>,
     pub deliveries: i16,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Write {
     pub start: i64,
     /// How many offsets from `start` on are acknowledged or archived, with those of this write.
@@ -162,7 +153,6 @@ pub enum Effect {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct View {
     pub start: i64,
     /// The first offset that can be acquired; `None` while the window is full.

@@ -10,7 +10,6 @@ pub const CLOSING_EPOCH: i32 = -1;
 const PARTITIONS_MAX: usize = 1 << 16;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub struct Member {
     pub group: Str,
     pub id: Str,

@@ -13,7 +13,6 @@ use crate::journal::{Output, Token};
 
 /// The configuration of a share coordinator. The names of its properties begin with `share.coordinator.`.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Config {
     /// `write.timeout.ms`: how long a response waits for its commit.
     pub write_timeout: Duration,
@@ -48,7 +47,6 @@ pub struct Request {
 
 /// What a request asks for. An epoch of -1 is not checked.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Operation {
     /// Starts over at an offset. With -1 the leader of the partition chooses it.
     Initialize {
@@ -70,7 +68,6 @@ pub type Response = Result<Option<Arc<ShareSnapshotValue>>, ErrorCode>;
 
 /// What has happened. The variants mean the same as those of [`crate::Event`].
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Event {
     Load { batches: Vec<AnyBatch> },
     Elected { epoch: LeaderEpoch, start: Offset, high_watermark: Offset },
@@ -85,7 +82,6 @@ pub enum Event {
 
 /// What the host must do, in this order.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Effect {
     /// Append a batch, whose first record has the offset `base` and whose last one the offset before `end`.
     Append {

@@ -14,7 +14,6 @@ const KEY: &str = "the key of a record of __share_group_state";
 
 /// A share-partition.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub struct Key {
     pub partition: TopicIdPartition,
     pub group: Str,

@@ -36,8 +36,7 @@ impl Host {
 
     /// Another coordinator loads the log. It knows topics with these numbers of partitions.
     fn fail_over(&mut self, topics: &[i32]) {
-        let mut config = Config::default();
-        config.updates_per_snapshot = 3;
+        let config = Config { updates_per_snapshot: 3, ..Config::default() };
         self.machine = Coordinator::new(config, image(topics), self.now);
         self.step(Event::Load { batches: self.log.values().cloned().map(AnyBatch::Now).collect() });
         self.apply(Event::Elected { epoch: LeaderEpoch(1), start: self.end, high_watermark: self.end.min(Offset(1)) });
@@ -56,7 +55,6 @@ impl Host {
                 }
                 Effect::Reply { response, .. } => self.reply = Some(response),
                 Effect::Prune { before } => self.log.retain(|end, _| *end > before),
-                other => panic!("{other:?}"),
             }
         }
     }

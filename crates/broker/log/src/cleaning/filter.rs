@@ -138,7 +138,6 @@ pub struct Filtered {
 
 /// The offsets after the last tombstone and the last marker that have passed their horizon, even if they stay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Expired {
     /// A tombstone counts only if its key has no later record.
     pub tombstones: Offset,

@@ -70,7 +70,6 @@ pub fn group_configs() -> Vec<GroupConfig> {
 
 /// What is wrong with the configuration of a group.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum GroupConfigError {
     #[error("unknown group config name: {name}")]
     Unknown { name: Str },

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 /// Where a share group begins in a partition for which it has no start offset.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum OffsetReset {
     Latest,
     Earliest,

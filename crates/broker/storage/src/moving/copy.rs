@@ -15,7 +15,6 @@ use crate::names::{FileKind, FileName, join};
 
 /// Why copying a log has failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CopyError {
     #[error(transparent)]
     Source(DiskError),

@@ -72,7 +72,6 @@ pub struct RepairPlan {
 
 /// The result of [`Repair::copy_from`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Copied {
     /// The offsets of the new segments.
     pub offsets: Range<Offset>,

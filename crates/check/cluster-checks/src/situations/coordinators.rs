@@ -213,6 +213,6 @@ const fn share_step_name(step: &ShareStep) -> &'static str {
         ShareStep::WriteBegan { .. } => "write begins",
         ShareStep::WriteEnded { is_stored: true } => "write succeeds",
         ShareStep::WriteEnded { is_stored: false } => WRITE_FAILS,
-        _ => "unload",
+        ShareStep::Dropped => "unload",
     }
 }

@@ -77,9 +77,11 @@ fn history(send_fates: &[SendFate], written: &[u64], read: &[u64], final_log: &[
         history.sends.push(sample::send(id, -1, outcome));
     }
     history.reads = (0..).zip(read).map(|(offset, id)| sample::read(offset, *id)).collect();
-    let mut run = history::Run::default();
-    run.setup = Setup { topics: vec![sample::topic()], keep: Keep::Committed, ..Setup::default() };
-    run.history = Cow::Owned(history);
+    let mut run = history::Run {
+        setup: Setup { topics: vec![sample::topic()], keep: Keep::Committed, ..Setup::default() },
+        history: Cow::Owned(history),
+        ..history::Run::default()
+    };
     run.read_back.to_mut().partitions.insert(orders(), sample::read_back(final_log));
     run
 }

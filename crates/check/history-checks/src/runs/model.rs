@@ -80,7 +80,6 @@ impl RecordRange {
 
 /// What one producer sent to one partition. Its records have consecutive sequence numbers, starting at 0.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Writer {
     /// The name of the producer in reports.
     pub name: String,
@@ -112,7 +111,6 @@ pub(super) struct RetentionSample {
 
 /// A partition, with the content that the read-back found at the end of the run.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Log {
     pub partition: TopicPartition,
     pub retention: Retention,
@@ -176,7 +174,6 @@ impl Log {
 /// What a consumer has read from one partition without interruption: since the partition was assigned, or since the
 /// consumer's position was reset.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Reading {
     /// The name of the consumer in reports.
     pub name: String,
@@ -205,7 +202,6 @@ impl Reading {
 
 /// Everything that the load generator observed, which is the input of the checks in this module.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Observed {
     /// Indexed by the producer number that each record contains.
     pub writers: Vec<Writer>,

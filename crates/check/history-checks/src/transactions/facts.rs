@@ -14,7 +14,6 @@ use crate::tally::Tally;
 
 /// The transaction checks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Check {
     /// `txn-atomic`: all records and offsets of a transaction take effect, or none.
     Atomicity,

@@ -21,7 +21,6 @@ pub const BINS_IN_SECOND: usize = (SECOND_NS / BIN_NS) as usize;
 pub const OUTAGE_NS: u64 = 500_000_000;
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Counts {
     /// When the loads began, on the clock of the run.
     pub origin_ns: u64,
@@ -44,7 +43,6 @@ pub struct Counts {
 
 /// A phase, or a step of a ramp.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Span {
     pub phase: String,
     pub start_ns: u64,
@@ -61,7 +59,6 @@ pub struct Span {
 
 /// The loads that follow a ramp, as they were when a step ended.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Step {
     pub end_ns: u64,
     /// Of all records that were intended in the step. Those without an outcome count with their age.
@@ -74,7 +71,6 @@ pub struct Step {
 
 /// The records of one load that were intended in one span.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SpanCounts {
     pub acked: u64,
     pub failed: u64,
@@ -95,7 +91,6 @@ pub struct SpanCounts {
 }
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LoadCounts {
     pub name: String,
     pub topic: String,
@@ -114,7 +109,6 @@ pub struct LoadCounts {
 
 /// One load in one bin.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BinCounts {
     /// Records that were intended in the bin, how many of them were never acknowledged, and their longest latency.
     pub offered: u64,
@@ -132,7 +126,6 @@ pub struct BinCounts {
 
 /// A group, or a load without a group, with one topic.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ReaderCounts {
     pub name: String,
     pub topic: String,
@@ -152,7 +145,6 @@ pub struct ReaderCounts {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PartitionGaps {
     pub topic: String,
     pub partition: i32,

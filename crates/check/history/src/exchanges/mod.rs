@@ -28,7 +28,6 @@ pub type Exchanges = SortedMap<String, LoadExchanges>;
 
 /// Those of all clients of a load.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LoadExchanges {
     /// In order of their API and trouble.
     pub errors: Vec<ErrorCount>,
@@ -63,7 +62,6 @@ impl fmt::Display for Trouble {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ErrorCount {
     /// `None` for a connection without a request in flight.
     pub api: Option<String>,
@@ -75,7 +73,6 @@ pub struct ErrorCount {
 
 /// The responses with a `throttle_time_ms`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Throttled {
     pub responses: u64,
     pub sum_ns: u64,
@@ -86,7 +83,6 @@ pub struct Throttled {
 
 /// The requests of one API to one broker.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Timed {
     /// One sample for each response.
     pub latency: Histogram,

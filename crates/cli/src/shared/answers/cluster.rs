@@ -202,7 +202,7 @@ pub fn with_timeline(
             RateSource::Steps(steps) => {
                 steps.iter().max_by_key(|step| step.rate).map(|step| RateStep { from: 0, ..*step })
             }
-            _ => continue,
+            RateSource::Fixed => continue,
         };
         load.options.shape.rate = RateSource::Steps(step.into_iter().collect());
     }

@@ -183,7 +183,9 @@ pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
         let title = format!("this run is too large: {}", describe(total));
         let problem = match course {
             Course::Shortest => reading.problems.error(code::OUT_OF_RANGE, largest.span, title),
-            _ => reading.problems.warning(code::OUT_OF_RANGE, largest.span, format!("if no phase ends early, {title}")),
+            Course::Longest => {
+                reading.problems.warning(code::OUT_OF_RANGE, largest.span, format!("if no phase ends early, {title}"))
+            }
         };
 
         problem.label(format!("{} contributes most to the cost", largest.value));

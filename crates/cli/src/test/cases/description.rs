@@ -265,7 +265,7 @@ pub fn sentences(program: &Program, activity: &Activity) -> String {
             Commits::Never => "made no commit",
             Commits::InTransactions => "commits in transactions",
             Commits::Acknowledgements => "acknowledges single records",
-            _ => "commits offsets",
+            Commits::Directly => "commits offsets",
         };
         let session = format!(", session {}", duration(it.session_ms * MILLISECOND));
         let session = if it.session_ms > 0 { &session } else { "" };

@@ -103,7 +103,7 @@ impl<'a> Items<'a> {
 
         found.retain(|it| match self.direction {
             Direction::Input => view.own_send(it.record.write).is_some(),
-            _ => view.fetched(it.record.log).is_some_and(|fetched| fetched.contains(it.record.offset)),
+            Direction::Effect => view.fetched(it.record.log).is_some_and(|fetched| fetched.contains(it.record.offset)),
         });
         undecodable::describe(view, &found)
     }

@@ -255,12 +255,13 @@ impl Instances {
             BridgeEvent::SentNoRequest(why) => drop(program.no_requests.insert(shown(why))),
             BridgeEvent::Exited { exit, was_asked, last_lines } => {
                 if !was_asked {
-                    let mut row = ProcessExit::default();
-                    row.at_ns = at.0;
-                    row.host = host.to_owned();
-                    row.how = exit.to_string();
-                    row.is_success = *exit == Exit::Code(0);
-                    row.last_lines = last_lines.clone();
+                    let row = ProcessExit {
+                        at_ns: at.0,
+                        host: host.to_owned(),
+                        how: exit.to_string(),
+                        is_success: *exit == Exit::Code(0),
+                        last_lines: last_lines.clone(),
+                    };
                     program.exits.push(row);
                     program.exited.push(by);
                     if program.subject.life.meets_faults() || program.subject.life == Life::Supporting {
@@ -274,7 +275,7 @@ impl Instances {
                     Some(LastExit { at, exit: exit.clone(), was_asked: *was_asked, last_lines: last_lines.clone() });
                 self.advance_process(host);
             }
-            _ => {}
+            BridgeEvent::Signalled(_) | BridgeEvent::Behind(_) => {}
         }
     }
 }

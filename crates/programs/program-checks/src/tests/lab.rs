@@ -214,10 +214,7 @@ impl Lab {
     }
 
     fn message(&self, frame: Frame, version: i16, body: &impl Message, [from, to]: [Arc<str>; 2]) -> WireMessage {
-        let mut route = Route::default();
-        route.from = from;
-        route.to = to;
-        route.connection = self.connection;
+        let route = Route { from, to, connection: self.connection, ..Route::default() };
         let body = body.to_chunks(version).expect("it fits");
         WireMessage::new(&Outgoing::new(frame, version, (self.now / MILLISECOND) as i32, &body), route, self.now)
     }

@@ -53,9 +53,7 @@ fn the_clocks_of_a_job_can_be_wrong() {
         log(int(time.time()) % 1000 - 600)
 "#;
     let mut lab = Lab::python(script);
-    let mut error = ClockError::default();
-    error.date_ahead_ns = 100_000_000_000;
-    error.drift_ppm = 1_000_000;
+    let mut error = ClockError { date_ahead_ns: 100_000_000_000, drift_ppm: 1_000_000, ..ClockError::default() };
     lab.tracer.set_clock_error(lab.job, error);
     lab.run_until(11);
     assert_eq!(lab.output, "10 110\n20 120\n");

@@ -172,7 +172,7 @@ impl Maker<'_> {
         let curve = match &shape.rate {
             RateSource::Phases => self.loads.of_phases.clone(),
             RateSource::Steps(steps) => Curve::of(origin, steps),
-            _ => Curve::of(origin, &[RateStep { rate: produce.pace.rate, ..RateStep::default() }]),
+            RateSource::Fixed => Curve::of(origin, &[RateStep { rate: produce.pace.rate, ..RateStep::default() }]),
         };
         let first = self.config(load, 0);
         let (random_share, batch) = self.compression(load, size_of(produce.pace.record), &first);
@@ -222,9 +222,8 @@ impl Maker<'_> {
                 version: shape.api_version,
             });
         }
-        let mut counts = LoadCounts::default();
-        counts.name = load.name.value.clone();
-        counts.topic = produce.topic.value.clone();
+        let counts =
+            LoadCounts { name: load.name.value.clone(), topic: produce.topic.value.clone(), ..LoadCounts::default() };
         self.counts.loads.push(counts);
     }
 
@@ -233,10 +232,12 @@ impl Maker<'_> {
         let name = load.group().map_or(&load.name.value, |group| &group.name);
         let readers = &mut self.counts.readers;
         let reader = readers.iter().position(|it| it.name == *name && it.topic == topic).unwrap_or_else(|| {
-            let mut counts = ReaderCounts::default();
-            counts.name = name.clone();
-            counts.topic = topic.to_owned();
-            counts.is_group = load.group().is_some();
+            let counts = ReaderCounts {
+                name: name.clone(),
+                topic: topic.to_owned(),
+                is_group: load.group().is_some(),
+                ..ReaderCounts::default()
+            };
             readers.push(counts);
             readers.len() - 1
         });
@@ -265,11 +266,13 @@ impl Maker<'_> {
 }
 
 fn writer(config: &ClientConfig, log: usize) -> Writer {
-    let mut writer = Writer::default();
-    writer.name = config.client_id.to_string();
-    writer.log = log;
-    writer.is_durable = config.acks == Acks::All;
-    writer.is_idempotent = config.is_idempotent();
-    writer.is_one_by_one = config.max_in_flight_requests_per_connection == 1;
+    let writer = Writer {
+        name: config.client_id.to_string(),
+        log,
+        is_durable: config.acks == Acks::All,
+        is_idempotent: config.is_idempotent(),
+        is_one_by_one: config.max_in_flight_requests_per_connection == 1,
+        ..Writer::default()
+    };
     writer
 }

@@ -8,7 +8,6 @@ use protocol::TopicPartition;
 use super::series::Series;
 use super::tally::Tally;
 
-#[non_exhaustive]
 pub struct Interval {
     pub end_ns: u64,
     /// The loads that write.
@@ -24,7 +23,6 @@ pub struct Interval {
 
 /// The records of a load that got their outcome, or arrived at a reader, in the interval.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct LoadMetrics {
     pub topic: String,
     pub acked: u64,
@@ -36,7 +34,6 @@ pub struct LoadMetrics {
 }
 
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct ReaderLag {
     pub name: String,
     pub topic: String,
@@ -45,7 +42,6 @@ pub struct ReaderLag {
 
 /// A time in which records waited for a partition, and none was acknowledged.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Outage {
     pub partition: TopicPartition,
     pub time: Range<u64>,

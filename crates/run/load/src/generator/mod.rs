@@ -131,11 +131,13 @@ impl Generator {
     pub fn begin_span(&self, phase: &str, rate_per_s: Option<f64>, now_ns: u64) {
         let shared = &self.0.shared;
         let now = now_ns.saturating_sub(shared.origin);
-        let mut span = Span::default();
-        span.phase = phase.to_owned();
-        span.start_ns = now;
-        span.rate_per_s = rate_per_s;
-        span.is_closed = self.0.producers.iter().any(|producer| lock(&producer.pacing).rate.curve.is_closed());
+        let mut span = Span {
+            phase: phase.to_owned(),
+            start_ns: now,
+            rate_per_s,
+            is_closed: self.0.producers.iter().any(|producer| lock(&producer.pacing).rate.curve.is_closed()),
+            ..Span::default()
+        };
         {
             let spans = &mut shared.tally().counts.spans;
             // What was counted before the first phase began belongs to it.
@@ -164,8 +166,7 @@ impl Generator {
         let producers: Vec<_> = self.0.producers.iter().filter(|producer| producer.follows_phases).collect();
         let mut loads: Vec<usize> = producers.iter().map(|producer| producer.load.1).collect();
         loads.dedup();
-        let mut step = Step::default();
-        step.end_ns = now;
+        let mut step = Step { end_ns: now, ..Step::default() };
         // All are locked together, so that no record is counted twice or not at all.
         let mut pacings: Vec<_> = producers.iter().map(|producer| lock(&producer.pacing)).collect();
         let mut waiting = Vec::new();

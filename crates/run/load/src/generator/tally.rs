@@ -89,8 +89,7 @@ impl Tally {
                 .collect();
             Partition { places, ..Partition::default() }
         };
-        let mut seen = Observed::default();
-        seen.logs = partitions.iter().cloned().map(Log::new).collect();
+        let seen = Observed { logs: partitions.iter().cloned().map(Log::new).collect(), ..Observed::default() };
         Self {
             partitions: partitions.iter().map(state).collect(),
             series: Series::default(),

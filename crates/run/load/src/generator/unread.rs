@@ -30,9 +30,7 @@ mod tests {
 
     #[test]
     fn a_record_in_the_neighbouring_bin_is_not_missing() {
-        let mut bin = BinCounts::default();
-        bin.offered = 11;
-        bin.unacked = 1;
+        let bin = BinCounts { offered: 11, unacked: 1, ..BinCounts::default() };
         let unread = |arrivals: &[u64]| {
             Vec::from_iter(never_read(&[bin; 4], arrivals).iter().map(|it| (it.first / BIN_NS, it.count)))
         };

@@ -93,7 +93,7 @@ pub(crate) const fn classic_assignor(group: &Group) -> ClassicAssignor {
         GroupAssignor::CooperativeSticky => ClassicAssignor::CooperativeSticky,
         GroupAssignor::RoundRobin => ClassicAssignor::RoundRobin,
         GroupAssignor::Sticky => ClassicAssignor::Sticky,
-        _ => ClassicAssignor::Range,
+        GroupAssignor::Range | GroupAssignor::Uniform => ClassicAssignor::Range,
     }
 }
 

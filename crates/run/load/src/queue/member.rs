@@ -161,7 +161,6 @@ impl QueueMember {
                 ShareEvent::Evicted => {
                     self.recorder.count_in_queue(self.id.load, QueueAct::Evicted, 1, Time(env.mono().0))
                 }
-                _ => {}
             }
         }
     }

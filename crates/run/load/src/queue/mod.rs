@@ -16,7 +16,6 @@ use scenario::{Scenario, queues};
 /// A share group whose properties the cluster has not taken.
 #[derive(Debug, thiserror::Error)]
 #[error("the share group {group} cannot be configured: {error}")]
-#[non_exhaustive]
 pub struct ConfigureError {
     pub group: String,
     pub error: AdminError,

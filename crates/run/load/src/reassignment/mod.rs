@@ -52,7 +52,6 @@ pub struct Reassignment {
 }
 
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Progress {
     /// Whether the brokers were available, and the controller has accepted the plan.
     pub has_begun: bool,

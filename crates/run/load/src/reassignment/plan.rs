@@ -57,7 +57,6 @@ pub(super) struct Layout {
 
 /// The old and new replicas of a partition, each with the preferred leader first.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Move {
     pub partition: TopicPartition,
     pub from: Vec<NodeId>,

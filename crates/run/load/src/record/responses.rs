@@ -8,7 +8,6 @@ use runtime::surprise::Surprise;
 use crate::record::state::Recorder;
 
 #[derive(Default)]
-#[non_exhaustive]
 pub struct CheckedResponses {
     /// By load: how many responses its clients have checked, with those that they did not permit.
     pub counts: Vec<u64>,

@@ -16,7 +16,6 @@ use crate::verdict::slo::ProgramRecovery;
 
 /// The measurements that cannot be computed from the clients' records. `usage` and `overload` are in simulated units.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct TargetMeasurements {
     pub counters: Counters,
     pub usage: Usage,

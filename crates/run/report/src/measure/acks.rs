@@ -113,8 +113,7 @@ mod tests {
         history.sends.push(history::Send { sent_ns: 10, ..sample::send(0, 1, SendOutcome::Ok(Offset(0))) });
         let answered_ns = Some(deletion_answered_ns);
         history.deletions.push(Deletion { partition: sample::orders(), below: Offset(1), answered_ns });
-        let mut run = Run::default();
-        run.history = Cow::Owned(history);
+        let mut run = Run { history: Cow::Owned(history), ..Run::default() };
         let read = PartitionRead::new(Offset(final_start), Offset(final_start));
         run.read_back.to_mut().partitions.insert(sample::orders(), read);
 
@@ -140,8 +139,7 @@ mod tests {
     /// Counts the records of a run that sends three with the keys 7, 7 and 8. `final_log` has the end of the final
     /// read-back and the offsets that it finds, and is `None` if the topic was deleted after an election lost offset 2.
     fn count_compacted(acks: i16, final_log: Option<(i64, &[i64])>) -> AcksRow {
-        let mut run = Run::default();
-        run.ended_ns = 2_000;
+        let mut run = Run { ended_ns: 2_000, ..Run::default() };
         run.setup.compacted.insert("orders".to_owned(), 10_000);
         *run.history.to_mut() = sample::history();
         for (id, key) in [(0, 7), (1, 7), (2, 8)] {

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// A group whose members crashed, skipped records, were scaled, or failed repeatedly at the same offset.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ApplicationRow {
     pub group: String,
     pub crashes: u64,
@@ -22,7 +21,6 @@ pub struct ApplicationRow {
 
 /// An autoscaler changed the number of a group's members.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Scaling {
     pub load: String,
     pub at_ns: u64,
@@ -33,7 +31,6 @@ pub struct Scaling {
 
 /// A failure loop: members of a group failed at least twice at the same offset of a partition.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Loop {
     pub cause: LoopCause,
     pub partition: String,
@@ -47,7 +44,6 @@ pub struct Loop {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum LoopCause {
     Crash,
     OutOfRange,
@@ -99,7 +95,6 @@ fn build_row(history: &History, group: &str, incidents: &[&Incident], end_ns: u6
                 let load = history.loads[usize::from(incident.load)].name.clone();
                 row.scalings.push(Scaling { load, at_ns: incident.at_ns, lag, members });
             }
-            _ => {}
         }
     }
     let crashes = failures.iter().filter(|(failure, _)| failure.cause != LoopCause::Eviction);

@@ -19,7 +19,6 @@ const PRODUCER_LEVEL: u8 = 3;
 /// Something that can limit throughput.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Resource {
     Cpu,
     /// The bandwidth and IOPS of a drive, including the write-back that the page cache has deferred.
@@ -84,7 +83,6 @@ impl Resource {
 
 /// The most limiting resource of a phase. For a saturated ramp, it is that of the step that saturated it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Bottleneck {
     pub phase: String,
     pub resource: Resource,

@@ -7,7 +7,6 @@ const EDGES: [u64; 10] = [100, 125, 160, 200, 250, 320, 400, 500, 630, 800];
 
 /// The records with a latency above `above_us` and at most `up_to_us`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Bucket {
     pub above_us: u64,
     pub up_to_us: u64,

@@ -26,7 +26,6 @@ use crate::measure::totals::Totals;
 
 /// The measurements that complement [`Measured`](super::Measured), a released type that cannot get new fields.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Delivery {
     /// An entry for each row of `Measured::phases`, in the same order.
     pub phases: Vec<PhaseDelivery>,
@@ -77,7 +76,6 @@ impl Delivery {
 
 /// The values that complement the [`PhaseRow`] of one load in one phase.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PhaseDelivery {
     /// Records that were deleted from their log in the phase, before a reader of their topic had read them.
     pub expired: u64,
@@ -125,7 +123,6 @@ impl PhaseDelivery {
 
 /// The records of a phase that were still in flight when a fault of a later phase began.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Spill {
     /// The label of the fault.
     pub fault: String,
@@ -140,7 +137,6 @@ pub struct Spill {
 
 /// What one fault did to consumers.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FaultDelivery {
     /// The longest time in which records of a partition waited and one of its readers read none. Times in which the
     /// scenario pauses the reader do not count. `None` without readers.
@@ -152,7 +148,6 @@ pub struct FaultDelivery {
 
 /// What had become of the acknowledged records of a topic for one reader when the loads ended.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ReaderRow {
     /// A consumer group, a share group, or a load without a group.
     pub reader: String,

@@ -14,19 +14,13 @@ pub fn counts_of(run: &SyntheticRun, origin_ns: u64) -> Counts {
     let metrics = run.measure();
     let history = &run.history;
     let readers = &metrics.consumption.readers;
-    let mut counts = Counts::default();
-    counts.origin_ns = origin_ns;
-    counts.end_ns = END - origin_ns;
+    let mut counts = Counts { origin_ns, end_ns: END - origin_ns, ..Counts::default() };
     for info in history.loads.iter().filter(|info| info.produces) {
-        let mut load = LoadCounts::default();
-        load.name = info.name.clone();
-        load.topic = info.topic.clone();
+        let load = LoadCounts { name: info.name.clone(), topic: info.topic.clone(), ..LoadCounts::default() };
         counts.loads.push(load);
     }
     for window in run.windows.iter().filter(|window| window.start_ns >= origin_ns) {
-        let mut span = Span::default();
-        span.phase = window.name.clone();
-        span.start_ns = window.start_ns - origin_ns;
+        let span = Span { phase: window.name.clone(), start_ns: window.start_ns - origin_ns, ..Span::default() };
         counts.spans.push(span);
     }
     for send in history.sends.iter() {
@@ -36,14 +30,16 @@ pub fn counts_of(run: &SyntheticRun, origin_ns: u64) -> Counts {
         counts.gaps.push(to_generator_clock(origin_ns, partition, &gaps));
     }
     for (reader, row) in readers.iter().zip(&metrics.delivery.readers) {
-        let mut reader_counts = ReaderCounts::default();
-        reader_counts.name = row.reader.clone();
-        reader_counts.topic = row.topic.clone();
-        reader_counts.is_group = reader.is_group;
-        reader_counts.acked = row.acked;
-        reader_counts.read = row.read;
-        reader_counts.lag = row.lag;
-        reader_counts.lag_by_bin = row.lag_by_bin[(origin_ns / BIN_NS) as usize..].to_vec();
+        let mut reader_counts = ReaderCounts {
+            name: row.reader.clone(),
+            topic: row.topic.clone(),
+            is_group: reader.is_group,
+            acked: row.acked,
+            read: row.read,
+            lag: row.lag,
+            lag_by_bin: row.lag_by_bin[(origin_ns / BIN_NS) as usize..].to_vec(),
+            ..ReaderCounts::default()
+        };
         for (partition, stalls) in &reader.stalls {
             reader_counts.stalls.push(to_generator_clock(origin_ns, &history.partitions[*partition as usize], stalls));
         }

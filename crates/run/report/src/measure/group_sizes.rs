@@ -9,7 +9,6 @@ use crate::measure::groups::GroupRow;
 
 /// The number of members of a group from `at_ns` on, as its coordinator counted them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct GroupSize {
     pub group: String,
     pub at_ns: u64,

@@ -39,7 +39,6 @@ pub struct Meters {
 
 /// The utilization of the resources in a phase, or in a step of a ramp.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Utilization {
     pub busiest: Option<ResourceRow>,
     candidates: Vec<Bottleneck>,

@@ -15,7 +15,6 @@ const MAX_ROWS: usize = 24;
 
 /// The acknowledged records of one partition whose intended send time is in a measured phase.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PartitionRow {
     pub partition: String,
     pub records: u64,

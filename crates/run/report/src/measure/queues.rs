@@ -9,7 +9,6 @@ use crate::measure::input::Input;
 
 /// The deliveries of one topic to one share group, up to the end of the workloads.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct QueueRow {
     /// How often a poll returned a record.
     pub deliveries: u64,

@@ -14,7 +14,6 @@ pub(super) type LinkBytes = SortedMap<(String, String), Carried>;
 /// What the bytes of a link are for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum TrafficKind {
     /// Produce requests and their responses.
     Producing,
@@ -41,7 +40,6 @@ impl TrafficKind {
 
 /// The traffic between hosts that are assigned to racks.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RackTraffic {
     /// The length of the measured phases.
     pub measured_ns: u64,
@@ -56,7 +54,6 @@ pub struct RackTraffic {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct KindTraffic {
     pub kind: TrafficKind,
     /// All bytes, within racks and between racks.
@@ -68,7 +65,6 @@ pub struct KindTraffic {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LinkTraffic {
     pub from: String,
     pub to: String,

@@ -52,7 +52,6 @@ const fn falls_behind(acked: u64, due: u64) -> bool {
 
 /// One step of a ramp: a period with a constant offered rate.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct StepRow {
     pub start_ns: u64,
     pub end_ns: u64,
@@ -75,7 +74,6 @@ pub struct StepRow {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Default)]
-#[non_exhaustive]
 pub struct RampRow {
     pub phase: String,
     pub steps: Vec<StepRow>,

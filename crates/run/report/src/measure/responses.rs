@@ -12,7 +12,6 @@ use crate::measure::Latency;
 
 /// The responses to all loads and programs, from their start to the end of the run.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Responses {
     /// The most frequent first.
     pub errors: Vec<ErrorRow>,
@@ -24,7 +23,6 @@ pub struct Responses {
 
 /// One error of one API at one load.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ErrorRow {
     /// A load or a program.
     pub load: String,
@@ -50,7 +48,6 @@ impl ErrorRow {
 
 /// The responses to one load that had a `throttle_time_ms`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ThrottleRow {
     pub load: String,
     pub responses: u64,
@@ -63,7 +60,6 @@ pub struct ThrottleRow {
 
 /// The requests of one API to one broker.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BrokerRow {
     pub broker: String,
     pub api: String,

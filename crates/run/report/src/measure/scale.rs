@@ -14,7 +14,6 @@ use crate::text::format::duration;
 /// How many real records, bytes and brokers each simulated one represents. All factors are 1 without `[scale]`, and on
 /// real brokers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Scale {
     /// The largest factor of any topic.
     pub records: u64,

@@ -6,7 +6,6 @@ use crate::measure::latency::Latency;
 use crate::measure::rows::PhaseRow;
 
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct Totals {
     /// The length of the phases.
     pub seconds: f64,

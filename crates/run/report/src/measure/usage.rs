@@ -12,7 +12,6 @@ use crate::text::format::duration;
 
 /// The simulated hardware of a run, and its usage. The values are exact for a given seed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Usage {
     /// The machines in a few words; `None` if the hardware has no costs.
     pub machine: Option<String>,
@@ -37,7 +36,6 @@ pub struct Usage {
 /// The range of percentages by which real values of a metric exceeded the predictions of a hardware profile.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "(String, [i32; 2])", into = "(String, [i32; 2])")]
-#[non_exhaustive]
 pub struct PredictionError {
     /// `capacity`, `p50` or `p99`.
     pub figure: String,
@@ -94,7 +92,6 @@ impl Usage {
 
 /// One kind of work of all nodes, or of all clients.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
-#[non_exhaustive]
 pub struct WorkRow {
     /// `nodes` or `clients`.
     pub of: &'static str,
@@ -107,7 +104,6 @@ pub struct WorkRow {
 
 /// One resource in one phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ResourceRow {
     pub phase: String,
     pub machine: String,

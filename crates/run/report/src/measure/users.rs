@@ -12,7 +12,6 @@ use crate::text::format::duration;
 
 /// A principal that was rejected or throttled at some time of the run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct UserRow {
     pub user: String,
     pub failed_logins: u64,

@@ -95,7 +95,6 @@ impl Kind {
 
 /// Why a command-line option does not name a metric.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum KindError {
     #[error("unknown metric `{name}`; {advice}")]
     Unknown { name: String, advice: String },

@@ -26,7 +26,6 @@ pub struct RunResult {
 
 /// Information that is only reported. The verdict never depends on it, so callers may change it freely.
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct RunNotes {
     /// The command-line options that raise resource limits, which are needed to repeat the run at the same size.
     pub limit_options: Vec<String>,

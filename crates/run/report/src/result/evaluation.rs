@@ -12,7 +12,6 @@ use crate::verdict::fingerprint::Mark;
 use crate::verdict::reason::VerdictReason;
 
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct Evaluation {
     pub slo: Vec<SloRow>,
     /// The longest outage of each SLO on `outage` or `availability`, by the SLO's index. It is not stored.
@@ -31,7 +30,6 @@ pub struct Evaluation {
 
 /// The longest time in which a partition acknowledged nothing, within the period and the scope of an SLO.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct SloOutage {
     pub partition: TopicPartition,
     pub gap: Gap,

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize, Serializer};
 
 /// The number of items that one check skipped for one reason. It is serialized as an array of its fields.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[non_exhaustive]
 pub struct Exemption {
     /// The slug of the check, such as `acked-durable`.
     pub slug: String,

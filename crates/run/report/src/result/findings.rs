@@ -15,7 +15,6 @@ use crate::result::rows::{
 };
 
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct RunFindings {
     pub checks: Vec<CheckRow>,
     /// How often each event in the scenario's `reach` happened.
@@ -62,7 +61,9 @@ impl RunFindings {
         match reason.kind {
             ReasonKind::ByDesign => Exemption::new(slug, items, reason.why).add_to(&mut self.by_design),
             ReasonKind::Exemption => Exemption::new(slug, items, reason.why).add_to(&mut self.exempted),
-            _ => NotChecked::new(slug, items, reason).add_to(&mut self.not_checked),
+            ReasonKind::Unchecked | ReasonKind::Doubtful => {
+                NotChecked::new(slug, items, reason).add_to(&mut self.not_checked)
+            }
         }
     }
 

@@ -12,7 +12,6 @@ use crate::result::simulation_mode::{SimulationMode, TracedBroker};
 pub(crate) const SCHEMA_VERSION: u32 = 1;
 
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct RunIdentity {
     pub schema_version: u32,
     /// The scenario's name.

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// A load or program that did no work, or a fault that had no effect.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct IdleRow {
     /// The name under which the scenario's `allow` can exempt this row, such as `work(readers)` or `effect(cut)`.
     pub what: String,
@@ -17,7 +16,6 @@ pub struct IdleRow {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum IdleExemption {
     /// The scenario's `allow` names the load or fault.
     Intended { why: String },

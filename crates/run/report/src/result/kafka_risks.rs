@@ -14,7 +14,6 @@ use crate::text::format::duration;
 /// A guard that has changed the outcome of a run. The texts are copied from the guard, so that a stored result stays
 /// readable when the guards change.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct KafkaRisk {
     pub guard: String,
     /// The words that follow "Kafka may".

@@ -10,7 +10,6 @@ use wording::counted;
 
 /// The stored form of a [`DataLoss`].
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LossEventRow {
     pub partition: String,
     /// When the partition lost the records.

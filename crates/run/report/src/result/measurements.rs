@@ -15,7 +15,6 @@ use crate::result::rows::EventCount;
 
 /// The totals that the simulator, or the driver of a real cluster, has counted. No later stage changes them.
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct Counters {
     /// The length of the run: simulated time, or wall-clock time on a real cluster.
     pub virtual_ns: u64,
@@ -36,7 +35,6 @@ pub struct Counters {
 /// All measurements of a run. In a [`crate::RunResult`] they are in the units of the real cluster, even if the run was
 /// scaled.
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct Measurements {
     pub counters: Counters,
     /// The phases with their actual times. The first window is the cluster's setup.

@@ -10,7 +10,6 @@ use crate::verdict::reason::VerdictReason;
 
 /// The items of one check that are not evaluated for one reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NotChecked {
     /// The slug of the check, such as `acked-durable`.
     pub slug: String,

@@ -27,7 +27,6 @@ pub(crate) struct PathOrigins {
 
 /// What a full-size window showed of one load.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct WindowLatency {
     /// See [`crate::WindowRow::state`].
     pub state: String,

@@ -8,7 +8,6 @@ use crate::result::measurements::Measurements;
 /// The inputs of the verdict: what ran, what was measured, what the checks found, and how that compares with the
 /// scenario's expectations.
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct RunParts {
     pub identity: RunIdentity,
     pub measurements: Measurements,

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 /// Whether the user's programs ran in simulated time or on the wall clock, and whether the seed repeats the run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ProgramClock {
     #[serde(rename = "simulated")]
     pub is_simulated: bool,

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// One program of the user.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ProgramRow {
     pub name: String,
     pub hosts: Vec<String>,
@@ -32,7 +31,6 @@ pub struct ProgramRow {
 
 /// An input for which a guarantee was violated.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct AffectedInput {
     /// The slug of the violated check.
     pub check: String,
@@ -43,7 +41,6 @@ pub struct AffectedInput {
 /// How other runs on the same machine may have made a run with programs inconclusive.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Contention {
     /// A program could not listen on its port.
     PortInUse,
@@ -53,7 +50,6 @@ pub enum Contention {
 
 /// One fault case: a single fault that is injected to see how a program handles it.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CaseRow {
     pub name: String,
     pub start_ns: u64,
@@ -63,7 +59,6 @@ pub struct CaseRow {
 /// How a fault case has ended. Whether the case did harm is decided separately, by the checks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum CaseEnd {
     /// The run ended before the case did.
     #[default]
@@ -85,7 +80,6 @@ impl CaseEnd {
 
 /// A summary of the requests that a program has sent to the cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Activity {
     pub requests: u64,
     pub first_request_ns: Option<u64>,
@@ -132,7 +126,6 @@ impl Activity {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ApiUsed {
     pub api: String,
     /// The highest version that the program used.
@@ -142,7 +135,6 @@ pub struct ApiUsed {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TopicUsed {
     pub topic: String,
     pub partitions: u32,
@@ -153,7 +145,6 @@ pub struct TopicUsed {
 /// The observed relation between a program's input and output topics, as values for the scenario keys `copies` and
 /// `filters`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CopiesSeen {
     pub from: String,
     pub to: String,
@@ -166,7 +157,6 @@ pub struct CopiesSeen {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ProcessExit {
     pub at_ns: u64,
     pub host: String,
@@ -178,7 +168,6 @@ pub struct ProcessExit {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TopicWritten {
     pub topic: String,
     /// In ascending order.
@@ -199,7 +188,6 @@ pub struct TopicWritten {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TopicRead {
     pub topic: String,
     /// In ascending order.
@@ -211,7 +199,6 @@ pub struct TopicRead {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct GroupUsed {
     pub name: String,
     pub protocol: GroupProtocol,
@@ -226,7 +213,6 @@ pub struct GroupUsed {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum GroupProtocol {
     /// No member joins: the program chooses its partitions.
     #[default]
@@ -243,7 +229,6 @@ pub enum GroupProtocol {
 /// How a group commits offsets.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Commits {
     #[default]
     Never,

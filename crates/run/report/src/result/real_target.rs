@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// Describes the real brokers of a run. A report shows this instead of the simulated mode, timeouts and hardware.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RealTarget {
     /// The circumstances that affect the metrics, each as a short label and a text.
     pub notes: Vec<(String, String)>,

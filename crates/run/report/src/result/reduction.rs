@@ -10,7 +10,6 @@ use wording::counted;
 /// The part of a scaled run that gave a metric its value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Source {
     #[default]
     Timeline,
@@ -38,7 +37,6 @@ impl fmt::Display for Source {
 
 /// A short run of one steady state at full size.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct WindowRow {
     /// The phase and the faults that are active throughout, such as `steady with b3 down`.
     pub state: String,
@@ -54,7 +52,6 @@ pub struct WindowRow {
 /// scaled.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Reduction {
     pub windows: Vec<WindowRow>,
     /// The measured steady states that got no window of their own.

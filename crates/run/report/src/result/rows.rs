@@ -157,7 +157,6 @@ impl Crash {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum CrashKind {
     /// The message has the form `LABEL: TASK: TEXT at FILE:LINE`.
     Panic,
@@ -169,7 +168,6 @@ pub enum CrashKind {
 
 /// A [`Crash`] with its kind, for which the released type has no field.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ProcessCrash {
     pub kind: CrashKind,
     pub at_ns: u64,
@@ -279,7 +277,6 @@ impl From<&Loss> for LossRow {
 /// How often a kind of event, such as `isr_shrunk`, happened between the start of the first phase and the end of the
 /// last.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct EventCount {
     pub event: &'static str,
     pub times: u64,

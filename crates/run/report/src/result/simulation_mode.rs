@@ -9,7 +9,6 @@ const REQUESTS_MAX: &str = "wavetank.connection.requests.max";
 
 /// Whether a simulated cluster has the behaviour and the CPU costs of Wavetank or of Kafka.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SimulationMode {
     /// The value of `cluster.conduct`: `wavetank`, or `kafka` for Kafka compatibility mode.
     pub conduct: String,
@@ -22,7 +21,6 @@ pub struct SimulationMode {
 
 /// The program that the nodes of a simulated cluster ran under the tracer.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TracedBroker {
     /// With its version, if that is known.
     pub name: String,

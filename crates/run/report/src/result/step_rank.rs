@@ -7,7 +7,6 @@ use crate::result::rows::StoryRow;
 /// The importance of a step. A smaller rank is more important, and within a variant a smaller number is.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum StepRank {
     /// The first violation, or the moment at which a client was harmed.
     Violation,

@@ -6,7 +6,6 @@ use crate::measure::{BIN_NS, Bin, FaultRow, GroupRow, Latency, Measured, PhaseRo
 
 /// The stored form of [`Measured`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredMeasured {
     pub phases: Vec<PhaseRow>,
     pub faults: Vec<FaultRow>,
@@ -46,7 +45,6 @@ impl From<&Measured> for StoredMeasured {
 
 /// The stored form of [`RampRow`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredRamp {
     pub phase: String,
     pub steps: Vec<StoredStep>,
@@ -75,7 +73,6 @@ impl From<&RampRow> for StoredRamp {
 
 /// The stored form of [`StepRow`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredStep {
     pub start_ns: u64,
     pub end_ns: u64,

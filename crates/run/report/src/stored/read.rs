@@ -10,7 +10,6 @@ use crate::stored::result::StoredResult;
 
 /// Why a stored result cannot be read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReadError {
     /// The text is not valid JSON, or a top-level key is missing.
     #[error("{} is damaged: {cause}", file.display())]

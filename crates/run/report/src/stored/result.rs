@@ -31,7 +31,6 @@ use crate::verdict::symptom;
 
 /// The result of a run of this release or of an earlier one. [`RunParts`] describes the fields.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredResult {
     pub schema_version: u32,
     pub scenario: String,

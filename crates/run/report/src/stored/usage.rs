@@ -20,7 +20,6 @@ use crate::result::simulation_mode::SimulationMode;
 
 /// [`crate::RunParts`] and [`crate::Usage`] describe the fields. The hardware counters are 0 in a run on real brokers.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredUsage {
     pub machine: Option<String>,
     pub trust: String,
@@ -108,7 +107,6 @@ impl StoredUsage {
 
 /// The stored form of [`WorkRow`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredWork {
     /// `nodes` or `clients`.
     pub of: String,

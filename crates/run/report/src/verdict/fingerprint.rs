@@ -18,7 +18,6 @@ const RENAMED_CRATES: [(&str, &str); 5] = [
 /// An earlier event that affected the partition, group or host of a violation. If several apply, the first variant
 /// wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
 pub enum Mark {
     /// Committed records were lost in a way that the scenario permits, such as an unclean leader election.
     LossEvent,
@@ -44,7 +43,6 @@ impl Mark {
 /// Identifies a kind of failure. It is serialized as its text.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
-#[non_exhaustive]
 pub struct Fingerprint {
     /// The name of a [`Rule`].
     pub rule: String,

@@ -52,7 +52,6 @@ impl Verdict {
 
 /// One reason for a verdict. Its texts are only for display. The manual's list is generated from these comments.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum VerdictReason {
     /// FAIL: The metrics failed a consistency check, which is a bug in `simctl`.
     InconsistentMetrics(Vec<String>),

@@ -13,7 +13,6 @@ use runtime::Fact;
 type VoterSet = BTreeMap<NodeId, Uuid>;
 
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ChangingVoters {
     /// By the epoch and offset of their batch.
     sets: SortedMap<(LeaderEpoch, Offset), VoterSet>,

@@ -155,7 +155,6 @@ impl Scenario {
 }
 
 #[derive(Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct Estimate {
     pub records: f64,
     /// The peak memory.

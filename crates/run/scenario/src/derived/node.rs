@@ -282,7 +282,6 @@ pub fn node_properties(
 /// A node cannot start with the properties that a scenario gives it.
 #[derive(Debug, thiserror::Error)]
 #[error("the configuration of {host}: {}", Vec::from_iter(errors.iter().map(ToString::to_string)).join("; "))]
-#[non_exhaustive]
 pub struct BadConfiguration {
     pub host: String,
     pub errors: Vec<config::ConfigError>,

@@ -15,7 +15,6 @@ const GUESSED_ROUND_TRIP: u64 = 500_000;
 
 /// Which way phases are taken to go that end by what happens in the run.
 #[derive(Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Course {
     /// Ramps saturate at their first step, and no phase waits for its `until`.
     Shortest,
@@ -33,7 +32,6 @@ struct Stretch<'a> {
 }
 
 /// A period in which a workload has a constant rate and record size.
-#[non_exhaustive]
 pub struct Period {
     /// In ns from the start of the first phase.
     pub(crate) from: u64,

@@ -63,7 +63,6 @@ impl Remarks {
 
 /// One kind of difference between the user's input and the simulated cluster.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Omission {
     /// `assumed`, `ignored`, `added` or `hosts`.
     pub label: &'static str,

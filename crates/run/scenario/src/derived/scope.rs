@@ -6,7 +6,6 @@ use crate::parse::slo::Slo;
 
 /// The part of a run that an SLO is about. At most one field is set; without any it is about all.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Scope<'a> {
     pub topic: Option<&'a str>,
     /// A load that writes.

@@ -13,7 +13,6 @@ use crate::syntax::reach::ReachKind;
 
 /// Why a fault cannot apply to traced nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum UnsupportedFault {
     #[error("its reads are not simulated")]
     Reads,

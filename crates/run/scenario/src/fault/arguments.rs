@@ -13,7 +13,6 @@ use crate::syntax::term::{LinkTerm, NodeTerm};
 
 /// What happens to the log directories of a broker. The keys `dir` and `of` say to which.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum DirectoryFault {
     /// Every read and write in one directory fails. What was written before is kept.
     Fail(Spanned<NodeTerm>),
@@ -25,7 +24,6 @@ pub enum DirectoryFault {
 
 /// What is wrong with the directory `dir` of a bad start, or else with all directories of the node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Mistake {
     /// The node finds an empty mount point.
     Unmounted,
@@ -77,14 +75,12 @@ impl Mistake {
 
 /// The changes of several hosts are asked for at the same time.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct VoterFault {
     pub order: VoterOrder,
     pub hosts: Vec<Spanned<NodeTerm>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum VoterOrder {
     /// The controller becomes a voter, after a former directory of it is removed.
     Add,
@@ -116,7 +112,6 @@ impl SecurityFault {
 
 /// `force_error`: requests get an error, and have no effect on their broker.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ForcedError {
     pub requests: MessageTerm,
     pub code: ErrorCode,
@@ -147,7 +142,6 @@ pub(super) const ALL_BROKERS: &str = "default";
 
 /// `alter_config` of brokers: sets properties, and deletes these values at the end.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct BrokerConfig {
     /// The host of the broker; `None` for the default of all brokers.
     pub host: Spanned<Option<String>>,
@@ -168,7 +162,6 @@ impl BrokerConfig {
 
 /// `add_broker`, `drain`, or `reassign` with a destination or a throttle.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Reassignment {
     pub goal: ReassignmentGoal,
     /// Bytes per second, for each real broker and direction.

@@ -4,7 +4,6 @@ use protocol::ApiKey;
 
 /// Something in a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Content {
     /// Any error code, of the whole response or of a part.
     Error,

@@ -32,7 +32,6 @@ pub(crate) enum Detail {
 
 /// The keys that several faults take, and without which each is still the same fault. The default has none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Details {
     /// `with`: only messages with this content.
     pub with: Option<Content>,
@@ -62,7 +61,6 @@ pub struct Details {
 
 /// When and how the first start with a mistake is interrupted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Interruption {
     pub after: Duration,
     pub by: InterruptedBy,
@@ -70,7 +68,6 @@ pub struct Interruption {
 
 /// How a start is interrupted. Each way acts like the fault of the same name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum InterruptedBy {
     Stop,
     Kill,
@@ -99,7 +96,6 @@ impl Interruption {
 
 /// One of the brokers of a mixed cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Implementation {
     /// The broker of this build.
     This,

@@ -6,7 +6,6 @@ use protocol::batch::HEADER_SIZE;
 
 /// A kind of file that consists of entries with fields.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum FileFormat {
     /// A log segment or a metadata snapshot. Its entries are record batches.
     Batches,

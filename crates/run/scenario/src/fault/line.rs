@@ -32,7 +32,6 @@ pub fn is_here(word: &str) -> bool {
 
 /// One line of `faults`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct FaultLine {
     pub at: Spanned<At>,
     /// `on`: the fault does not strike at that time, but follows an event after it.

@@ -1,7 +1,6 @@
 //! Whether a person wrote a fault or a seed generated it. Only a hand-written fault must have an effect.
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum FaultOrigin {
     Written,
     /// Generated, as its label shows. The file has no key for this, since baselines and replay tokens hold a digest of

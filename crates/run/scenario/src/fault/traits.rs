@@ -9,7 +9,6 @@ use crate::syntax::term::NodeTerm;
 
 /// The properties of a kind of fault. Similar faults share most of them: `Traits { has_duration: false, ..DISK }`.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct Traits {
     pub target: TargetKind,
     /// Whether the fault lasts until it is healed, and so takes `for`.
@@ -52,7 +51,6 @@ impl Traits {
 
 /// What follows the name of a fault in a scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum TargetKind {
     Host,
     Hosts,
@@ -104,7 +102,6 @@ pub(crate) struct Precondition {
 
 /// How a fault is injected on a real cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Support {
     /// By the user's hook with the fault's name, or by a signal to a local process.
     Hook,

@@ -10,7 +10,6 @@ use crate::syntax::units::ParseError;
 
 /// When a held message is released.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Until {
     pub state: Awaited,
     /// The time between the state and the arrival of the message, in ns.
@@ -19,7 +18,6 @@ pub struct Until {
 
 /// A state, compared with the one in which the message was written.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Awaited {
     /// A node has this role in a later epoch. A role is a leader, a coordinator or the controller.
     NextEpoch(NodeTerm),

@@ -16,7 +16,6 @@ use crate::syntax::units::Distribution;
 
 /// The explicit scenario that one seed generates, with a summary of the random choices.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Plan {
     /// An ordinary scenario, without `[chaos]` and `[swarm]`. The seed now affects only the randomness of the run
     /// itself, such as task scheduling.

@@ -5,7 +5,6 @@ use crate::syntax::units;
 const MILLION: u64 = 1_000_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum DecimalUnit {
     PerRecord,
     BytesPerRecord,

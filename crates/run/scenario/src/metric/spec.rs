@@ -6,7 +6,6 @@ use super::decimal::DecimalUnit;
 ///
 /// In `name`, `aliases` and `help`, `{}` stands for the metric's parameter, such as `p99` in `e2e-p99`.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Spec {
     pub name: &'static str,
     pub aliases: &'static [&'static str],

@@ -12,7 +12,6 @@ macro_rules! metrics {
     ($($(#[doc = $help:literal])+ $variant:ident $(($binding:tt: $parameter:ty))? = $spec:expr;)+) => {
         /// A number that a run measures.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-        #[non_exhaustive]
         pub enum Metric {
             $($(#[doc = $help])+ $variant $(($parameter))?,)+
         }

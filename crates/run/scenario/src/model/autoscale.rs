@@ -2,7 +2,6 @@
 
 /// Invariant: `min <= max`, and `initial <= max`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Autoscale {
     /// `lag`, KEDA's `lagThreshold`: the lag for each member.
     pub lag: u64,

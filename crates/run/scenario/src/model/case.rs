@@ -10,7 +10,6 @@ use crate::syntax::units::ParseError;
 
 /// `cases` of a phase.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Cases {
     /// All that fit the program, the likeliest first.
     All,

@@ -7,7 +7,6 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum Values {
     /// Bytes that do not compress.
     #[default]

@@ -12,7 +12,6 @@ pub const IDEAL: &str = "ideal";
 
 /// The hardware of a scenario, with the values of its profile. The default costs nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Costs {
     /// `profile`, if it is one with costs that comes with the program.
     pub preset: Option<&'static str>,
@@ -42,7 +41,6 @@ pub struct Costs {
 
 /// Whether the page cache may absorb writes that the drive could not sustain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum PageCache {
     /// It may, except in the phases that measure capacity.
     #[default]

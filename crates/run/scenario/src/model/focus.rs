@@ -9,7 +9,6 @@ use crate::syntax::units::ParseError;
 
 /// The one thing that all random faults of a seed meet.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Focus {
     Log {
         topic: String,

@@ -8,7 +8,6 @@ use crate::syntax::diagnostic::Spanned;
 
 /// The default is clients that are always there, take no time, and commit by the clock.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Handling {
     /// `process`: the time for a record.
     pub time: Option<Quantiles>,
@@ -65,7 +64,6 @@ impl Handling {
 
 /// Which records are slow, or poisonous. They are so each time that they are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum SlowRecord {
     /// The first one that a client begins from this time on, counted from the first phase.
     At(u64),
@@ -75,7 +73,6 @@ pub enum SlowRecord {
 
 /// A member commits once for each poll, and waits for the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CommitAt {
     BeforeWork,
     AfterWork,
@@ -92,7 +89,6 @@ impl CommitAt {
 
 /// A member gives the records of a poll to a pool of threads, and polls again when all are done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Threads {
     pub count: u32,
     pub order: ThreadOrder,
@@ -100,7 +96,6 @@ pub struct Threads {
 
 /// `order`: which records wait for each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ThreadOrder {
     None,
     Key,
@@ -114,7 +109,6 @@ impl ThreadOrder {
 
 /// `poison`: records at which every attempt fails, after the time for a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Poison {
     pub which: SlowRecord,
     /// Further attempts.
@@ -128,7 +122,6 @@ pub struct Poison {
 
 /// What a member does when the last attempt has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum GiveUp {
     /// Its process ends without a word to the group.
     Crash,
@@ -139,7 +132,6 @@ pub enum GiveUp {
 
 /// Kafka's `auto.offset.reset`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum OffsetReset {
     #[default]
     Earliest,

@@ -3,7 +3,6 @@
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct InternalTopic {
     pub name: &'static str,
     /// The key of `[cluster]` that places its replicas.

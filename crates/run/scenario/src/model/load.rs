@@ -218,7 +218,6 @@ impl Group {
 
 /// How a group shares out partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum GroupAssignor {
     Range,
     CooperativeSticky,

@@ -11,7 +11,6 @@ use crate::syntax::diagnostic::Spanned;
 
 /// `[program.NAME]`. Times are in ns.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Program {
     /// The name, with the place of the table's title.
     pub name: Spanned<String>,
@@ -73,7 +72,6 @@ impl Program {
 
 /// When a program runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub enum Life {
     /// Until the end of the run. An instance that ends is started again.
     #[default]
@@ -97,7 +95,6 @@ impl Life {
 
 /// `copies`: the program writes a record to one topic for each record of another.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Copies {
     pub from: Spanned<String>,
     pub to: Spanned<String>,
@@ -125,7 +122,6 @@ impl Copies {
 ///
 /// Without `rows` and `http`, the items are the lines that `says` matches.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct External {
     /// `topic`: where the records are.
     pub topics: Vec<Spanned<String>>,
@@ -153,7 +149,6 @@ impl External {
 
 /// What an output has in common with its input.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-#[non_exhaustive]
 pub enum Identity {
     #[default]
     Key,
@@ -179,7 +174,6 @@ impl std::fmt::Display for Identity {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Guarantee {
     AtLeastOnce,
     ExactlyOnce,
@@ -199,7 +193,6 @@ impl Guarantee {
 
 /// `says`: the lines of its output in which the program claims something.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Says {
     /// A record is safely stored.
     pub accepted: Option<Pattern>,

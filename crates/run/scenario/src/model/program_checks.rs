@@ -6,7 +6,6 @@ pub const LIBRARY_BUGS: &[&str] = &["stalled/librdkafka-offset-fetch"];
 
 /// A row of [`PROGRAM_CHECKS`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ProgramCheck {
     /// Its id in docs/reference/program-checks.md: `P-ACK`.
     pub id: &'static str,

@@ -2,7 +2,6 @@
 
 /// What the members do with a delivery after their work on it. Shares are in parts per million; the rest is accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Queue {
     pub group: String,
     pub release: u32,

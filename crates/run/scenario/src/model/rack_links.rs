@@ -4,7 +4,6 @@ use crate::syntax::diagnostic::Spanned;
 
 /// The default is that racks make no difference to a link.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct RackLinks {
     /// Between any two racks.
     pub(crate) all: RackLink,
@@ -22,7 +21,6 @@ pub(crate) struct RackPair {
 
 /// Times are in ns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct RackLink {
     /// One way.
     pub latency: Option<u64>,

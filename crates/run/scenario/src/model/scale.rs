@@ -6,7 +6,6 @@ use std::time::Duration;
 
 /// The file has the rates, sizes and times of the real cluster. The default simulates all of them.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Scale {
     /// `records`: how many real records one simulated record represents. It is 1 for `"auto"`.
     pub records: u64,
@@ -25,7 +24,6 @@ pub struct Scale {
 
 /// What a scenario says about `scale.records`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum ScaleChoice {
     Unset,
     /// A number. With 1 the run is never reduced.
@@ -66,7 +64,6 @@ impl Scale {
 
 /// What the records, bytes, brokers, partitions and clients of a simulated run represent.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Factors {
     /// The largest record factor of any topic.
     pub records: u64,
@@ -90,7 +87,6 @@ pub struct Factors {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct TopicFactors {
     pub records: u64,
     /// The record factor of `initial_size`.
@@ -104,7 +100,6 @@ pub struct TopicFactors {
 
 /// A number in the file and in the simulation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Reduction {
     pub real: u32,
     pub simulated: u32,
@@ -118,7 +113,6 @@ impl Reduction {
 
 /// How often each load of a topic sends the records that have become due, as one batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Batching {
     /// The interval while nothing changes in the cluster.
     pub coarse: Duration,
@@ -194,7 +188,6 @@ impl Factors {
 
 /// The smallest values that a scaled timeline can tell from zero. Both are zero at full size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Resolution {
     /// For lag and other record counts, in real records.
     pub records: u64,

@@ -37,7 +37,6 @@ pub(crate) const NEEDED: &str = "needed";
 
 /// `[security]`, with another protocol than PLAINTEXT.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Security {
     /// That of all listeners.
     pub protocol: Protocol,
@@ -111,7 +110,6 @@ impl Security {
 
 /// `writers write topic orders`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Right {
     /// `*` is everybody.
     pub user: String,

@@ -22,7 +22,6 @@ const REQUEST_FRAME: u64 = 100;
 
 /// What varies in a load that produces. The default is one rate and one size.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Shape {
     pub rate: RateSource,
     /// `record`, if it is a distribution.
@@ -111,7 +110,6 @@ impl Shape {
 
 /// What the clients of a fuzzer load deal with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum FuzzerKind {
     Groups,
     Records,
@@ -138,7 +136,6 @@ impl FuzzerKind {
 
 /// Where the rate of a load comes from.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum RateSource {
     /// The load's pace has it.
     #[default]
@@ -161,7 +158,6 @@ pub struct RateStep {
 
 /// What a phase does to the rates of loads, and when it ends early.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Pacing {
     /// `rate`; without it the last one holds.
     pub rate: Option<Spanned<PhaseRate>>,
@@ -205,7 +201,6 @@ impl Pacing {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PhaseRate {
     Fixed(u64),
     Ramp(Ramp),

@@ -27,7 +27,6 @@ pub struct Control {
 
 /// A client host of the world.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct Host {
     /// The client's name in faults.
     pub name: String,

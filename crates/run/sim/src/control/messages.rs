@@ -7,7 +7,6 @@ use crate::control::recent::Second;
 /// A command. Its JSON is the text of an `Input::Command`; that of the reply is a `Result<Response, Error>`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Request {
     Status,
     /// Begins a fault: the keys of a line of `faults` in TOML, without `at`.
@@ -37,7 +36,6 @@ pub enum Request {
 /// From when on an event counts for a wait.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Since {
     /// From the request on.
     #[default]
@@ -51,7 +49,6 @@ pub enum Since {
 /// What a request returns.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(untagged)]
-#[non_exhaustive]
 pub enum Response {
     Status(Status),
     Fault(Fault),
@@ -65,7 +62,6 @@ pub enum Response {
 /// Why a command was not carried out.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
-#[non_exhaustive]
 pub struct Error {
     pub kind: ErrorKind,
     pub message: String,
@@ -74,7 +70,6 @@ pub struct Error {
 /// The kinds of [`Error`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ErrorKind {
     /// The request has a mistake.
     Invalid,
@@ -103,7 +98,6 @@ impl Error {
 
 /// A fault as it is now.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Fault {
     pub label: String,
     pub state: FaultState,
@@ -119,7 +113,6 @@ pub struct Fault {
 /// How far a fault has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum FaultState {
     /// Its time or its event has not come.
     Waiting,
@@ -129,7 +122,6 @@ pub enum FaultState {
 
 /// Something that happened in the cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Event {
     /// Events are numbered from 1. A state, like `whole`, has the number of the last event before it.
     pub number: u64,
@@ -141,7 +133,6 @@ pub struct Event {
 
 /// The cluster at one moment.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Status {
     pub scenario: String,
     pub at_ns: u64,
@@ -161,7 +152,6 @@ pub struct Status {
 
 /// A host in a [`Status`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
 pub struct HostStatus {
     pub name: String,
     /// `broker`, `controller` or `client`.
@@ -172,7 +162,6 @@ pub struct HostStatus {
 /// What the process of a host does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum HostState {
     Up,
     /// It runs, but the controller gives it nothing to lead.
@@ -183,7 +172,6 @@ pub enum HostState {
 
 /// A partition as the controller has committed it last.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
 pub struct PartitionStatus {
     pub topic: String,
     pub partition: i32,
@@ -198,7 +186,6 @@ pub struct PartitionStatus {
 
 /// A consumer group in a [`Status`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
 pub struct GroupStatus {
     pub name: String,
     /// Kafka's name for it.

@@ -11,7 +11,6 @@ const KEPT: u64 = 60;
 
 /// One second of a cluster, without its internal topics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Second {
     /// When it ended.
     pub at_ns: u64,

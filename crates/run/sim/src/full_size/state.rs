@@ -265,7 +265,7 @@ fn step_at(load: &Load, since_origin_ns: u64, phase_rate: u64) -> RateStep {
             begun.last().copied().unwrap_or_default()
         }
         RateSource::Phases => RateStep { rate: phase_rate, ..RateStep::default() },
-        _ => RateStep { rate: produce.pace.rate, ..RateStep::default() },
+        RateSource::Fixed => RateStep { rate: produce.pace.rate, ..RateStep::default() },
     }
 }
 

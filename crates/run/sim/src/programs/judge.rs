@@ -82,10 +82,12 @@ fn subject_of(load: &Load) -> Option<Subject> {
 }
 
 fn ending_of<'a>(scenario: &Scenario, faults: &'a [FaultSpan]) -> Ending<'a> {
-    let mut ending = Ending::default();
-    ending.faults = faults;
-    ending.keep = scenario.expect.keep;
-    ending.consumer_session = Duration::from_nanos(timers::ms(scenario, "group.consumer.session.timeout.ms"));
+    let ending = Ending {
+        faults,
+        keep: scenario.expect.keep,
+        consumer_session: Duration::from_nanos(timers::ms(scenario, "group.consumer.session.timeout.ms")),
+        ..Ending::default()
+    };
     ending
 }
 

@@ -84,8 +84,8 @@ fn with_cluster_findings(mut found: RunFindings, watch: &Watch, end: &RunEnd) ->
 impl Stage<'_> {
     pub fn judge(mut self, loads_end: LoadsEnd, ended: SimulatedEnd, keeps_history: bool) -> UnmeasuredRun {
         let SimulatedEnd { stopped, is_cut_short, .. } = ended;
-        let mut found = RunFindings::default();
-        found.was_interrupted = stopped && self.fail_fast.is_interrupted();
+        let mut found =
+            RunFindings { was_interrupted: stopped && self.fail_fast.is_interrupted(), ..RunFindings::default() };
         found.core.clone_from(&ended.core_row);
         let mut end = self.run_end(&loads_end, ended);
         let mut played = self.driver.finish();
@@ -297,8 +297,7 @@ impl Stage<'_> {
     /// What the world and the watch have counted.
     fn measure(&mut self, loads_end: LoadsEnd, played: &Played, users: Vec<UserRow>) -> TargetMeasurements {
         let mut watch = lock(&self.watch);
-        let mut measured = TargetMeasurements::default();
-        measured.usage = take(&mut self.driver.usage);
+        let mut measured = TargetMeasurements { usage: take(&mut self.driver.usage), ..TargetMeasurements::default() };
         measured.operations.brokers = take(&mut watch.sampler.usage);
         measured.operations.add_reassignments(&played.reassignments, &Scale::of(self.scenario), loads_end.at.0);
         measured.without_coordinator = loads_end.without_coordinator;

@@ -93,9 +93,11 @@ impl Driver<'_> {
     /// The details of a fault, as the world takes them.
     fn refinement(&self, line: &FaultLine) -> Refinement {
         let details = &line.details;
-        let mut refinement = Refinement::default();
-        refinement.chooses = self.chooser(details);
-        refinement.files = details.files.as_deref().map(Glob::new);
+        let mut refinement = Refinement {
+            chooses: self.chooser(details),
+            files: details.files.as_deref().map(Glob::new),
+            ..Refinement::default()
+        };
         if let Some(field) = details.field {
             refinement.places = Some(Box::new(move |file| fields::locate(field, file)));
         }

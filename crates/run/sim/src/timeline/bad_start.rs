@@ -62,7 +62,7 @@ impl Driver<'_> {
                         let disk = Drive { host: id, device: Some(device.clone()) };
                         faults.push(DiskFault::WriteError { disk, which: Which::Share(1_000_000) }.into());
                     }
-                    _ => {}
+                    Mistake::OldCopy => {}
                 }
                 saved.push((device.clone(), image));
             }

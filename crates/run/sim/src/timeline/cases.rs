@@ -120,10 +120,11 @@ impl<'a> Driver<'a> {
                 }
                 let faults = self.timeline.current_plan.faults.len();
                 phase.trial = Trial::new(self.profile(traffic, program), case, now, end, faults);
-                let mut row = CaseRow::default();
-                row.name = case.to_string();
-                row.start_ns = now.0;
-                row.end = if phase.trial.is_some() { CaseEnd::CutShort } else { CaseEnd::NoEffect };
+                let row = CaseRow {
+                    name: case.to_string(),
+                    start_ns: now.0,
+                    end: if phase.trial.is_some() { CaseEnd::CutShort } else { CaseEnd::NoEffect },
+                };
                 lock(traffic).cases(name).push(row);
                 continue;
             };

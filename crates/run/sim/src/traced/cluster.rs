@@ -24,12 +24,14 @@ use crate::watch::Watch;
 
 /// Removes from a plan what traced nodes cannot do or show, and describes the broker for the result.
 pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
-    let mut described = TracedBroker::default();
-    described.name = broker.name();
-    described.kafka_version = broker.kafka_version();
-    described.java_version = broker.java_version();
-    described.skipped_faults = traced::remove_unsupported_faults(plan);
-    described.omissions = broker.fit_properties(plan);
+    let mut described = TracedBroker {
+        name: broker.name(),
+        kafka_version: broker.kafka_version(),
+        java_version: broker.java_version(),
+        skipped_faults: traced::remove_unsupported_faults(plan),
+        omissions: broker.fit_properties(plan),
+        ..TracedBroker::default()
+    };
     if !plan.hardware.costs.are_none() {
         let profile = plan.hardware.costs.title();
         described.omissions.push(format!("of the hardware {profile}, only the links and the time of an fsync apply"));

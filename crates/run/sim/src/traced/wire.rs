@@ -90,7 +90,7 @@ impl Wire {
         let id = self.id_of(&partition.topic, Uuid::ZERO, partition.partition)?;
         match change {
             LogChange::Appended(batch) => self.replicas.of_programs.append(id, node, batch),
-            _ => self.replicas.of_programs.clean(id, node),
+            LogChange::Cleaned => self.replicas.of_programs.clean(id, node),
         }
         Some(())
     }

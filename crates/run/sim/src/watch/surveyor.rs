@@ -66,10 +66,12 @@ impl Surveyor {
         if event.at < self.next_at {
             return None;
         }
-        let mut survey = StateSnapshot::default();
-        survey.at = event.at;
-        survey.after = event.id;
-        survey.are_logs_held = self.are_logs_held;
+        let mut survey = StateSnapshot {
+            at: event.at,
+            after: event.id,
+            are_logs_held: self.are_logs_held,
+            ..StateSnapshot::default()
+        };
         let mut ids = Vec::new();
         for (number, (name, _)) in hosts {
             let id = HostId(*number);

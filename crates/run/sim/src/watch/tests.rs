@@ -148,8 +148,7 @@ impl Scene {
     fn reads(mut self, ms: u64, api: ApiKey, written_ms: u64) -> Self {
         let body = Chunks::new();
         let outgoing = Outgoing::new(Frame { api, is_answer: false, bytes: 0 }, 0, 0, &body);
-        let mut route = Route::default();
-        route.from = "b2".into();
+        let route = Route { from: "b2".into(), ..Route::default() };
         let read = Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS)));
         self.0.registrations.observe_fact(&StampedFact::new(0, ms * MS, "b1".into(), NodeId(1), read));
         self

@@ -6,8 +6,7 @@ use sim::{Extras, Options};
 fn run(text: &str, seed: u64) -> RunResult {
     let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
     let options = Options { path: String::new(), sets: Vec::new(), seed, trace: None, build, record: None };
-    let mut extras = Extras::default();
-    extras.checks_loads = true;
+    let extras = Extras { checks_loads: true, ..Extras::default() };
     sim::run(&scenario::good(text), &options, extras, &mut |_| {}).expect("a run").result
 }
 

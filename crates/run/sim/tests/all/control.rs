@@ -32,8 +32,7 @@ fn commanded_with(line: &str, function: impl AsyncFnOnce(Control)) -> RunResult 
     let scenario = scenario::good(&format!("{SCENARIO}{line}"));
     let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
     let options = Options { path: String::new(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
-    let mut extras = Extras::default();
-    extras.function = Some(Box::new(|control| Box::pin(function(control))));
+    let extras = Extras { function: Some(Box::new(|control| Box::pin(function(control)))), ..Extras::default() };
     sim::run(&scenario, &options, extras, &mut |_| {}).expect("a run").result
 }
 

@@ -86,8 +86,7 @@ expect = {{ safety = "all", allow = [{allow}] }}
     ));
     let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
     let options = Options { path: String::new(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
-    let mut extras = Extras::default();
-    extras.outside = Some(script);
+    let extras = Extras { outside: Some(script), ..Extras::default() };
     sim::run(&scenario, &options, extras, &mut |_| {}).expect("a run").result
 }
 

@@ -17,7 +17,7 @@ pub fn describe_as_violation(crash: &ProcessCrash, symptom: &Symptom) -> Violati
     let text = match kind {
         CrashKind::Panic => "panicked",
         CrashKind::NoCluster => "did not form",
-        _ => "exited with a fatal error",
+        CrashKind::Exit => "exited with a fatal error",
     };
     ViolationRow {
         claim: format!("{host} {text}"),

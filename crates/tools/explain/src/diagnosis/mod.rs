@@ -83,7 +83,6 @@ pub struct Diagnosis {
 
 /// What a failure is about, besides its partition. It is not stored in `failure.json`.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Scope {
     /// The offset of the affected record in the failure's partition.
     pub offset: Option<i64>,

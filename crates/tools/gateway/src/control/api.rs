@@ -143,7 +143,7 @@ async fn send(responder: Responder, response: Result<Value, Error>) {
                 // Browsers and some libraries repeat a request that gets 408.
                 ErrorKind::Timeout => "504 Gateway Timeout",
                 ErrorKind::Ended => "410 Gone",
-                _ => "409 Conflict",
+                ErrorKind::Refused => "409 Conflict",
             };
             refuse(responder, status, &error.message).await;
         }

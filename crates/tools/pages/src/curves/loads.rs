@@ -15,7 +15,6 @@ const MAX_NAME_CHARS: usize = 60;
 
 /// A file of a run's folder.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct PlotFile {
     pub name: String,
     pub svg: String,

@@ -33,7 +33,6 @@ pub struct Choice {
 
 /// Why there is no plot.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum OverlayError {
     #[error("no run has a producer workload `{name}`\n  {known}")]
     UnknownLoad { name: String, known: String },

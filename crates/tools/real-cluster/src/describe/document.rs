@@ -5,7 +5,6 @@ use scenario::toml_key;
 
 /// A value that the cluster did not show.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Assumption {
     /// `load.write-orders`.
     pub table: String,

@@ -26,7 +26,6 @@ const NOT_TAKEN: [&str; 4] = [
 
 /// The scenario of a cluster.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Description {
     pub text: String,
     /// What the text reads as.

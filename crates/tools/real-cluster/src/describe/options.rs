@@ -9,7 +9,6 @@ use server::ClientFileError;
 use crate::run::SurveyError;
 
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// The name of the scenario.
     pub name: String,
@@ -27,7 +26,6 @@ pub struct Options {
 
 /// Why a cluster has no scenario.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum DescribeError {
     #[error(transparent)]
     Login(#[from] ClientFileError),

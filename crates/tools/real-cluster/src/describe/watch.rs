@@ -21,7 +21,6 @@ const ROUNDS_MIN: u32 = 40;
 const REST: u32 = 2;
 
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Progress {
     pub watched: Duration,
     pub brokers: usize,

@@ -23,7 +23,6 @@ const NAME_MAX: usize = 249;
 
 /// Why a cluster will not take a run.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ProbeError {
     #[error("the cluster lacks features that this run needs:{}", lines(.0))]
     Versions(Vec<Shortfall>),

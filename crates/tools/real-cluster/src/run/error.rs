@@ -13,7 +13,6 @@ use super::machines::MachinesError;
 
 /// Why a run has no result.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RunError {
     #[error("{0}")]
     Machines(MachinesError),
@@ -40,7 +39,6 @@ pub enum RunError {
 
 /// Why a run is stopped although nothing has failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum StopReason {
     #[error("the run stopped early at the write limit of {}; see --max-bytes", show_size(*max_bytes))]
     ByteLimit { max_bytes: u64 },

@@ -10,7 +10,6 @@ use transport::ApiRanges;
 
 /// What a target can do to its nodes.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Abilities {
     /// The words of the faults that its machines carry out.
     pub words: Vec<String>,
@@ -25,7 +24,6 @@ pub struct Abilities {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum FaultMechanism {
     /// Signals or hooks.
     Machines,
@@ -40,7 +38,6 @@ pub enum FaultMechanism {
 
 /// Why a real target cannot do a fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum UnsupportedFault {
     #[error("event triggers (`on`) work only in simulation")]
     FollowsEvent,
@@ -76,7 +73,6 @@ pub enum UnsupportedFault {
 
 /// What a plan has, beside its faults, that no real target can do.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum UnsupportedPlan {
     #[error("echo loads work only in simulation")]
     EchoLoad,

@@ -65,7 +65,6 @@ pub struct Finished {
 
 /// What a result does not have.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Evidence {
     /// What clients saw of the cluster.
     pub milestones: Vec<Stamped>,
@@ -138,8 +137,10 @@ impl Finished {
 
         let origin = Time(self.played.windows[0].end_ns);
         let goals = plan.expect.reach.iter().filter(|goal| VISIBLE_GOALS.contains(&goal.kind));
-        let mut found = RunFindings::default();
-        found.reached = goals.map(|goal| self.view.reached(goal, origin)).collect();
+        let mut found = RunFindings {
+            reached: goals.map(|goal| self.view.reached(goal, origin)).collect(),
+            ..RunFindings::default()
+        };
         found.skipped.clone_from(&self.played.skipped);
         found.obstacles.clone_from(&self.played.inconclusive_reasons);
 
@@ -231,10 +232,7 @@ impl Finished {
 
         for (of, cpu_time) in [("nodes", self.cpu_time.nodes), ("clients", self.cpu_time.clients)] {
             if !cpu_time.is_zero() {
-                let mut row = WorkRow::default();
-                row.of = of;
-                row.kind = "all";
-                row.cpu_ns = nanos(cpu_time);
+                let row = WorkRow { of, kind: "all", cpu_ns: nanos(cpu_time), ..WorkRow::default() };
                 measured.usage.work.push(row);
             }
         }

@@ -9,7 +9,6 @@ use scenario::Implementation;
 
 /// A node of a real cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Node {
     /// Its name in the scenario: `b2`.
     pub host: String,
@@ -27,7 +26,6 @@ impl Node {
 
 /// The beginning or the end of a fault on one node.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Step {
     /// The fault's word; `stop` for each node of a `roll`.
     pub word: &'static str,

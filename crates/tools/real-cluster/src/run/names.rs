@@ -24,7 +24,6 @@ pub struct Names {
 
 /// Why shards cannot share a plan.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ShareError {
     #[error("the {partitions} partitions of {topic} cannot be divided evenly among {shards} shards")]
     UnevenPartitions { topic: String, partitions: u32, shards: u32 },

@@ -118,11 +118,13 @@ impl Share {
         measured.counters.virtual_ns = self.end_ns;
         measured.counters.exchanges = self.exchanges;
 
-        let mut found = RunFindings::default();
-        found.checks = self.checks;
-        found.reasons = self.reasons;
-        found.reached = self.reached;
-        found.obstacles = [inconclusive_reasons, self.inconclusive_reasons].concat();
+        let mut found = RunFindings {
+            checks: self.checks,
+            reasons: self.reasons,
+            reached: self.reached,
+            obstacles: [inconclusive_reasons, self.inconclusive_reasons].concat(),
+            ..RunFindings::default()
+        };
         for exemption in self.excused {
             exemption.add_to(&mut found.exempted);
         }
@@ -195,12 +197,8 @@ expect = {}"#;
         let began_ns = origin_ns + after_ns;
         let end_ns = origin_ns + 9 * SECOND;
         let group = |is_stable| SavedEvent::Group { name: "g".into(), is_stable, generation: 1, members: 1, shard: 0 };
-        let mut reader = ReaderCounts::default();
-        reader.name = "g".to_owned();
-        reader.is_group = true;
-        let mut counts = Counts::default();
-        counts.origin_ns = origin_ns;
-        counts.end_ns = 9 * SECOND;
+        let reader = ReaderCounts { name: "g".to_owned(), is_group: true, ..ReaderCounts::default() };
+        let mut counts = Counts { origin_ns, end_ns: 9 * SECOND, ..Counts::default() };
         counts.readers.push(reader);
         counts.loads.push(Default::default());
         let mut exchanges = Exchanges::new();

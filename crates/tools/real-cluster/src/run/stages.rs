@@ -305,9 +305,8 @@ impl RealCluster<'_> {
             return self.finish(&generator, admin, is_checked, broken.unwrap_or_default()).await;
         }
 
-        let mut run = Run::default();
-        run.setup = setup(&shown_plan);
-        run.loads_ended_ns = self.recorder.ended_ns().unwrap_or(0);
+        let mut run =
+            Run { setup: setup(&shown_plan), loads_ended_ns: self.recorder.ended_ns().unwrap_or(0), ..Run::default() };
         let ended = if is_checked {
             self.end(&mut run, admin, ids).await
         } else {

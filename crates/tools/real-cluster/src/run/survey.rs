@@ -26,7 +26,6 @@ const BROKER: i8 = 4;
 const CLIENT_ID: &str = "wavetank";
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Survey {
     pub cluster_id: String,
     /// The brokers are b1, b2, … in the order of their ids, and the nodes that are only controllers c1, c2, ….
@@ -53,7 +52,6 @@ impl Survey {
 
 /// Why a cluster cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SurveyError {
     #[error("no bootstrap address was given")]
     NoAddress,

@@ -7,7 +7,6 @@ const BY_CHANCE: f64 = 0.05;
 
 /// So many runs in so many.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct MaxFailureRate {
     pub runs: u32,
     pub of: u32,

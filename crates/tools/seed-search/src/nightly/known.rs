@@ -41,7 +41,6 @@ impl fmt::Display for Scope {
 }
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Entry {
     pub scope: Scope,
     /// A scenario that reproduces the failure with `seed`.
@@ -56,7 +55,6 @@ pub struct Entry {
 
 /// A file of known failures, as it holds on one day.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct KnownFailures {
     /// `None` if the sweep has no such file.
     pub file: Option<PathBuf>,

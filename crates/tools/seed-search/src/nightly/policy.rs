@@ -6,7 +6,6 @@ use crate::sweep::groups::Member;
 use crate::sweep::part::Part;
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Policy {
     pub known: KnownFailures,
     /// Whether a rare failure that is not critical is only listed.

@@ -14,7 +14,6 @@ const MAX_SWEEPS: usize = 90;
 
 /// What is kept of a nightly sweep.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PastSweep {
     pub day: String,
     pub commit: String,
@@ -29,7 +28,6 @@ pub struct PastSweep {
 
 /// How often a failure has occurred in the sweeps that are kept, including the last one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-#[non_exhaustive]
 pub struct Recurrence {
     pub sweeps: usize,
     pub runs: usize,
@@ -37,7 +35,6 @@ pub struct Recurrence {
 
 /// Why the file of nightly sweeps cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TrendError {
     #[error(transparent)]
     Unreadable(#[from] folder::ReadError),

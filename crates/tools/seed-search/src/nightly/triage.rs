@@ -20,7 +20,6 @@ const MIN_SEEDS: usize = 100;
 
 /// Why a failed run is not a suspect.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum RedReason {
     Critical {
         rule: String,

@@ -7,7 +7,6 @@ use local_machine::{folder, lock, shipped};
 
 /// Why the result of a search could not be written.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum OutputError {
     #[error("{} is a folder or the scenario itself; pass a different output file to -o", file.display())]
     Occupied { file: PathBuf },

@@ -12,7 +12,6 @@ use super::record::Record;
 
 /// Why a journal cannot be read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum JournalError {
     /// The file cannot be read. `why` names it.
     #[error(transparent)]

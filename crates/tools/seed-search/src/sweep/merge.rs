@@ -18,7 +18,6 @@ const DEPTH: usize = 5;
 
 /// Why journals cannot be found or joined.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum MergeError {
     #[error("cannot read {}: {cause}", folder.display())]
     UnreadableFolder { folder: PathBuf, cause: io::Error },

@@ -121,7 +121,6 @@ impl Order {
 /// A hardware profile with costs. It is stored as a list of its two texts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(from = "[String; 2]", into = "[String; 2]")]
-#[non_exhaustive]
 pub struct HardwareProfile {
     pub name: String,
     /// How far it can be trusted.
@@ -152,7 +151,6 @@ impl From<HardwareProfile> for [String; 2] {
 
 /// Why the runs of two journals do not belong into one table.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Difference {
     #[error("the build differs ({one} and {two})")]
     Build { one: String, two: String },

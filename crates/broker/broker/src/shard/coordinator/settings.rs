@@ -83,23 +83,24 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
 pub fn share_group_settings(image: &Image, config: &Config) -> share_groups::Config {
     let values = BrokerValues::new(image, config);
     let time = |name| Config::ms(share::number(&values, name));
-    let mut settings = share_groups::Config::default();
-    settings.session = Bounded {
-        default: time("group.share.session.timeout.ms"),
-        min: time("group.share.min.session.timeout.ms"),
-        max: time("group.share.max.session.timeout.ms"),
+    let settings = share_groups::Config {
+        session: Bounded {
+            default: time("group.share.session.timeout.ms"),
+            min: time("group.share.min.session.timeout.ms"),
+            max: time("group.share.max.session.timeout.ms"),
+        },
+        heartbeat: Bounded {
+            default: time("group.share.heartbeat.interval.ms"),
+            min: time("group.share.min.heartbeat.interval.ms"),
+            max: time("group.share.max.heartbeat.interval.ms"),
+        },
+        assignment_interval: Bounded {
+            default: time("group.share.assignment.interval.ms"),
+            min: time("group.share.min.assignment.interval.ms"),
+            max: time("group.share.max.assignment.interval.ms"),
+        },
+        size_max: usize::try_from(share::number(&values, "group.share.max.size")).unwrap_or(usize::MAX),
     };
-    settings.heartbeat = Bounded {
-        default: time("group.share.heartbeat.interval.ms"),
-        min: time("group.share.min.heartbeat.interval.ms"),
-        max: time("group.share.max.heartbeat.interval.ms"),
-    };
-    settings.assignment_interval = Bounded {
-        default: time("group.share.assignment.interval.ms"),
-        min: time("group.share.min.assignment.interval.ms"),
-        max: time("group.share.max.assignment.interval.ms"),
-    };
-    settings.size_max = usize::try_from(share::number(&values, "group.share.max.size")).unwrap_or(usize::MAX);
     settings
 }
 
@@ -108,11 +109,12 @@ pub fn share_state_settings(image: &Image, config: &Config) -> share_state::Conf
     let values = BrokerValues::new(image, config);
     let number = |name| share::number(&values, name);
     let updates = number("share.coordinator.snapshot.update.records.per.snapshot");
-    let mut settings = share_state::Config::default();
-    settings.write_timeout = Config::ms(number("share.coordinator.write.timeout.ms"));
-    settings.updates_per_snapshot = u32::try_from(updates).unwrap_or(u32::MAX);
-    settings.prune_interval = Config::ms(number("share.coordinator.state.topic.prune.interval.ms"));
-    settings.renewal_interval = Config::ms(number("share.coordinator.cold.partition.snapshot.interval.ms"));
-    settings.batch_max = rules::max_batch(image, config, &Str::from_static(SHARE_GROUPS_TOPIC));
+    let settings = share_state::Config {
+        write_timeout: Config::ms(number("share.coordinator.write.timeout.ms")),
+        updates_per_snapshot: u32::try_from(updates).unwrap_or(u32::MAX),
+        prune_interval: Config::ms(number("share.coordinator.state.topic.prune.interval.ms")),
+        renewal_interval: Config::ms(number("share.coordinator.cold.partition.snapshot.interval.ms")),
+        batch_max: rules::max_batch(image, config, &Str::from_static(SHARE_GROUPS_TOPIC)),
+    };
     settings
 }

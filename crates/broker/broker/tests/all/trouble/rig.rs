@@ -178,8 +178,7 @@ impl Rig {
 
     /// Applies a fault to these files of a node.
     pub fn of_files(&self, id: i32, files: &str, fault: impl FnOnce(Drive) -> DiskFault) -> FaultId {
-        let mut refinement = Refinement::default();
-        refinement.files = Some(Glob::new(files));
+        let refinement = Refinement { files: Some(Glob::new(files)), ..Refinement::default() };
         self.world.apply_refined("trouble".to_owned(), fault(Drive::all_of(self.host(id))).into(), refinement)
     }
 

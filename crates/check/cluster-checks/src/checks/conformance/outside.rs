@@ -27,7 +27,6 @@ history_checks::reasons! {
 
 /// What may have happened in a real cluster, apart from its clients' requests.
 #[derive(Clone, Default, Debug)]
-#[non_exhaustive]
 pub struct ClusterChanges {
     /// The intervals in which leaders may have changed: around each fault, and around each observed leader change.
     pub unsettled_ns: Vec<RangeInclusive<u64>>,

@@ -63,8 +63,7 @@ impl Fixture {
 
     /// A request that the client wrote at `written_ms` arrives at `ms`.
     fn receive_request(self, api: ApiKey, written_ms: u64, ms: u64) -> Self {
-        let mut route = Route::default();
-        route.from = "odd-1".into();
+        let route = Route { from: "odd-1".into(), ..Route::default() };
         let body = Chunks::new();
         let outgoing = Outgoing::new(Frame { api, is_answer: false, bytes: 0 }, 0, 0, &body);
         self.fact(ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MILLISECOND))))
@@ -76,11 +75,12 @@ impl Fixture {
         let mut violation = Breach::new("it is wrong", String::new());
         violation.excuses = vec![cause];
         violation.since_ns = 1_000 * MILLISECOND;
-        let mut subject = Subject::default();
-        subject.partitions = vec![partition()];
-        subject.producer_id = Some(7);
-        subject.transactional_id = Some("t".into());
-        subject.group = Some("g".into());
+        let subject = Subject {
+            partitions: vec![partition()],
+            producer_id: Some(7),
+            transactional_id: Some("t".into()),
+            group: Some("g".into()),
+        };
         let exchange = Exchange::new(NodeId(node), 1_990 * MILLISECOND, 2_000 * MILLISECOND, true);
         let surprise = Surprise::new(violation, subject, vec![exchange], Default::default());
         self.fact(2_000, Fact::ResponseJudged(Some(Arc::new(surprise))))
@@ -354,8 +354,7 @@ fn producer_expiration_explains_a_response_only_for_the_same_producer_id() {
 fn group_max_size_reached_explains_only_the_removal_of_the_rejected_member() {
     let reasons = |ms: u64, client: &str, member: &'static str, error: ErrorCode, is_forced: bool| {
         let message = |is_answer: bool, body: Chunks| {
-            let mut route = Route::default();
-            route.to = client.into();
+            let route = Route { to: client.into(), ..Route::default() };
             let frame = Frame { api: ApiKey::JoinGroup, is_answer, bytes: 0 };
             WireMessage::new(&Outgoing::new(frame, 9, 0, &body), route, ms * MILLISECOND)
         };

@@ -56,7 +56,6 @@ type UserOfHost = Box<dyn Fn(&str) -> Str + Send>;
 
 /// How a cluster is secured. The default is a cluster without authentication and ACLs.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Policy {
     /// Whether clients must authenticate with SASL.
     pub needs_login: bool,

@@ -148,7 +148,7 @@ impl SharePartitions {
                 leader.offsets_being_written = OffsetRangeMap::default();
             }
             ShareStep::Dropped => leader.is_dropped = true,
-            _ => {}
+            ShareStep::Loaded { .. } => {}
         }
         Ok(())
     }

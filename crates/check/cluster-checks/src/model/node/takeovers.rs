@@ -19,7 +19,6 @@ history_checks::reasons! {
 /// What a broker finds in a log directory whose disk an operator has replaced. This decides whether the broker can
 /// detect the replacement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum DiskChange {
     /// The directory is empty.
     Emptied,

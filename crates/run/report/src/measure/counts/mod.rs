@@ -27,7 +27,6 @@ use share::share;
 
 /// The measurements of a run of the load generator.
 #[derive(Clone, PartialEq, Debug)]
-#[non_exhaustive]
 pub struct Counted {
     pub measured: Measured,
     pub delivery: Delivery,

@@ -47,7 +47,6 @@ pub(crate) fn sample_key(metric: Metric) -> String {
 pub type BrokerSample = Vec<(Metric, u64)>;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BrokerUsage {
     /// The time of each sample.
     pub at_ns: Vec<u64>,
@@ -59,7 +58,6 @@ pub struct BrokerUsage {
 
 /// A gauge that was still rising when the producers stopped.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Growth {
     /// The [`sample_key`] of the metric.
     gauge: String,

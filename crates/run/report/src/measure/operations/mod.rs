@@ -26,7 +26,6 @@ pub use replication::OutOfSync;
 /// The key `operations` of `result.json`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Operations {
     /// `None` if the state of the partitions was not recorded.
     pub out_of_sync: Option<Vec<OutOfSync>>,

@@ -10,7 +10,6 @@ use crate::measure::input::Input;
 use crate::measure::scale::Scale;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct MovedKeys {
     pub topic: String,
     /// The distinct keys of the topic's acknowledged records.

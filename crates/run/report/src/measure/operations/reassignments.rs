@@ -14,7 +14,6 @@ use crate::measure::rows::FaultSpan;
 use crate::measure::scale::Scale;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ReassignmentRow {
     /// The label of its fault.
     pub label: String,
@@ -34,7 +33,6 @@ pub struct ReassignmentRow {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum ReassignmentOutcome {
     Finished,
     Cancelled,

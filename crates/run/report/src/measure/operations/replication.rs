@@ -11,7 +11,6 @@ use crate::measure::scale::Scale;
 
 /// A period that ends when no partition is under-replicated any more.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct OutOfSync {
     /// The label of the fault that preceded the first ISR shrink.
     pub fault: Option<String>,

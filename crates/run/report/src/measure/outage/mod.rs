@@ -89,7 +89,6 @@ impl<'a> Pipelines<'a> {
 }
 
 /// The state of a partition from some time on.
-#[non_exhaustive]
 pub struct StateSince<'a> {
     pub at_ns: u64,
     pub leader: NodeId,

@@ -5,7 +5,6 @@ use scenario::Metric;
 use crate::measure::operations::sampled_metrics;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Series {
     Throughput,
     Offered,

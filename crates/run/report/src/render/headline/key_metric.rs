@@ -6,7 +6,6 @@ use serde::Serialize;
 use crate::text::format::count;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
 pub struct KeyMetric {
     pub name: &'static str,
     pub value: String,

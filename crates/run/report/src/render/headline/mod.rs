@@ -32,7 +32,6 @@ use crate::verdict::reason::Verdict;
 pub use key_metric::KeyMetric;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Headline {
     /// Why the run has its verdict.
     pub reason: String,

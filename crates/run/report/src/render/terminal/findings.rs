@@ -22,7 +22,6 @@ const MAX_NAMED_PARTITIONS: usize = 8;
 
 /// The verdict and the findings of the checks on one recorded history.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct CheckedHistory {
     pub verdict: Verdict,
     /// The reason of the verdict.
@@ -50,7 +49,7 @@ impl CheckedHistory {
             match reason.kind {
                 ReasonKind::ByDesign => by_design.push(Exemption::new(slug, items, reason.why)),
                 ReasonKind::Exemption => excused.push(Exemption::new(slug, items, reason.why)),
-                _ => not_judged.push(NotChecked::new(slug, items, reason)),
+                ReasonKind::Unchecked | ReasonKind::Doubtful => not_judged.push(NotChecked::new(slug, items, reason)),
             }
         }
         let obstacle_texts: Vec<_> = obstacles(&not_judged, &[]).iter().map(ToString::to_string).collect();

@@ -46,19 +46,25 @@ const ALL_DONE: WorkDone = WorkDone { acked_of_even: 1_001, found_of_odd: 1_001,
 fn evaluate(scenario: &Scenario, done: WorkDone, change: impl FnOnce(&mut RunResult)) -> RunResult {
     let mut counts = Counts::default();
     for name in ["even", "odd"] {
-        let mut bin = BinCounts::default();
-        bin.offered = 1_001;
-        bin.acked = if name == "even" { done.acked_of_even } else { 1_001 };
-        let mut load = LoadCounts::default();
-        load.name = name.to_owned();
-        load.bins = vec![bin];
-        load.in_logs = (name == "odd").then_some(done.found_of_odd);
+        let bin = BinCounts {
+            offered: 1_001,
+            acked: if name == "even" { done.acked_of_even } else { 1_001 },
+            ..BinCounts::default()
+        };
+        let load = LoadCounts {
+            name: name.to_owned(),
+            bins: vec![bin],
+            in_logs: (name == "odd").then_some(done.found_of_odd),
+            ..LoadCounts::default()
+        };
         counts.loads.push(load);
     }
-    let mut reader = ReaderCounts::default();
-    reader.name = "readers".to_owned();
-    reader.topic = "orders".to_owned();
-    reader.read = done.read;
+    let reader = ReaderCounts {
+        name: "readers".to_owned(),
+        topic: "orders".to_owned(),
+        read: done.read,
+        ..ReaderCounts::default()
+    };
     counts.readers.push(reader);
 
     let mut result = crate::tests::result();

@@ -14,7 +14,6 @@ pub(super) use crate::syntax::term::{self, NodeTerm};
 pub(super) use crate::syntax::units::{self, ParseError, show_duration, show_share, show_size};
 
 /// The definition of a fault.
-#[non_exhaustive]
 pub struct FaultSpec {
     pub kind: FaultKind,
     /// What happens, for the table in `docs/reference/generated/faults.md`.

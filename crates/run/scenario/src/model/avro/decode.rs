@@ -17,7 +17,6 @@ const EMPTY_ITEMS_MAX: usize = 1 << 16;
 
 /// Why a record's value cannot be read with its Avro schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum AvroDecodeError {
     #[error("it does not begin with a zero byte and a schema id")]
     Framing,

@@ -30,7 +30,6 @@ pub struct Avro {
 
 /// Why a value cannot be sent as Avro.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum AvroError {
     #[error("invalid JSON: {0}")]
     NoJson(#[from] serde_json::Error),

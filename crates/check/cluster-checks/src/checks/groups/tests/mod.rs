@@ -153,9 +153,7 @@ impl Fixture {
         let mut body = Encoder::new();
         message.encode(&mut body, version).unwrap();
         let body = body.finish();
-        let mut route = Route::default();
-        route.from = self.end.history.client(0, 0).into();
-        route.to = "b1".into();
+        let route = Route { from: self.end.history.client(0, 0).into(), to: "b1".into(), ..Route::default() };
         WireMessage::new(&Outgoing::new(frame, version, 0, &body), route, written_ms * MILLISECOND)
     }
 

@@ -253,8 +253,7 @@ impl Lab {
         let version = self.version.unwrap_or(R::KEY.max_version());
         let body = body.to_chunks(version).unwrap();
         let frame = Frame { api: R::KEY, is_answer: request.is_some(), bytes: body.len() };
-        let mut route = Route::default();
-        route.connection = self.connection.unwrap_or(self.now_ns);
+        let route = Route { connection: self.connection.unwrap_or(self.now_ns), ..Route::default() };
         let mut message = WireMessage::new(&Outgoing::new(frame, version, 1, &body), route, self.now_ns);
         message.request = request.cloned();
         Arc::new(message)

@@ -18,7 +18,6 @@ const MAX_STEP_CHARS: usize = 230;
 
 /// A violation or a crash that the screen shows in detail.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Failure<'a> {
     /// The name of the check, or `crash`.
     pub check: &'a str,

@@ -19,9 +19,8 @@ const NOT_DRAINED: &str = "share-complete/not-drained";
 fn run_end_with_lags(lags: &[i64]) -> RunEnd {
     let mut run = RunEnd { history: history::sample::history(), ..RunEnd::default() };
     run.history.queues.groups.insert(1, "queue".to_owned());
-    let mut drain = QueueDrain::default();
-    drain.group = "queue".to_owned();
-    drain.is_empty = lags.iter().all(|lag| *lag == 0);
+    let mut drain =
+        QueueDrain { group: "queue".to_owned(), is_empty: lags.iter().all(|lag| *lag == 0), ..QueueDrain::default() };
     for (index, lag) in (0..).zip(lags) {
         let mut read = PartitionRead::new(Offset(0), Offset(1));
         read.records.push((Offset(0), Value::Of(0)));
