@@ -20,7 +20,6 @@ use local_machine::{folder, interrupt};
 use protocol::run_time::SECOND;
 use report::layout::paragraph;
 use report::{Contention, Cost, ProgramClock, ProgramRow, Style, Verdict, duration};
-use scenario::reader::program::HAS_OWN_FOLDER;
 use scenario::{Life, Program, Scenario};
 use seed_search::run_summary::RunSummary;
 use seed_search::sweep::export::junit;
@@ -138,8 +137,7 @@ impl Test<'_> {
         }
 
         let meter = Meter::start();
-        let has_own_folder =
-            self.scenario.programs.iter().any(|it| self.scenario.extras.get(&HAS_OWN_FOLDER, &it.name.value));
+        let has_own_folder = self.scenario.programs.iter().any(|it| it.has_own_folder);
         let working = has_own_folder.then(std::env::current_dir).transpose()?;
         let files = RunFiles::new(working.as_deref(), self.key())?;
         // Only runs that share nothing may have the same date and the same ids.
@@ -309,7 +307,7 @@ impl Test<'_> {
             }
             let lists_rows = self.scenario.programs.iter().any(|it| it.is_listed_by(&name.value));
             // The `--prepare` and `--verify` steps must see the same files as the program.
-            let has_own_folder = self.scenario.extras.get(&HAS_OWN_FOLDER, &name.value);
+            let has_own_folder = program.has_own_folder;
             let working = if has_own_folder || !life.meets_faults() { files.working.clone() } else { None };
             env.insert(VARIABLE.to_owned(), port.url());
             for secure in secure.iter() {

@@ -26,7 +26,7 @@ pub struct NotWritten {
 }
 
 fn filled_topics(scenario: &Scenario) -> impl Iterator<Item = &Topic> {
-    scenario.topics.iter().filter(|topic| scenario.initial_size(&topic.name.value) > 0)
+    scenario.topics.iter().filter(|topic| topic.initial_size > 0)
 }
 
 /// The writers, as the history needs them.

@@ -115,7 +115,7 @@ impl Scenario {
 
         let schedule = Schedule::new(&plan, Course::Longest);
         let mut parts = Vec::new();
-        parts.extend(plan.topics.iter().map(|topic| (&topic.name, plan.initial_size(&topic.name.value) as f64)));
+        parts.extend(plan.topics.iter().map(|topic| (&topic.name, topic.initial_size as f64)));
         for load in &plan.loads {
             let periods = load.pace().map(|pace| schedule.periods(load, pace)).unwrap_or_default();
             parts.push((&load.name, periods.iter().map(|it| it.seconds * it.records_per_s * it.record_bytes).sum()));

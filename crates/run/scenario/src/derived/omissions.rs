@@ -1,26 +1,10 @@
 //! What a simulation assumes about the user's cluster, ignores of it and adds. Commands show that with their answer.
 
-use std::marker::PhantomData;
-
 use collections::SortedSet;
 
 use crate::model::Scenario;
-use crate::model::extras::{Extra, Phrases};
-use crate::parse::reader::cluster::IGNORED_FACTS;
+use crate::model::input_notes::Phrases;
 use crate::parse::relevance::may_affect_availability;
-
-// These are found while the input is read. They are no keys, so they do not change a scenario's digest.
-static IGNORED_INPUT: Extra<Phrases> = phrases("ignored input");
-static IGNORED_DETAILS: Extra<Phrases> = phrases("ignored details");
-static ADDED: Extra<Phrases> = phrases("added");
-static ASSUMED: Extra<Phrases> = phrases("assumed");
-static ASSUMED_SUBJECTS: Extra<Phrases> = phrases("assumed subjects");
-static HOSTS: Extra<Phrases> = phrases("deployed hosts");
-static TOPICS: Extra<Phrases> = phrases("deployed topics");
-
-const fn phrases(id: &'static str) -> Extra<Phrases> {
-    Extra { id, default: || Some(""), value_type: PhantomData }
-}
 
 pub(crate) const REPLICA_SELECTOR: &str = "replica.selector.class";
 
@@ -94,8 +78,8 @@ impl Omission {
 impl Scenario {
     /// The properties and imported facts that could change an answer, and that are not modelled.
     pub fn ignored(&self) -> Vec<String> {
-        let mut items =
-            [&IGNORED_INPUT, &IGNORED_FACTS, &IGNORED_DETAILS].map(|key| self.extras.get(key, "").0).concat();
+        let lists = [&self.notes.ignored, &self.cluster.ignored, &self.notes.ignored_details];
+        let mut items = lists.map(Phrases::as_slice).concat();
         let mut seen = SortedSet::new();
         items.retain(|item| seen.insert(item.clone()));
         items
@@ -103,8 +87,8 @@ impl Scenario {
 
     /// The subjects of the assumptions, and the ignored items, that could change which failures the cluster survives.
     pub fn availability_conditions(&self) -> Vec<String> {
-        let mut items =
-            [&ASSUMED_SUBJECTS, &IGNORED_INPUT, &IGNORED_FACTS].map(|key| self.extras.get(key, "").0).concat();
+        let lists = [&self.notes.assumed_subjects, &self.notes.ignored, &self.cluster.ignored];
+        let mut items = lists.map(Phrases::as_slice).concat();
         let mut seen = SortedSet::new();
         items.retain(|item| may_affect_availability(item) && seen.insert(item.clone()));
         items
@@ -112,21 +96,21 @@ impl Scenario {
 
     /// The names of the topics that come from the deployment in `cluster.properties`.
     pub fn deployed_topics(&self) -> Vec<String> {
-        self.extras.get(&TOPICS, "").0
+        self.notes.deployed_topics.to_vec()
     }
 
     /// What is assumed, what is ignored, and what the simulated cluster has although nobody asked for it.
     pub fn omissions(&self) -> Vec<Omission> {
-        let mut added = self.extras.get(&ADDED, "").0;
+        let mut added = self.notes.added.to_vec();
         if self.implies_replica_selector() {
             added.push(format!("{REPLICA_SELECTOR}=RackAwareReplicaSelector, for client.rack"));
         }
 
         let all = [
-            Omission { label: "assumed", items: self.extras.get(&ASSUMED, "").0 },
+            Omission { label: "assumed", items: self.notes.assumed.to_vec() },
             Omission { label: "ignored", items: self.ignored() },
             Omission { label: "added", items: added },
-            Omission { label: "hosts", items: self.extras.get(&HOSTS, "").0 },
+            Omission { label: "hosts", items: self.notes.deployed_hosts.to_vec() },
         ];
         all.into_iter().filter(|omission| !omission.items.is_empty()).collect()
     }
@@ -138,26 +122,19 @@ impl Scenario {
 
     pub(crate) fn record_remarks(&mut self, remarks: Remarks) {
         let (subjects, texts) = remarks.assumed.into_iter().map(|it| (it.subject, it.text)).unzip();
-        self.append_phrases(&ASSUMED_SUBJECTS, subjects);
-        self.append_phrases(&ASSUMED, texts);
-        self.append_phrases(&IGNORED_INPUT, remarks.ignored);
-        self.append_phrases(&IGNORED_DETAILS, remarks.details);
-        self.append_phrases(&HOSTS, remarks.hosts);
-        self.append_phrases(&TOPICS, remarks.topics);
+        self.notes.assumed_subjects.add_new(subjects);
+        self.notes.assumed.add_new(texts);
+        self.notes.ignored.add_new(remarks.ignored);
+        self.notes.ignored_details.add_new(remarks.details);
+        self.notes.deployed_hosts.add_new(remarks.hosts);
+        self.notes.deployed_topics.add_new(remarks.topics);
     }
 
     pub(crate) fn record_ignored(&mut self, items: Vec<String>) {
-        self.append_phrases(&IGNORED_INPUT, items);
+        self.notes.ignored.add_new(items);
     }
 
     pub(crate) fn record_added(&mut self, item: String) {
-        self.append_phrases(&ADDED, vec![item]);
-    }
-
-    fn append_phrases(&mut self, key: &Extra<Phrases>, items: Vec<String>) {
-        let mut phrases = self.extras.get(key, "");
-        let mut seen = SortedSet::from_iter(phrases.0.clone());
-        phrases.0.extend(items.into_iter().filter(|item| seen.insert(item.clone())));
-        self.extras.set(key, "", phrases);
+        self.notes.added.add_new(vec![item]);
     }
 }

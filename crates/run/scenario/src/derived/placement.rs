@@ -5,19 +5,7 @@ use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::derived::node;
 use crate::model::Scenario;
 use crate::model::assignment::Assignment;
-use crate::model::extras::Extra;
 use crate::model::internal_topic::InternalTopic;
-use crate::parse::reader::cluster::{ASSIGNMENT, OFFSETS_ASSIGNMENT, SHARE_STATE_ASSIGNMENT, TRANSACTIONS_ASSIGNMENT};
-
-/// The key that has a topic's assignment, and the key's owner.
-fn key_of(topic: &str) -> (&'static Extra<Assignment>, &str) {
-    match topic {
-        OFFSETS_TOPIC => (&OFFSETS_ASSIGNMENT, ""),
-        TRANSACTIONS_TOPIC => (&TRANSACTIONS_ASSIGNMENT, ""),
-        SHARE_GROUPS_TOPIC => (&SHARE_STATE_ASSIGNMENT, ""),
-        _ => (&ASSIGNMENT, topic),
-    }
-}
 
 impl Scenario {
     /// Where a topic's replicas are created. `None` if the controller places them, as it also does after a tool has
@@ -28,21 +16,34 @@ impl Scenario {
     }
 
     pub(crate) fn stated_assignment(&self, topic: &str) -> Assignment {
-        let (key, owner) = key_of(topic);
-        self.extras.get(key, owner)
+        match topic {
+            OFFSETS_TOPIC => self.cluster.offsets_assignment.clone(),
+            TRANSACTIONS_TOPIC => self.cluster.transactions_assignment.clone(),
+            SHARE_GROUPS_TOPIC => self.cluster.share_state_assignment.clone(),
+            _ => self.topic(topic).map(|topic| topic.assignment.clone()).unwrap_or_default(),
+        }
     }
 
+    /// Sets the assignment of an internal topic, or of a topic of this scenario.
     pub(crate) fn set_assignment(&mut self, topic: &str, assignment: Assignment) {
-        let (key, owner) = key_of(topic);
-        self.extras.set(key, owner, assignment);
+        match topic {
+            OFFSETS_TOPIC => self.cluster.offsets_assignment = assignment,
+            TRANSACTIONS_TOPIC => self.cluster.transactions_assignment = assignment,
+            SHARE_GROUPS_TOPIC => self.cluster.share_state_assignment = assignment,
+            _ => {
+                let topic = self.topics.iter_mut().find(|it| it.name.value == topic);
+                topic.expect("the caller names a topic of the scenario").assignment = assignment;
+            }
+        }
     }
 
     /// Leaves the placement of all topics to the controller.
     pub fn clear_assignments(&mut self) {
-        let own = self.topics.iter().map(|topic| topic.name.value.as_str());
-        for topic in own.chain(InternalTopic::ALL.map(|topic| topic.name)) {
-            let (key, owner) = key_of(topic);
-            self.extras.set(key, owner, Assignment::default());
+        for topic in &mut self.topics {
+            topic.assignment = Assignment::default();
+        }
+        for topic in InternalTopic::ALL {
+            self.set_assignment(topic.name, Assignment::default());
         }
     }
 

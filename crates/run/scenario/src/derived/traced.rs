@@ -8,7 +8,6 @@ pub use crate::model::APACHE_KAFKA;
 use crate::model::Scenario;
 use crate::model::costs::Costs;
 use crate::model::shape::FuzzerKind;
-use crate::parse::reader::cluster::{BROKER, NEXT_BROKER, SKIPS_FAULTS};
 use crate::syntax::reach::ReachKind;
 
 /// Why a fault cannot apply to traced nodes.
@@ -89,18 +88,14 @@ pub fn check_fault(line: &FaultLine, has_next_broker: bool) -> Result<(), Unsupp
 impl Scenario {
     /// The broker file of the nodes, unless they run Wavetank's broker inside the world.
     pub fn traced_broker(&self) -> Option<String> {
-        let broker = self.extras.get(&BROKER, "");
+        let broker = self.cluster.broker.clone();
         (!broker.is_empty()).then_some(broker)
     }
 
     /// The broker file to which a `roll` can move traced nodes.
     pub fn next_broker(&self) -> Option<String> {
-        let broker = self.extras.get(&NEXT_BROKER, "");
+        let broker = self.cluster.next_broker.clone();
         (!broker.is_empty()).then_some(broker)
-    }
-
-    pub(crate) fn skips_unsupported_faults(&self) -> bool {
-        self.extras.get(&SKIPS_FAULTS, "")
     }
 
     /// Whether the nodes have Kafka's timers, which its compatibility mode imitates.

@@ -9,7 +9,7 @@ use crate::syntax::diagnostic::{Spanned, Suggest, code};
 
 impl Lint<'_> {
     pub(super) fn check_final_leader(&mut self) {
-        let host = self.scenario.stated_final_leader();
+        let host = self.scenario.stated_final_leader.clone();
         if !host.is_empty() && self.scenario.final_leader().is_none() {
             self.no_such_host(&host, self.find("final_leader"));
         }

@@ -21,7 +21,7 @@ impl Lint<'_> {
 
         for line in &scenario.faults {
             if let Err(why) = check_fault(line, scenario.next_broker().is_some())
-                && !scenario.skips_unsupported_faults()
+                && !scenario.cluster.skips_unsupported_faults
             {
                 let title = format!("this `{}` cannot apply to another broker: {why}", line.action.word());
                 let advice = match why {
@@ -41,7 +41,7 @@ impl Lint<'_> {
         if scenario.scale.is_automatic() || !scenario.scale.is_full() {
             self.refuse_with_broker("a reduced run", self.find("scale"), "lower the rates instead");
         }
-        for topic in scenario.topics.iter().filter(|topic| scenario.initial_size(&topic.name.value) > 0) {
+        for topic in scenario.topics.iter().filter(|topic| topic.initial_size > 0) {
             let advice = "fill the topic in a phase with `measure = false`";
             self.refuse_with_broker("`initial_size`", topic.name.span.clone(), advice);
         }

@@ -10,9 +10,9 @@ pub mod case;
 pub mod chaos;
 pub mod content;
 pub mod costs;
-pub mod extras;
 pub mod focus;
 pub mod handling;
+pub mod input_notes;
 pub mod internal_topic;
 mod load;
 pub mod load_options;
@@ -36,7 +36,9 @@ use crate::fault::FaultLine;
 use crate::parse::slo::Slo;
 use crate::syntax::diagnostic::Spanned;
 use crate::syntax::reach::ReachKind;
+use assignment::Assignment;
 use chaos::Chaos;
+use input_notes::{InputNotes, Phrases};
 pub use load::{
     Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
 };
@@ -83,6 +85,8 @@ pub struct Scenario {
     /// `core_first` of `[timeline]`: after the last phase a random core of sufficient nodes is healed while the
     /// others are frozen, and the core must make progress. Only then are the others healed.
     pub core_first: bool,
+    /// `final_leader` of `[timeline]`, or empty. [`Self::final_leader`] also checks that the node still exists.
+    pub stated_final_leader: String,
     /// `early_end` of `[timeline]`: the run does not wait out the time for its recovery once the cluster is whole.
     pub early_end: bool,
     /// `await_consumers` of `[timeline]`: an early end also waits while the consumers catch up.
@@ -95,8 +99,8 @@ pub struct Scenario {
     pub swarm: Vec<SwarmLine>,
     /// `[expect]`.
     pub expect: Expect,
-    /// The values of keys that have no field, from all tables.
-    pub extras: extras::Extras,
+    /// What was assumed, ignored and added while the files were read.
+    pub notes: InputNotes,
 }
 
 /// A set of timeouts.
@@ -140,6 +144,20 @@ pub struct Cluster {
     pub config: BTreeMap<String, String>,
     /// `config_b3`: properties of one host. They win over `config`.
     pub host_config: BTreeMap<String, BTreeMap<String, String>>,
+    /// `offsets_assignment`: the replicas of `__consumer_offsets`. Empty if the controller places them.
+    pub offsets_assignment: Assignment,
+    /// `transactions_assignment`: the same for `__transaction_state`.
+    pub transactions_assignment: Assignment,
+    /// `share_state_assignment`: the same for `__share_group_state`.
+    pub share_state_assignment: Assignment,
+    /// `ignored`: facts about the real cluster that the scenario lacks.
+    pub ignored: Phrases,
+    /// `broker`: the broker that the nodes run. Empty for Wavetank's.
+    pub broker: String,
+    /// `next_broker`: the broker to which a `roll` can move the nodes, or empty.
+    pub next_broker: String,
+    /// `skip_faults`: the faults that cannot apply to `broker` are left out.
+    pub skips_unsupported_faults: bool,
 }
 
 impl Cluster {
@@ -241,9 +259,18 @@ pub struct Topic {
     pub replicas: Spanned<u32>,
     /// `config`: Kafka's properties of topics.
     pub config: BTreeMap<String, String>,
+    /// `initial_size`: the bytes in all partitions when the first phase begins, without replication.
+    pub initial_size: u64,
+    /// `assignment`. Empty if the controller places the replicas.
+    pub assignment: Assignment,
 }
 
 impl Topic {
+    /// An empty topic without properties, whose replicas the controller places.
+    pub fn new(name: Spanned<String>, partitions: u32, replicas: Spanned<u32>) -> Self {
+        Self { name, partitions, replicas, config: BTreeMap::new(), initial_size: 0, assignment: Assignment::default() }
+    }
+
     /// Whether the topic's own `cleanup.policy` has `compact` at the start.
     pub fn is_compacted(&self) -> bool {
         self.config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))

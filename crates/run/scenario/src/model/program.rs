@@ -23,6 +23,8 @@ pub struct Program {
     pub env: BTreeMap<String, String>,
     /// `group`: its consumer group, so that drawn faults can aim at the coordinator.
     pub group: Option<String>,
+    /// `folder = "own"`: it works in a folder that belongs to the run.
+    pub has_own_folder: bool,
     /// `offsets = "elsewhere"`: committed offsets do not say what it has done.
     pub keeps_offsets_elsewhere: bool,
     pub copies: Option<Copies>,

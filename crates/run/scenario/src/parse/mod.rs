@@ -16,7 +16,7 @@ mod omissions;
 pub(crate) mod precedence;
 pub(crate) mod presets;
 pub(crate) mod property;
-pub mod reader;
+pub(crate) mod reader;
 pub(crate) mod relevance;
 pub(crate) mod schema;
 pub(crate) mod set;

@@ -226,9 +226,9 @@ pub(super) fn add_to_window(
 
     let share_of = |transfer: &Transfer| (DATA_MARGIN * seconds_of(time) / transfer.seconds).min(1.0);
     let mut sizes = Vec::new();
-    for (index, topic) in window.topics.clone().iter().enumerate() {
+    for (index, topic) in window.topics.iter_mut().enumerate() {
         sizes.push(transfers.iter().map(|it| it.bytes[index] * share_of(it)).fold(0.0, f64::max));
-        window.set_initial_size(&topic.name.value, sizes[index] as u64);
+        topic.initial_size = sizes[index] as u64;
     }
     let share = transfers.iter().map(|it| share_of(it)).fold(1.0, f64::min);
     let least = (MIN_CACHED_S * live_bytes_per_s) as u64;

@@ -1,6 +1,5 @@
 //! Carries out the commands to a run.
 
-use std::collections::BTreeMap;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -175,7 +174,7 @@ impl Driver<'_> {
                 None => {
                     let name = Spanned::new(name, 0..0);
                     let replicas = Spanned::new(replicas as u32, 0..0);
-                    topics.push(Topic { name, partitions, replicas, config: BTreeMap::new() });
+                    topics.push(Topic::new(name, partitions, replicas));
                 }
             }
         }

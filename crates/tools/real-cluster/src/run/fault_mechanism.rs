@@ -238,7 +238,7 @@ pub fn check_plan(plan: &Scenario, abilities: &Abilities) -> Result<(), Unsuppor
         Err(UnsupportedPlan::FuzzerLoad)
     } else if plan.security.is_some() {
         Err(UnsupportedPlan::Security)
-    } else if plan.topics.iter().any(|topic| plan.initial_size(&topic.name.value) > 0) {
+    } else if plan.topics.iter().any(|topic| topic.initial_size > 0) {
         Err(UnsupportedPlan::InitialSize)
     } else if !has_fuzzer && plan.loads.iter().all(|load| load.written().is_none()) {
         Err(UnsupportedPlan::NoProducer)

@@ -61,7 +61,7 @@ impl<'a> Demand<'a> {
                 batches: 0.0,
                 peak_rate: 0.0,
                 fault_rate: 0.0,
-                initial_bytes: scenario.initial_size(name) as f64,
+                initial_bytes: topic.initial_size as f64,
             };
             for load in index.writers_of(name) {
                 demand.add_producer(scenario, load, &schedule, &fault_times);

@@ -3,7 +3,6 @@
 use crate::model::Scenario;
 use crate::model::costs::{NamedParameter, Parameter};
 use crate::model::scale::{Scale, ScaleChoice};
-use crate::parse::reader::cluster::INITIAL_SIZE;
 
 impl Scenario {
     /// The same scenario with every record, partition and client, and with empty logs.
@@ -11,14 +10,10 @@ impl Scenario {
     pub fn at_full_size(&self) -> Self {
         let mut full = self.clone();
         full.scale = Scale { brokers: self.scale.brokers, choice: ScaleChoice::Explicit, ..Scale::default() };
-        for topic in &self.topics {
-            full.set_initial_size(&topic.name.value, 0);
+        for topic in &mut full.topics {
+            topic.initial_size = 0;
         }
         full
-    }
-
-    pub fn set_initial_size(&mut self, topic: &str, bytes: u64) {
-        self.extras.set(&INITIAL_SIZE, topic, bytes);
     }
 
     /// Multiplies a size of all disks, such as `cache`, by a share. It does not shrink below `least` bytes.

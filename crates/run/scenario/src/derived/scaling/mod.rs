@@ -41,7 +41,6 @@ mod tests;
 use crate::fault::{Action, DiskAction, NetworkAction};
 use crate::model::Scenario;
 use crate::model::scale::{Factors, Reduction, Resolution};
-use crate::parse::reader::cluster::INITIAL_SIZE;
 use demand::Demand;
 use sizes::{RECORD_HEADER, divided};
 
@@ -78,7 +77,7 @@ impl Scenario {
 
     /// `initial_size` of a topic, in bytes.
     pub fn initial_size(&self, topic: &str) -> u64 {
-        self.extras.get(&INITIAL_SIZE, topic)
+        self.topic(topic).map_or(0, |topic| topic.initial_size)
     }
 
     /// The number and the value size of the simulated records that make up `initial_size`.
@@ -101,9 +100,8 @@ impl Scenario {
         properties::scale(&plain, &factors, &mut small);
         scale_limits(&factors, &mut small);
         for topic in &mut small.topics {
-            let name = &topic.name.value;
-            small.extras.set(&INITIAL_SIZE, name, divided(self.initial_size(name), factors.bytes));
-            if let Some(own) = factors.topics.get(name) {
+            topic.initial_size = divided(topic.initial_size, factors.bytes);
+            if let Some(own) = factors.topics.get(&topic.name.value) {
                 topic.partitions = own.partitions.simulated;
             }
         }

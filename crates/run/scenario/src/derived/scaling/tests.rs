@@ -143,7 +143,7 @@ fn every_key_and_client_property_in_bytes_has_a_rule() {
     }
 
     let has_real_value = |scenario: &Scenario| {
-        let values = format!("{:?}", (&scenario.loads, &scenario.extras, machine_of(scenario, "b1")));
+        let values = format!("{:?}", (&scenario.loads, &scenario.topics, machine_of(scenario, "b1")));
         values.contains("777777") || values.contains(&(777 << 20).to_string())
     };
     for (name, set) in SCALED_KEYS {

@@ -1,7 +1,7 @@
 //! The declaration of one key, and the options that it can have.
 
 use crate::model::swarm::Kind;
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::format::{Format, KeyValue};
 use crate::parse::key::kafka::{ClientProperty, Form, Of};
 use crate::syntax::document::Fields;
@@ -16,8 +16,6 @@ pub(crate) enum Place<T, V: 'static> {
     Computed(fn(&T) -> Option<V>, fn(&mut T, V)),
     /// A getter and a setter for a collection that is indexed by key name.
     Named(fn(&T, &str) -> Option<V>, fn(&mut T, &'static str, V)),
-    /// A getter and a setter for a key that is declared with `as NAME<TYPE>`.
-    Stored(fn(&Store) -> V, fn(&mut Store, V)),
 }
 
 /// The place of a field: `field!(options.burst)`. With `?` in its path, the key is omitted when the field is absent.
@@ -36,8 +34,6 @@ pub(crate) struct Spec {
     /// The allowed values and the default, as the manual shows them.
     pub values: String,
     pub default: String,
-    /// The encoded default of a key without a field.
-    pub stored_default: Option<String>,
     pub is_required: bool,
     pub properties: Vec<ClientProperty>,
     pub swarm: Option<Kind>,
@@ -68,20 +64,11 @@ impl<T, V: KeyValue> Key<T, V> {
         Self { place, ..self }
     }
 
-    /// Completes a key that is declared with `as NAME<TYPE>`.
-    pub fn stored(mut self, get: fn(&Store) -> V, set: fn(&mut Store, V)) -> Self
-    where
-        V: Default + ToString,
-    {
-        self.spec.stored_default = Some(self.default.get_or_insert_default().to_string());
-        self.at(Place::Stored(get, set))
-    }
-
     /// The default, as a file would have it. Resolved scenarios omit it, so a new key does not change their digests.
     pub fn default(mut self, text: impl ToString) -> Self {
         let value = (self.format.parse)(&text.to_string());
         let value = value.unwrap_or_else(|| panic!("the default of `{}` is invalid", self.spec.name));
-        self.spec.default = format!("`{}`", (self.format.show)(value.clone(), &Store::default()));
+        self.spec.default = format!("`{}`", (self.format.show)(value.clone()));
         Self { default: Some(value), ..self }
     }
 
@@ -162,13 +149,12 @@ impl<T, V: KeyValue> Key<T, V> {
     }
 
     /// Returns `None` if the target has no such field.
-    fn set(&self, target: &mut T, value: V, store: &mut Store) -> Option<()> {
+    fn set(&self, target: &mut T, value: V) -> Option<()> {
         match self.place {
             Place::Nowhere => {}
             Place::Field(field) => *field(target)? = value,
             Place::Computed(_, set) => set(target, value),
             Place::Named(_, set) => set(target, self.spec.name, value),
-            Place::Stored(_, set) => set(store, value),
         }
         Some(())
     }
@@ -182,11 +168,11 @@ pub(crate) trait AnyKey<T>: Send + Sync {
     /// Sets the value from the file. An invalid value is reported and replaced by the default, to avoid further errors.
     fn read(&self, target: &mut T, fields: &mut Fields<'_>, cx: &mut Context<'_>);
     /// Sets the default, if the key declares one.
-    fn reset(&self, target: &mut T, store: &mut Store);
+    fn reset(&self, target: &mut T);
     /// The key's line in the resolved scenario. `target` is mutable only because a field has a single accessor.
-    fn write(&self, target: &mut T, store: &Store) -> Option<String>;
+    fn write(&self, target: &mut T) -> Option<String>;
     /// Sets a generated value. Returns whether the target can have it.
-    fn put(&self, target: &mut T, text: &str, store: &mut Store) -> bool;
+    fn put(&self, target: &mut T, text: &str) -> bool;
 }
 
 impl<T, V: KeyValue> AnyKey<T> for Key<T, V> {
@@ -209,41 +195,40 @@ impl<T, V: KeyValue> AnyKey<T> for Key<T, V> {
 
         if let Some(value) = (self.format.read)(fields, self.spec.name, cx) {
             fields.accept(self.spec.name);
-            self.set(target, value, &mut cx.store);
+            self.set(target, value);
         } else {
-            self.reset(target, &mut cx.store);
+            self.reset(target);
         }
     }
 
-    fn reset(&self, target: &mut T, store: &mut Store) {
+    fn reset(&self, target: &mut T) {
         if let Some(default) = &self.default {
-            self.set(target, default.clone(), store);
+            self.set(target, default.clone());
         }
     }
 
-    fn write(&self, target: &mut T, store: &Store) -> Option<String> {
+    fn write(&self, target: &mut T) -> Option<String> {
         let name = self.spec.name;
         let value = match self.place {
             Place::Nowhere => return None,
             Place::Field(field) => field(target)?.clone(),
             Place::Computed(get, _) => get(target)?,
             Place::Named(get, _) => get(target, name)?,
-            Place::Stored(get, _) => get(store),
         };
         let is_implied = !self.spec.writes_default && self.default.as_ref() == Some(&value);
         if is_implied || !(self.is_written)(target) || self.obstacle(target).is_some() {
             return None;
         }
 
-        match (self.format.show)(value, store) {
+        match (self.format.show)(value) {
             text if text.is_empty() => None,
             text if self.spec.is_dotted => Some(format!("{name}.{}", text.replace('\n', &format!("\n{name}.")))),
             text => Some(format!("{name} = {text}")),
         }
     }
 
-    fn put(&self, target: &mut T, text: &str, store: &mut Store) -> bool {
+    fn put(&self, target: &mut T, text: &str) -> bool {
         let value = (self.format.parse)(text).expect("[swarm] generates only valid values");
-        self.obstacle(target).is_none() && self.set(target, value, store).is_some()
+        self.obstacle(target).is_none() && self.set(target, value).is_some()
     }
 }

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use world::Quantiles;
 
 use crate::model::swarm::Kind;
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::syntax::diagnostic::Spanned;
 use crate::syntax::document::{Fields, TomlNode};
 use crate::syntax::formula::{self, show_distribution};
@@ -20,7 +20,7 @@ impl<V: Clone + PartialEq + Send + Sync + 'static> KeyValue for V {}
 
 type Read<V> = dyn Fn(&mut Fields<'_>, &'static str, &mut Context<'_>) -> Option<V> + Send + Sync;
 type Parse<V> = dyn Fn(&str) -> Option<V> + Send + Sync;
-type Show<V> = dyn Fn(V, &Store) -> String + Send + Sync;
+type Show<V> = dyn Fn(V) -> String + Send + Sync;
 
 pub(crate) struct Format<V> {
     /// The allowed values, for the manual.
@@ -54,7 +54,7 @@ impl<V: KeyValue> Format<V> {
             kind,
             read: Box::new(move |fields, key, cx| Some(wrap(read(fields, key, cx)?, fields.place_of(key)?))),
             parse: Box::new(move |text| Some(wrap(parse(text)?, 0..0))),
-            show: Box::new(move |value, store| unwrap(value).map(|value| show(value, store)).unwrap_or_default()),
+            show: Box::new(move |value| unwrap(value).map(&show).unwrap_or_default()),
         }
     }
 }
@@ -65,8 +65,13 @@ pub(crate) fn custom<V>(
     read: impl Fn(&mut Fields<'_>, &'static str, &mut Context<'_>) -> Option<V> + Send + Sync + 'static,
     show: impl Fn(V) -> String + Send + Sync + 'static,
 ) -> Format<V> {
-    let show: Box<Show<V>> = Box::new(move |value, _| show(value));
-    Format { values: values.to_owned(), kind: None, read: Box::new(read), parse: Box::new(|_| None), show }
+    Format {
+        values: values.to_owned(),
+        kind: None,
+        read: Box::new(read),
+        parse: Box::new(|_| None),
+        show: Box::new(show),
+    }
 }
 
 /// A TOML string with a syntax of its own.
@@ -89,7 +94,7 @@ pub(crate) fn integer<V: TryFrom<i64> + FromStr + ToString>(range: RangeInclusiv
         kind: Some(Kind::Count(range.start().cast_unsigned()..=range.end().cast_unsigned())),
         read: Box::new(move |fields, key, cx| fields.integer(key, range.clone(), cx.problems)?.value.try_into().ok()),
         parse: Box::new(|text| text.parse().ok()),
-        show: Box::new(|number, _| number.to_string()),
+        show: Box::new(|number| number.to_string()),
     }
 }
 
@@ -108,7 +113,7 @@ pub(crate) fn words<V: KeyValue + Copy>(words: &[(&'static str, V)]) -> Format<V
         kind: Some(Kind::Word(Vec::from_iter(words.iter().map(|(word, _)| *word)).leak())),
         read: Box::new(|fields, key, cx| Some(fields.word(key, words, &[], cx.problems)?.value)),
         parse: Box::new(|text| Some(words.iter().find(|(word, _)| *word == text)?.1)),
-        show: Box::new(|value, _| quoted(words.iter().find(|it| it.1 == value).expect("every value has a word").0)),
+        show: Box::new(|value| quoted(words.iter().find(|it| it.1 == value).expect("every value has a word").0)),
     }
 }
 

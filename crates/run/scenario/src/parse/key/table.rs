@@ -2,20 +2,20 @@
 
 use std::sync::LazyLock;
 
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::{AnyKey, Spec};
 use crate::parse::key::format::Format;
 use crate::syntax::document::Fields;
 use crate::syntax::toml_text;
 
-/// Declares a static [`Table`]. Each key is `"name": FORMAT => PLACE, OPTIONS;`, or without a field
-/// `"name" as HANDLE<TYPE>: FORMAT, OPTIONS;`. Keys are read and written in this order.
+/// Declares a static [`Table`]. Each key is `"name": FORMAT => PLACE, OPTIONS;`. Keys are read and written in
+/// this order.
 macro_rules! keys {
     (
         static $table:ident: $target:ty = $title:literal $(, only($applies:expr))?;
         $(
             $(#[doc = $help:literal])+
-            $name:literal $(as $handle:ident<$value:ty>)?: $format:expr $(=> $place:expr)?
+            $name:literal: $format:expr $(=> $place:expr)?
             $(, $option:ident $(($($argument:expr),*))?)*;
         )+
     ) => {
@@ -27,22 +27,9 @@ macro_rules! keys {
                     $crate::parse::key::declaration::Key::<$target, _>::new($name, concat!($($help),+), $format)
                         $(.at($place))?
                         $(.$option($($($argument),*)?))*
-                        $(.stored(
-                            |store| store.extras.get(&$handle, &store.owner),
-                            |store, value| store.extras.set(&$handle, &store.owner, value),
-                        ))?
                 )),+],
             }
         });
-
-        $($(
-            #[doc = concat!("The key `", $name, "`.")]
-            pub static $handle: $crate::model::extras::Extra<$value> = $crate::model::extras::Extra {
-                id: concat!(module_path!(), "::", stringify!($handle)),
-                default: || $table.spec($name)?.stored_default.as_deref(),
-                value_type: std::marker::PhantomData,
-            };
-        )?)+
     };
 }
 pub(crate) use keys;
@@ -77,7 +64,7 @@ impl<T> Table<T> {
 
     pub fn with_defaults(&self, mut target: T) -> T {
         for key in &self.keys {
-            key.reset(&mut target, &mut Store::default());
+            key.reset(&mut target);
         }
         target
     }
@@ -102,19 +89,19 @@ impl<T> Table<T> {
     }
 
     /// The lines of the resolved scenario.
-    pub fn write(&self, target: &mut T, store: &Store) -> Vec<String> {
-        self.keys_of(target).into_iter().filter_map(|key| key.write(target, store)).collect()
+    pub fn write(&self, target: &mut T) -> Vec<String> {
+        self.keys_of(target).into_iter().filter_map(|key| key.write(target)).collect()
     }
 
     /// The same as an inline table.
-    pub fn write_inline(&self, target: &mut T, store: &Store) -> String {
-        toml_text::table(&self.write(target, store))
+    pub fn write_inline(&self, target: &mut T) -> String {
+        toml_text::table(&self.write(target))
     }
 
     /// Sets a value that `[swarm]` has generated. Returns whether the target can have it.
-    pub fn put(&self, target: &mut T, name: &str, text: &str, store: &mut Store) -> bool {
+    pub fn put(&self, target: &mut T, name: &str, text: &str) -> bool {
         let key = self.keys_of(target).into_iter().find(|key| key.spec().name == name && key.spec().swarm.is_some());
-        key.is_some_and(|key| key.put(target, text, store))
+        key.is_some_and(|key| key.put(target, text))
     }
 }
 
@@ -128,36 +115,42 @@ pub(crate) fn nested<V>(
         kind: None,
         read: Box::new(move |outer, key, cx| read(&mut outer.open(key, &format!("`{key}`"), cx.problems)?, outer, cx)),
         parse: Box::new(|_| None),
-        show: Box::new(|mut value, store| table.write_inline(&mut value, store)),
+        show: Box::new(|mut value| table.write_inline(&mut value)),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::parse::key::declaration::field;
     use crate::parse::key::format::duration;
     use crate::syntax::diagnostic::{Problems, Source};
 
-    keys! {
-        static FROZEN: () = "A struct that cannot grow";
+    pub(crate) struct Settings {
+        delay: u64,
+    }
 
-        /// A key without a field.
-        "delay" as DELAY<u64>: duration(), default("5ns"), swarm;
+    keys! {
+        static SETTINGS: Settings = "Settings";
+
+        /// A key with a default.
+        "delay": duration() => field!(delay), default("5ns"), swarm;
     }
 
     #[test]
-    fn a_key_without_a_field_is_read_written_and_varied_for_its_owner() {
+    fn a_key_is_read_written_and_varied() {
+        let mut settings = SETTINGS.with_defaults(Settings { delay: 0 });
+        assert_eq!(settings.delay, 5);
+
         let source = Source { path: String::new(), text: String::new(), sets_from: 0 };
         let mut problems = Problems::default();
         let entries = crate::syntax::document::parse_piece("delay = '1000ns'", 0, &mut problems);
         let mut cx = Context::new(&mut problems, &source);
-        cx.within("a", |cx| FROZEN.read(&mut (), &mut Fields::new("a", 0..0, &entries), cx));
+        SETTINGS.read(&mut settings, &mut Fields::new("a", 0..0, &entries), &mut cx);
+        assert_eq!(settings.delay, 1_000);
+        assert_eq!(SETTINGS.write(&mut settings), ["delay = \"1us\""]);
 
-        let mut store = cx.store.of("a");
-        assert_eq!(["a", "b"].map(|owner| store.extras.get(&DELAY, owner)), [1_000, 5]);
-        assert_eq!(FROZEN.write(&mut (), &store), ["delay = \"1us\""]);
-
-        assert!(FROZEN.put(&mut (), "delay", "5ns", &mut store));
-        assert!(FROZEN.write(&mut (), &store).is_empty(), "the default is omitted");
+        assert!(SETTINGS.put(&mut settings, "delay", "5ns"));
+        assert!(SETTINGS.write(&mut settings).is_empty(), "the default is omitted");
     }
 }

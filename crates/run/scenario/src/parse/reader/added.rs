@@ -95,13 +95,11 @@ impl Scenario {
     pub fn add_program(&mut self, name: &str, keys: &str) -> Result<(), BadAddition> {
         let before = self.programs.len();
         let added = read(format!("{} = {{ {keys} }}", toml_text::key(name)), |entry, cx| {
-            cx.store.extras = self.extras.clone();
-            self.programs.push(cx.within(name, |cx| program::read(&entry, cx))?);
+            self.programs.push(program::read(&entry, cx)?);
             lint::programs(self, cx.problems, cx.source);
-            Some(cx.store.extras.clone())
+            Some(())
         });
-        self.extras = added.inspect_err(|_| self.programs.truncate(before))?;
-        Ok(())
+        added.inspect_err(|_| self.programs.truncate(before))
     }
 }
 

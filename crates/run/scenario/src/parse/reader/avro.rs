@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::model::avro::Avro;
 use crate::model::content::Values;
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::field;
 use crate::parse::key::format::{Format, custom, integer, string};
 use crate::parse::key::table::keys;
@@ -21,7 +21,7 @@ keys! {
 }
 
 pub(super) fn schema() -> Format<Option<Avro>> {
-    custom("[table](#avro)", read, |avro| AVRO.write_inline(&mut (avro.text, avro.id), &Store::default())).optional()
+    custom("[table](#avro)", read, |avro| AVRO.write_inline(&mut (avro.text, avro.id))).optional()
 }
 
 /// A schema file has been replaced by its text by now.

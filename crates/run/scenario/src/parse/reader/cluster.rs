@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use config::Conduct;
 
 use crate::model::assignment::Assignment;
-use crate::model::extras::Phrases;
+use crate::model::input_notes::Phrases;
 use crate::model::internal_topic::InternalTopic;
 use crate::model::swarm::Kind;
 use crate::model::{Cluster, Timers, Topic};
 use crate::parse::configs;
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::{Place, field};
 use crate::parse::key::format::{Format, boolean, custom, integer, parsed, string, words};
 use crate::parse::key::table::keys;
@@ -56,21 +56,21 @@ keys! {
     /// Sets `broker.rack` of the listed nodes. Loads and their hosts can [be in racks](docs/guides/zones.md) too.
     "racks": host_lists(toml_text::table) => Place::Computed(|_| None, set_racks);
     /// The replicas of `__consumer_offsets`, like a topic's `assignment`.
-    "offsets_assignment" as OFFSETS_ASSIGNMENT<Assignment>: assignment(), unset("by the controller");
+    "offsets_assignment": assignment() => field!(offsets_assignment), unset("by the controller");
     /// The same for `__transaction_state`.
-    "transactions_assignment" as TRANSACTIONS_ASSIGNMENT<Assignment>: assignment(), unset("by the controller");
+    "transactions_assignment": assignment() => field!(transactions_assignment), unset("by the controller");
     /// The same for `__share_group_state`.
-    "share_state_assignment" as SHARE_STATE_ASSIGNMENT<Assignment>: assignment(), unset("by the controller");
+    "share_state_assignment": assignment() => field!(share_state_assignment), unset("by the controller");
     /// Facts about the real cluster that this scenario lacks. They are shown with each answer. `simctl init --from`
     /// writes this key.
-    "ignored" as IGNORED_FACTS<Phrases>: phrases(), unset("none");
+    "ignored": phrases() => field!(ignored), unset("none");
     /// [Another broker](docs/guides/apache-kafka.md) for the nodes: `"apache-kafka"`, the folder of a Kafka release,
     /// or a broker file. `--broker` sets this key. A scenario itself may only name `"apache-kafka"`.
-    "broker" as BROKER<String>: broker_name(), unset("Wavetank's");
+    "broker": broker_name() => field!(broker), unset("Wavetank's");
     /// The broker to which a `roll` with `to = "next"` moves such nodes. `--next-broker` sets this key.
-    "next_broker" as NEXT_BROKER<String>: string(), unset("none");
+    "next_broker": string() => field!(next_broker), unset("none");
     /// Leaves out the faults that cannot apply to that broker. `--skip-faults` sets this key.
-    "skip_faults" as SKIPS_FAULTS<bool>: boolean(), default(false);
+    "skip_faults": boolean() => field!(skips_unsupported_faults), default(false);
 }
 
 fn broker_name() -> Format<String> {
@@ -96,11 +96,12 @@ keys! {
     "config": property_table(PropertyOf::Topic) => field!(config), swarm, lint_extremes;
     /// The data that the topic holds when the first phase begins: all partitions together, without replication. It is
     /// lag for consumers, except for groups with `reset = "latest"`. Simulated clusters only.
-    "initial_size" as INITIAL_SIZE<u64>: parsed("size, at most 1000 TB", parse_initial_size, show_size), unset("empty");
+    "initial_size": parsed("size, at most 1000 TB", parse_initial_size, show_size) => field!(initial_size),
+        unset("empty");
     /// The brokers of each partition, with the leader first: `"1:2,2:3"` puts partition 0 on b1 and b2. It gives the
     /// defaults of `partitions` and `replicas`, and repeats if there are more partitions. A `--set` that changes the
     /// number of brokers or replicas discards it.
-    "assignment" as ASSIGNMENT<Assignment>: assignment(), unset("by the controller"), hint("placement"),
+    "assignment": assignment() => field!(assignment), unset("by the controller"), hint("placement"),
         hint("replica_assignment");
     /// Makes this many [similar topics](docs/reference/scenarios.md#many-similar-topics), `NAME-1` and so on. Each load
     /// on `NAME` is repeated for each of them.
@@ -146,8 +147,8 @@ fn stated_assignment(fields: &Fields<'_>, key: &str) -> Option<Spanned<Assignmen
 fn phrases() -> Format<Phrases> {
     custom(
         "list",
-        |fields, key, cx| Some(Phrases(fields.texts(key, cx.problems).into_iter().map(|it| it.value).collect())),
-        |phrases: Phrases| toml_text::list(phrases.0.iter().map(|phrase| toml_text::quoted(phrase))),
+        |fields, key, cx| Some(fields.texts(key, cx.problems).into_iter().map(|it| it.value).collect()),
+        |phrases: Phrases| toml_text::list(phrases.as_slice().iter().map(|phrase| toml_text::quoted(phrase))),
     )
 }
 
@@ -199,8 +200,8 @@ pub(super) fn read(mut fields: Fields<'_>, schema: u32, cx: &mut Context<'_>) ->
     cluster
 }
 
-pub(super) fn write(cluster: &mut Cluster, store: &Store) -> Vec<String> {
-    let mut lines = CLUSTER.write(cluster, store);
+pub(super) fn write(cluster: &mut Cluster) -> Vec<String> {
+    let mut lines = CLUSTER.write(cluster);
     for (host, config) in &cluster.host_config {
         lines.push(format!("config_{host} = {}", toml_text::properties(config)));
     }
@@ -225,7 +226,7 @@ pub(super) fn read_topic(entry: &Entry, root: &[Entry], cx: &mut Context<'_>) ->
     }
 
     let replicas = Spanned::new(1, entry.key_span.clone());
-    let blank = Topic { name: entry.name(), partitions: 1, replicas, config: BTreeMap::new() };
+    let blank = Topic::new(entry.name(), 1, replicas);
     let mut topic = TOPIC.read_all(blank, &mut fields, cx)?;
     // The families of the scenario itself have been expanded by now.
     if let Some(span) = fields.valid(COUNT) {

@@ -8,7 +8,7 @@ use history_checks::NAMES;
 use crate::derived::requirements::Requirement;
 use crate::model::program_checks::{LIBRARY_BUGS, PROGRAM_CHECKS};
 use crate::model::{Allow, Expect, Reach};
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::field;
 use crate::parse::key::format::{custom, list_of, string, words};
 use crate::parse::key::table::keys;
@@ -35,7 +35,7 @@ keys! {
     /// because it did not test what it was written for.
     "reach": list_of(read_reach, |reach| quoted(&reach.text.value)) => field!(reach);
     /// [Expectations that may be missed](#allow).
-    "allow": list_of(read_allow, |mut allow| ALLOW.write_inline(&mut allow, &Store::default())) => field!(allow);
+    "allow": list_of(read_allow, |mut allow| ALLOW.write_inline(&mut allow)) => field!(allow);
 }
 
 keys! {

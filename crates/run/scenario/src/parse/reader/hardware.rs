@@ -4,7 +4,7 @@ use crate::model::costs::{Costs, IDEAL, NamedParameter, PageCache, Parameter, Pa
 use crate::model::swarm::Kind;
 use crate::model::{DiskSpec, Hardware, LinkSpec};
 use crate::parse::cloud::VOLUMES;
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::{Place, field};
 use crate::parse::key::format::{
     Format, KeyValue, custom, duration, integer, interval, parsed, short_time, size, string, time_distribution, words,
@@ -252,12 +252,12 @@ impl Machine {
         machine
     }
 
-    fn write(mut self, devices: &[Device], lines: &mut Vec<String>, store: &Store) {
+    fn write(mut self, devices: &[Device], lines: &mut Vec<String>) {
         for Device { key, table, is_inline, .. } in devices {
             if *is_inline {
-                lines.push(format!("{key} = {}", table.write_inline(&mut self, store)));
+                lines.push(format!("{key} = {}", table.write_inline(&mut self)));
             } else {
-                lines.extend(table.write(&mut self, store).iter().map(|line| format!("{key}.{line}")));
+                lines.extend(table.write(&mut self).iter().map(|line| format!("{key}.{line}")));
             }
         }
     }
@@ -303,7 +303,7 @@ fn parameter<V: KeyValue>(format: Format<V>, wrap: fn(V) -> Parameter) -> Format
 }
 
 fn count(max: i64) -> Format<Parameter> {
-    Format { show: Box::new(|count, _| show_figure(count)), ..parameter(integer(1..=max), Parameter::Count) }
+    Format { show: Box::new(show_figure), ..parameter(integer(1..=max), Parameter::Count) }
 }
 
 fn cost() -> Format<Parameter> {
@@ -338,12 +338,12 @@ pub(crate) fn read(mut fields: Fields<'_>, cx: &mut Context<'_>) -> Hardware {
         Machine::read(&DEVICES, &mut fields, cx);
 
     if let Some(mut fields) = fields.open("clients", "[hardware.clients]", cx.problems) {
-        hardware.costs.clients = cx.within("clients", |cx| Machine::read(client_devices(), &mut fields, cx)).parameters;
+        hardware.costs.clients = Machine::read(client_devices(), &mut fields, cx).parameters;
         fields.finish(cx.problems);
     }
     for host in fields.rest(term::is_host) {
         let Some(mut fields) = Fields::of(host, format!("[hardware.{}]", host.key), cx.problems) else { continue };
-        let Machine { link, disk, parameters } = cx.within(&host.key, |cx| Machine::read(&DEVICES, &mut fields, cx));
+        let Machine { link, disk, parameters } = Machine::read(&DEVICES, &mut fields, cx);
         fields.finish(cx.problems);
         hardware.hosts.insert(host.key.clone(), (link, disk));
         hardware.costs.hosts.insert(host.key.clone(), parameters);
@@ -352,26 +352,26 @@ pub(crate) fn read(mut fields: Fields<'_>, cx: &mut Context<'_>) -> Hardware {
     hardware
 }
 
-pub(super) fn write(hardware: &mut Hardware, store: &Store) -> Vec<String> {
-    let mut lines = HARDWARE.write(&mut hardware.costs, store);
-    Machine::of_all_hosts(hardware).write(&DEVICES, &mut lines, store);
+pub(super) fn write(hardware: &mut Hardware) -> Vec<String> {
+    let mut lines = HARDWARE.write(&mut hardware.costs);
+    Machine::of_all_hosts(hardware).write(&DEVICES, &mut lines);
     if !hardware.costs.clients.is_empty() {
         lines.push("\n[hardware.clients]".to_owned());
         let clients = Machine { parameters: hardware.costs.clients.clone(), ..Machine::default() };
-        clients.write(client_devices(), &mut lines, &store.of("clients"));
+        clients.write(client_devices(), &mut lines);
     }
     for (host, &(link, disk)) in &hardware.hosts {
         lines.push(format!("\n[hardware.{host}]"));
         let parameters = hardware.costs.hosts.get(host).cloned().unwrap_or_default();
-        Machine { link, disk, parameters }.write(&DEVICES, &mut lines, &store.of(host));
+        Machine { link, disk, parameters }.write(&DEVICES, &mut lines);
     }
     lines
 }
 
 /// Sets a generated value for all hosts. Returns whether the device has the key.
-pub(super) fn put(hardware: &mut Hardware, device: &str, key: &str, text: &str, store: &mut Store) -> bool {
+pub(super) fn put(hardware: &mut Hardware, device: &str, key: &str, text: &str) -> bool {
     let mut machine = Machine::of_all_hosts(hardware);
-    let has_key = DEVICES.iter().any(|it| it.key == device && it.table.put(&mut machine, key, text, store));
+    let has_key = DEVICES.iter().any(|it| it.key == device && it.table.put(&mut machine, key, text));
     Machine { link: hardware.link, disk: hardware.disk, parameters: hardware.costs.all } = machine;
     has_key
 }

@@ -7,7 +7,7 @@ use crate::model::queue::Queue;
 use crate::model::shape::FuzzerKind;
 use crate::model::swarm::Kind;
 use crate::model::{Load, Pace, Produce, Work};
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::{Place, field};
 use crate::parse::key::format::{custom, duration, integer, parsed, string, words};
 use crate::parse::key::table::{StaticTable, keys, nested};
@@ -119,19 +119,19 @@ pub(super) fn read(entry: &Entry, all: &[Entry], compatibility_mode: Conduct, cx
     Some(load)
 }
 
-pub(super) fn write(load: &mut Load, store: &Store) -> Vec<String> {
+pub(super) fn write(load: &mut Load) -> Vec<String> {
     let mut lines = Vec::new();
     for table in TABLES {
         let is_queue = std::ptr::eq(table, &queue::QUEUE);
-        lines.extend(if is_queue { queue::write(load, store) } else { table.write(load, store) });
+        lines.extend(if is_queue { queue::write(load) } else { table.write(load) });
     }
     lines
 }
 
 /// Sets a generated value. Returns whether the load can have it.
-pub(super) fn put(load: &mut Load, key: &str, text: &str, store: &mut Store) -> bool {
+pub(super) fn put(load: &mut Load, key: &str, text: &str) -> bool {
     let lacks_group = load.group().is_none() && consumer::GROUP.spec(key).is_some();
-    !lacks_group && TABLES.iter().any(|table| table.put(load, key, text, store))
+    !lacks_group && TABLES.iter().any(|table| table.put(load, key, text))
 }
 
 /// Why `[swarm]` cannot vary a key of this load.

@@ -7,33 +7,33 @@
 pub(crate) mod added;
 mod avro;
 mod byte_rates;
-pub mod chaos;
-pub mod cluster;
+pub(crate) mod chaos;
+pub(crate) mod cluster;
 mod common;
-pub mod consumer;
-pub mod content;
-pub mod expect;
-pub mod handling;
-pub mod hardware;
+pub(crate) mod consumer;
+pub(crate) mod content;
+pub(crate) mod expect;
+pub(crate) mod handling;
+pub(crate) mod hardware;
 pub(crate) mod limits;
-pub mod load;
+pub(crate) mod load;
 mod old_shrunk;
-pub mod options;
-pub mod producer;
-pub mod program;
-pub mod queue;
-pub mod racks;
+pub(crate) mod options;
+pub(crate) mod producer;
+pub(crate) mod program;
+pub(crate) mod queue;
+pub(crate) mod racks;
 pub(crate) mod reference;
 pub(crate) mod scale;
-pub mod security;
+pub(crate) mod security;
 mod swarm;
-pub mod timeline;
+pub(crate) mod timeline;
 pub(crate) mod variation;
 
 use crate::model::scale::Scale;
 use crate::model::shape::RateSource;
 use crate::model::{Cluster, Scenario};
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::field;
 use crate::parse::key::format::{integer, list_of, string};
 use crate::parse::key::table::keys;
@@ -78,17 +78,17 @@ pub(crate) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     }
     scenario.security = top.open("security", "[security]", cx.problems).and_then(|it| security::read(it, cx));
     for entry in top.entries("topics", cx.problems) {
-        scenario.topics.extend(cx.within(&entry.key, |cx| cluster::read_topic(entry, root, cx)));
+        scenario.topics.extend(cluster::read_topic(entry, root, cx));
     }
 
     let compatibility_mode = cluster.as_ref().map(Cluster::conduct).unwrap_or_default();
     let loads = top.entries("load", cx.problems);
     for entry in loads {
-        scenario.loads.extend(cx.within(&entry.key, |cx| load::read(entry, loads, compatibility_mode, cx)));
+        scenario.loads.extend(load::read(entry, loads, compatibility_mode, cx));
     }
     byte_rates::convert(root, &mut scenario.loads, cx);
     for entry in top.entries("program", cx.problems) {
-        scenario.programs.extend(cx.within(&entry.key, |cx| program::read(entry, cx)));
+        scenario.programs.extend(program::read(entry, cx));
     }
     program::add_listers(&mut scenario.programs, cx);
     if let Some(cluster) = &mut cluster {
@@ -121,7 +121,6 @@ pub(crate) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         }
     }
 
-    scenario.extras = std::mem::take(&mut cx.store.extras);
     is_complete.then_some(Scenario { cluster: cluster?, expect: expect?, ..scenario })
 }
 
@@ -129,43 +128,39 @@ impl Scenario {
     /// The scenario as TOML that reads back to the same scenario. Stored results have digests of this text.
     pub fn resolved(&self) -> String {
         let mut scenario = self.clone();
-        let store = &Store { extras: self.extras.clone(), owner: String::new() };
-        let mut lines = TOP_LEVEL.write(&mut scenario, store);
+        let mut lines = TOP_LEVEL.write(&mut scenario);
         let mut add = |header: &str, table: Vec<String>| {
             lines.push(format!("\n[{header}]"));
             lines.extend(table);
         };
 
-        add("cluster", cluster::write(&mut scenario.cluster, store));
-        add("hardware", hardware::write(&mut scenario.hardware, store));
+        add("cluster", cluster::write(&mut scenario.cluster));
+        add("hardware", hardware::write(&mut scenario.hardware));
         if self.scale != Scale::default() {
-            add("scale", scale::SCALE.write(&mut scenario.scale, store));
+            add("scale", scale::SCALE.write(&mut scenario.scale));
         }
         if let Some(security) = &mut scenario.security {
-            add("security", security::SECURITY.write(security, store));
+            add("security", security::SECURITY.write(security));
         }
 
         for topic in &mut scenario.topics {
-            let store = &store.of(&topic.name.value);
-            add(&format!("topics.{}", toml_text::key(&store.owner)), cluster::TOPIC.write(topic, store));
+            add(&format!("topics.{}", toml_text::key(&topic.name.value)), cluster::TOPIC.write(topic));
         }
         for load in &mut scenario.loads {
-            let store = &store.of(&load.name.value);
-            add(&format!("load.{}", toml_text::key(&store.owner)), load::write(load, store));
+            add(&format!("load.{}", toml_text::key(&load.name.value)), load::write(load));
         }
         for program in &mut scenario.programs {
-            let store = &store.of(&program.name.value);
-            add(&format!("program.{}", toml_text::key(&store.owner)), program::PROGRAM.write(program, store));
+            add(&format!("program.{}", toml_text::key(&program.name.value)), program::PROGRAM.write(program));
         }
 
-        add("timeline", timeline::TIMELINE.write(&mut scenario, store));
+        add("timeline", timeline::TIMELINE.write(&mut scenario));
         if let Some(chaos) = &mut scenario.chaos {
-            add("chaos", chaos::CHAOS.write(chaos, store));
+            add("chaos", chaos::CHAOS.write(chaos));
         }
         if !self.swarm.is_empty() {
             add("swarm", self.swarm.iter().map(ToString::to_string).collect());
         }
-        add("expect", expect::EXPECT.write(&mut scenario.expect, store));
+        add("expect", expect::EXPECT.write(&mut scenario.expect));
         lines.join("\n") + "\n"
     }
 }

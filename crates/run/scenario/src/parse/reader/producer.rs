@@ -183,9 +183,9 @@ fn arrivals() -> Format<Spacing> {
             let offered = if fields.has("echo") { &choices[..2] } else { &choices };
             Some(fields.word(key, offered, &[], cx.problems)?.value)
         }),
-        show: Box::new(move |spacing, store| match spacing {
+        show: Box::new(move |spacing| match spacing {
             (_, Some((records, every))) => format!("\"burst({records}, {})\"", show_duration(every)),
-            _ => (plain.show)(spacing, store),
+            _ => (plain.show)(spacing),
         }),
         ..plain
     }
@@ -243,7 +243,7 @@ fn acks() -> Format<i16> {
                 None
             }
         }),
-        show: Box::new(|acks, _| if acks == -1 { quoted("all") } else { acks.to_string() }),
+        show: Box::new(|acks| if acks == -1 { quoted("all") } else { acks.to_string() }),
         ..words(&[("all", -1), ("1", 1), ("0", 0)])
     }
 }

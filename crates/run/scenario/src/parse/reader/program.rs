@@ -40,7 +40,7 @@ keys! {
     /// The program's consumer group, so that random faults can target its coordinator.
     "group": string().optional() => field!(group);
     /// The program's [working folder](docs/guides/programs.md#files-and-databases).
-    "folder" as HAS_OWN_FOLDER<bool>: words(&[("shared", false), ("own", true)]), default("shared");
+    "folder": words(&[("shared", false), ("own", true)]) => field!(has_own_folder), default("shared");
     /// Whether committed offsets show what the program has processed, or it
     /// [stores its own](docs/reference/program-checks.md#offsets-stored-outside-kafka).
     "offsets": words(&[("kafka", false), ("elsewhere", true)]) => field!(keeps_offsets_elsewhere), default("kafka");

@@ -3,7 +3,7 @@
 use crate::model::Load;
 use crate::model::handling::CommitAt;
 use crate::model::queue::Queue;
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::field;
 use crate::parse::key::format::{boolean, share};
 use crate::parse::key::table::keys;
@@ -74,10 +74,10 @@ pub(super) fn complete(
 }
 
 /// Also writes the three keys that a share group borrows from consumer groups.
-pub(super) fn write(load: &mut Load, store: &Store) -> Vec<String> {
+pub(super) fn write(load: &mut Load) -> Vec<String> {
     let Some(queue) = load.queue() else { return Vec::new() };
     let mut lines = vec![format!("group = {}", quoted(&queue.group)), "protocol = \"share\"".to_owned()];
-    lines.extend(QUEUE.write(load, store));
+    lines.extend(QUEUE.write(load));
     lines.extend(load.options.shape.handling.commit.map(|at| format!("commit = {}", quoted(at.word()))));
     lines
 }

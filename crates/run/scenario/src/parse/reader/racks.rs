@@ -3,7 +3,7 @@
 use crate::model::program::Program;
 use crate::model::rack_links::{RackLink, RackLinks, RackPair};
 use crate::model::{Cluster, Load, Work, client_host};
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::{Place, field};
 use crate::parse::key::format::{Format, custom, duration, integer, parsed};
 use crate::parse::key::table::keys;
@@ -123,7 +123,7 @@ fn read_links(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) 
         let racks = read_at(&entry.key, entry.key_span.clone(), cx.problems, cx.source, pair);
         let own = Fields::of(entry, format!("`{}`", entry.key), cx.problems);
         let Some((racks, mut own)) = racks.zip(own) else { continue };
-        let link = cx.within(&racks.value.join(" | "), |cx| read_link(&mut own, &mut links.currency, cx));
+        let link = read_link(&mut own, &mut links.currency, cx);
         links.pairs.push(RackPair { racks, link });
         own.finish(cx.problems);
     }
@@ -131,12 +131,12 @@ fn read_links(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) 
     Some(links)
 }
 
-fn show_links(links: RackLinks, store: &Store) -> String {
+fn show_links(links: RackLinks) -> String {
     let priced = |link| PricedLink { link, currency: links.currency.clone() };
-    let mut lines = RACK_LINK.write(&mut priced(links.all), store);
+    let mut lines = RACK_LINK.write(&mut priced(links.all));
     for pair in &links.pairs {
-        let store = &store.of(&pair.racks.value.join(" | "));
-        lines.push(format!("{} = {}", quoted(&store.owner), RACK_LINK.write_inline(&mut priced(pair.link), store)));
+        let racks = pair.racks.value.join(" | ");
+        lines.push(format!("{} = {}", quoted(&racks), RACK_LINK.write_inline(&mut priced(pair.link))));
     }
     toml_text::table(&lines)
 }

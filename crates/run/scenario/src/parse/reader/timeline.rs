@@ -4,7 +4,7 @@ use crate::fault;
 use crate::model::case::{Case, Cases};
 use crate::model::shape::{Pacing, PhaseRate};
 use crate::model::{Phase, Scenario};
-use crate::parse::key::context::{Context, Store};
+use crate::parse::key::context::Context;
 use crate::parse::key::declaration::{Place, field};
 use crate::parse::key::format::{Format, KeyValue, boolean, custom, integer, list_of, parsed, string, words};
 use crate::parse::key::table::keys;
@@ -21,7 +21,7 @@ keys! {
     /// The [phases](#phases) run one after the other. The report has a row for each.
     "phases": rows(read_phase, show_phase) => field!(phases), required;
     /// The [faults](docs/reference/faults.md#faults) that are injected, and when.
-    "faults": rows(|node, _, cx| fault::read(node, cx.problems, cx.source), |it, _| it.to_toml()) => field!(faults);
+    "faults": rows(|node, _, cx| fault::read(node, cx.problems, cx.source), |it| it.to_toml()) => field!(faults);
     /// How many faults with `within_budget` can be active at a time.
     "max_concurrent": integer(1..=99).optional() => field!(max_concurrent), unset("no limit");
     /// Whether the final recovery has [two steps](docs/reference/random-faults.md#chaos-random-faults).
@@ -29,7 +29,7 @@ keys! {
     /// After the final recovery, this node becomes the leader of each partition that has it in the ISR, and the active
     /// controller if it is a voter. The final read-back then [tests its disk](docs/reference/random-faults.md#focus).
     /// Simulated clusters only.
-    "final_leader" as FINAL_LEADER<String>: string(), unset("none");
+    "final_leader": string() => field!(stated_final_leader), unset("none");
     /// Ends the final recovery as soon as every broker serves and all replicas are in sync. `progress` does not see a
     /// later relapse of the idle cluster. Whatever changes during the final read-back is
     /// [read again](docs/internals/checks.md#the-end-of-a-run). `simctl shrink` sets this key. Large runs always end
@@ -86,16 +86,12 @@ pub(super) fn read(mut fields: Fields<'_>, scenario: &mut Scenario, cx: &mut Con
 impl Scenario {
     /// The host of `timeline.final_leader`. `None` also after a tool has removed that node from the scenario.
     pub fn final_leader(&self) -> Option<String> {
-        let host = self.stated_final_leader();
+        let host = self.stated_final_leader.clone();
         self.cluster.hosts().contains(&host).then_some(host)
     }
 
-    pub(crate) fn stated_final_leader(&self) -> String {
-        self.extras.get(&FINAL_LEADER, "")
-    }
-
     pub fn set_final_leader(&mut self, host: Option<&str>) {
-        self.extras.set(&FINAL_LEADER, "", host.unwrap_or_default().to_owned());
+        host.unwrap_or_default().clone_into(&mut self.stated_final_leader);
     }
 
     /// The value of `timeline.faults`, in one line.
@@ -107,10 +103,10 @@ impl Scenario {
 /// A list that is written with one item on each line.
 fn rows<V: KeyValue>(
     read: fn(&TomlNode, &str, &mut Context<'_>) -> Option<V>,
-    show: fn(V, &Store) -> String,
+    show: fn(V) -> String,
 ) -> Format<Vec<V>> {
-    let show = move |items: Vec<V>, store: &Store| {
-        format!("[\n{}]", String::from_iter(items.into_iter().map(|item| format!("  {},\n", show(item, store)))))
+    let show = move |items: Vec<V>| {
+        format!("[\n{}]", String::from_iter(items.into_iter().map(|item| format!("  {},\n", show(item)))))
     };
     Format { show: Box::new(show), ..list_of(read, |_| String::new()) }
 }
@@ -130,12 +126,11 @@ fn number_labels(faults: &mut [fault::FaultLine]) {
 
 fn read_phase(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Phase> {
     let mut fields = Fields::new("a phase", node.span.clone(), document::table(node, key, cx.problems)?);
-    cx.within(fields.peek("name"), |cx| PHASE.read_all(Phase::default(), &mut fields, cx))
+    PHASE.read_all(Phase::default(), &mut fields, cx)
 }
 
-fn show_phase(mut phase: Phase, store: &Store) -> String {
-    let store = store.of(&phase.name.value);
-    PHASE.write_inline(&mut phase, &store)
+fn show_phase(mut phase: Phase) -> String {
+    PHASE.write_inline(&mut phase)
 }
 
 fn parse_length(text: &str) -> Result<u64, ParseError> {

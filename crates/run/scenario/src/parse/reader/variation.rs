@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 
 use crate::model::Scenario;
 use crate::model::swarm::{GeneratedValue, Kind, SwarmLine};
-use crate::parse::key::context::Store;
 use crate::parse::reader::{cluster, hardware, load, security};
 
 /// A key with the option `swarm`.
@@ -55,17 +54,14 @@ pub(crate) fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &GeneratedVa
         true
     };
 
-    let store = &mut Store { extras: std::mem::take(&mut scenario.extras), owner: owner.to_owned() };
-    let has_place = match path[..] {
+    match path[..] {
         ["cluster", "config", name] => set_property(&mut scenario.cluster.config, name),
-        ["cluster", key] => cluster::CLUSTER.put(&mut scenario.cluster, key, &text, store),
-        ["security", key] => scenario.security.as_mut().is_some_and(|it| security::SECURITY.put(it, key, &text, store)),
-        ["hardware", device, key] => hardware::put(&mut scenario.hardware, device, key, &text, store),
+        ["cluster", key] => cluster::CLUSTER.put(&mut scenario.cluster, key, &text),
+        ["security", key] => scenario.security.as_mut().is_some_and(|it| security::SECURITY.put(it, key, &text)),
+        ["hardware", device, key] => hardware::put(&mut scenario.hardware, device, key, &text),
         ["topics", _, "config", name] => topic.is_some_and(|topic| set_property(&mut topic.config, name)),
-        ["topics", _, key] => topic.is_some_and(|topic| cluster::TOPIC.put(topic, key, &text, store)),
-        ["load", _, key] => load.is_some_and(|load| load::put(load, key, &text, store)),
+        ["topics", _, key] => topic.is_some_and(|topic| cluster::TOPIC.put(topic, key, &text)),
+        ["load", _, key] => load.is_some_and(|load| load::put(load, key, &text)),
         _ => line.is_theme(),
-    };
-    scenario.extras = std::mem::take(&mut store.extras);
-    has_place
+    }
 }
