@@ -91,9 +91,9 @@ pub mod host {
     }
 }
 
-// The lines of a `Violation`.
+// The parts of a `Violation`.
 #[doc(hidden)]
-pub use history_checks::{Event, StoryLine};
+pub use history_checks::{Event, StoryLine, clue::Clue};
 
 /// Kafka's clients. They run on any [`Env`].
 pub mod client {

@@ -1,31 +1,16 @@
 //! The result of a check, and the description of a violation.
 
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::panic::Location;
 use std::sync::Arc;
 
-use collections::StableSort;
 use protocol::{Offset, TopicPartition};
 
+use crate::clue::Clue;
 use crate::rule::Rule;
-
-/// The label of the evidence line that holds the name of the violated [`Rule`]. The name cannot be a field: users
-/// construct [`Violation`] and the report's row with all their fields, so a new field would break their code.
-pub const RULE_LABEL: &str = "rule name";
-
-/// The label of an evidence line that holds a `Clue`.
-pub const CLUE_LABEL: &str = "clue";
 
 /// The label of an evidence line that names another rule of the same check, which was violated later in the run.
 pub const LATER_RULE_LABEL: &str = "later";
-
-/// The clue that marks the violation of a critical rule.
-const CRITICAL: &str = "critical";
-
-/// Whether reports print an evidence line with this label. The other lines carry data for the report itself.
-pub fn is_shown(label: &str) -> bool {
-    label != RULE_LABEL && label != CLUE_LABEL
-}
 
 /// The result of one check.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -68,8 +53,14 @@ impl Judgement {
 pub struct Violation {
     /// What went wrong, as part of a sentence: "an acknowledged record is gone".
     pub claim: String,
+    /// The name of the violated rule, such as `acked-durable/gone`. `None` for a violation from [`Violation::new`].
+    pub rule: Option<&'static str>,
+    /// Whether one violation of that rule makes a nightly sweep fail.
+    pub is_critical: bool,
     /// Pairs of a label and a text, such as ("record", "orders/3 offset 18204, acked to writers-2 at 20.114s").
     pub evidence: Vec<(&'static str, String)>,
+    /// The times and offsets that the failure timeline should cover.
+    pub clues: Vec<Clue>,
     /// How many items violated the guarantee. The evidence is about the first one.
     pub count: u64,
     /// The affected partition. The report shows what happened to it around the time of the first violation.
@@ -90,13 +81,7 @@ impl Violation {
     #[doc(hidden)]
     #[track_caller]
     pub fn of(rule: &Rule) -> Self {
-        let violation = Self::new(rule.message).with(RULE_LABEL, rule.name);
-        if rule.is_critical() { violation.with(CLUE_LABEL, CRITICAL) } else { violation }
-    }
-
-    /// Whether the violated rule is critical.
-    pub(crate) fn is_critical(&self) -> bool {
-        self.evidence.iter().any(|(label, text)| *label == CLUE_LABEL && text == CRITICAL)
+        Self { rule: Some(rule.name), is_critical: rule.is_critical(), ..Self::new(rule.message) }
     }
 
     /// Adds the rule name of a `later` violation of the same check to the evidence, unless that rule is already named.
@@ -117,13 +102,7 @@ impl Violation {
     /// The name under which the violated rule is declared; empty for a violation from [`Self::new`].
     #[doc(hidden)]
     pub fn rule_name(&self) -> &str {
-        self.evidence.iter().find(|(label, _)| *label == RULE_LABEL).map_or("", |(_, name)| name)
-    }
-
-    /// The evidence lines that reports print, which excludes the rule's name and the clues.
-    #[doc(hidden)]
-    pub fn details(&self) -> impl Iterator<Item = &(&'static str, String)> {
-        self.evidence.iter().filter(|(label, _)| is_shown(label))
+        self.rule.unwrap_or_default()
     }
 
     /// Creates a violation with a description of what went wrong, and without evidence.
@@ -131,7 +110,10 @@ impl Violation {
     pub fn new(claim: impl Into<String>) -> Self {
         Self {
             claim: claim.into(),
+            rule: None,
+            is_critical: false,
             evidence: Vec::new(),
+            clues: Vec::new(),
             count: 1,
             partition: None,
             first_wrong: None,
@@ -160,20 +142,49 @@ impl Violation {
     #[must_use]
     pub fn with_place(mut self, label: &'static str, (partition, offset): (&TopicPartition, Offset)) -> Self {
         self.partition = Some(partition.clone());
-        // Only violations of declared rules get a clue. One that a user created keeps exactly the user's evidence
-        // lines.
-        if !self.rule_name().is_empty() {
-            self = self.about_record(partition, offset);
-        }
-        self.with(label, format!("{partition} offset {}", offset.0))
+        self.about_record(partition, offset).with(label, format!("{partition} offset {}", offset.0))
     }
 
     /// Adds a labelled line of evidence.
     #[must_use]
     pub fn with(mut self, label: &'static str, text: impl Into<String>) -> Self {
         self.evidence.push((label, text.into()));
-        // The clues and the rule's name stay last, so that they do not change the indexes of the printed lines.
-        self.evidence.stable_sort_by_key(|(label, _)| (!is_shown(label), *label == RULE_LABEL));
+        self
+    }
+
+    /// Makes the failure timeline show what happened around these times.
+    #[must_use]
+    pub fn about_times(mut self, times_ns: impl IntoIterator<Item = u64>) -> Self {
+        self.clues.extend(times_ns.into_iter().map(Clue::Time));
+        self
+    }
+
+    /// Records that only the state at the end of the run shows the violation.
+    #[must_use]
+    pub fn found_at_end(mut self) -> Self {
+        self.clues.push(Clue::FoundAtEnd);
+        self
+    }
+
+    /// Makes the failure timeline show what happened to the records at these offsets of the violation's partition.
+    #[must_use]
+    pub fn about_offsets(mut self, offsets: impl IntoIterator<Item = Offset>) -> Self {
+        self.clues.extend(offsets.into_iter().map(|offset| Clue::Record { partition: None, offset }));
+        self
+    }
+
+    /// Makes the failure timeline show what happened to a record of any partition.
+    #[must_use]
+    pub fn about_record(mut self, partition: &TopicPartition, offset: Offset) -> Self {
+        self.clues.push(Clue::Record { partition: Some(partition.clone()), offset });
+        self
+    }
+
+    /// Makes the failure timeline show what happened to one of the records that a consumer skipped in the violation's
+    /// partition.
+    #[must_use]
+    pub fn about_gap(mut self, gap: Range<Offset>) -> Self {
+        self.clues.push(Clue::Gap(gap));
         self
     }
 }
@@ -223,4 +234,20 @@ impl<T: Deref<Target: Event>> Event for T {
     fn written_record(&self) -> Option<(TopicPartition, Offset)> {
         (**self).written_record()
     }
+}
+
+#[test]
+fn clues_keep_their_order_and_are_not_evidence() {
+    let orders = TopicPartition::new("orders", 1);
+    let violation = Violation::new("lost")
+        .about_times([7])
+        .about_offsets([Offset(3)])
+        .about_record(&orders, Offset(4))
+        .about_gap(Offset(5)..Offset(9))
+        .with("note", "time 8");
+
+    let record = |partition, offset| Clue::Record { partition, offset: Offset(offset) };
+    let gap = Clue::Gap(Offset(5)..Offset(9));
+    assert_eq!(violation.clues, [Clue::Time(7), record(None, 3), record(Some(orders), 4), gap]);
+    assert_eq!(violation.evidence, [("note", "time 8".to_owned())]);
 }

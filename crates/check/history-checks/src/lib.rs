@@ -57,9 +57,7 @@ mod timestamps;
 pub mod transactions;
 
 pub use judge::{BlackBoxCheck, ExemptItems, Findings, find_black_box_check, judge};
-pub use judgement::{
-    CLUE_LABEL, Event, Finding, Judgement, LATER_RULE_LABEL, RULE_LABEL, StoryLine, Violation, is_shown,
-};
+pub use judgement::{Event, Finding, Judgement, LATER_RULE_LABEL, StoryLine, Violation};
 pub use reason::{DocumentedReason, Reason, ReasonKind, reasons};
 pub use rule::{Rule, Tag, rules};
 pub use table::{CHECKS, Check, Input, NAMES};

@@ -38,7 +38,7 @@ impl Tally {
         }
 
         let violation = violation();
-        self.has_critical_violation = violation.is_critical();
+        self.has_critical_violation = violation.is_critical;
         self.first_violation = Some(match self.first_violation.take() {
             Some(first) => first.with_later_rule_noted(&violation),
             None => violation,
@@ -117,6 +117,6 @@ mod tests {
         let first = tally.first().unwrap();
         assert_eq!((first.rule_name(), first.count), ("a/late", 6));
         let later_rules = ["a/large", "a/lost"].map(|name| (LATER_RULE_LABEL, name.to_owned()));
-        assert_eq!(Vec::from_iter(first.details().cloned()), later_rules);
+        assert_eq!(first.evidence, later_rules);
     }
 }

@@ -2,6 +2,7 @@
 
 use history::topics::named;
 use history::{Loss, Stuck, StuckClass};
+use history_checks::clue::Clue;
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize};
 
@@ -58,9 +59,14 @@ pub enum CheckOutcome {
 pub struct ViolationRow {
     /// For example "an acknowledged record is gone".
     pub claim: String,
-    /// Labelled lines. One of them holds the [name of the rule](Self::rule_name).
-    #[serde(flatten, with = "crate::stored::evidence")]
+    /// The name of the violated rule. `None` in results of earlier releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
+    /// Labelled lines.
     pub evidence: Vec<(String, String)>,
+    /// They are not stored, because failure timelines are only built from a run in memory.
+    #[serde(skip)]
+    pub clues: Vec<Clue>,
     /// How many items violated the guarantee.
     pub count: u64,
     /// The id of the first event that violated the guarantee.

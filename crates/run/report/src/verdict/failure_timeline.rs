@@ -4,7 +4,7 @@ use cluster_checks::event::{Stamped, is_milestone, partition_of};
 use collections::StableSort;
 use history_checks::premise;
 use history_checks::rule::name_in_check;
-use history_checks::{Finding, Judgement, LATER_RULE_LABEL, RULE_LABEL, StoryLine, Violation};
+use history_checks::{Finding, Judgement, LATER_RULE_LABEL, StoryLine, Violation};
 use runtime::Observation;
 
 use crate::result::rows::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
@@ -30,9 +30,11 @@ pub fn check_rows(
             Judgement::NothingToJudge { why } => CheckOutcome::NothingToJudge { why },
             Judgement::Violated(violation) => CheckOutcome::Violated(Box::new(ViolationRow {
                 story: build_timeline(&violation, milestones),
+                rule: violation.rule.map(|name| name_in_check(name, slug)),
                 evidence: evidence(&violation, slug),
                 allowed: allowed.iter().any(|name| name == slug || name == violation.rule_name()),
                 claim: violation.claim,
+                clues: violation.clues,
                 count: violation.count,
                 first_wrong: violation.first_wrong,
                 site: format!("{}:{}", violation.site.file(), violation.site.line()),
@@ -50,8 +52,7 @@ pub fn check_rows(
 fn evidence(violation: &Violation, slug: &str) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     for (label, text) in &violation.evidence {
-        let is_rule_name = [RULE_LABEL, LATER_RULE_LABEL].contains(label);
-        let text = if is_rule_name { name_in_check(text, slug) } else { text.clone() };
+        let text = if *label == LATER_RULE_LABEL { name_in_check(text, slug) } else { text.clone() };
         lines.push(((*label).to_owned(), text));
     }
     lines

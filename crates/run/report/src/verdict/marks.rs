@@ -119,7 +119,9 @@ mod tests {
         let host = "b1".to_owned();
         ViolationRow {
             claim: String::new(),
+            rule: None,
             evidence: vec![("group".to_owned(), "billing".to_owned())],
+            clues: Vec::new(),
             count: 1,
             first_wrong: Some(1),
             allowed: false,

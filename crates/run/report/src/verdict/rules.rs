@@ -1,6 +1,6 @@
 //! The named rules for failures that do not come from an invariant check, and access to the rule name of a violation.
 
-use history_checks::{LATER_RULE_LABEL, RULE_LABEL, Rule};
+use history_checks::{LATER_RULE_LABEL, Rule};
 
 use crate::result::rows::ViolationRow;
 
@@ -24,20 +24,14 @@ history_checks::rules! {
 pub const WITHOUT_CHECK: &[&Rule] = RULES;
 
 impl ViolationRow {
-    /// The name of the violated rule. `None` for a user's own checker, and in results of earlier releases.
+    /// The name of the violated rule. `None` in results of earlier releases.
     pub fn rule_name(&self) -> Option<&str> {
-        self.evidence.iter().find(|(label, _)| label == RULE_LABEL).map(|(_, name)| name.as_str())
+        self.rule.as_deref()
     }
 
     /// The other rules of the same check that were violated later in the run, at least up to the first critical one.
     #[doc(hidden)]
     pub fn later_rule_names(&self) -> impl Iterator<Item = &str> {
         self.evidence.iter().filter(|(label, _)| label == LATER_RULE_LABEL).map(|(_, name)| name.as_str())
-    }
-
-    /// The lines of evidence that a report shows. The internal lines, with rule names and hints for the explanation,
-    /// are left out.
-    pub fn details(&self) -> impl Iterator<Item = &(String, String)> {
-        self.evidence.iter().filter(|(label, _)| history_checks::is_shown(label))
     }
 }

@@ -228,7 +228,7 @@ mod tests {
 
         result.evaluation.marks.insert(LOSS.to_owned(), Mark::Damaged);
         let unnamed = history_checks::Violation::new("any text");
-        let named_in_other_check = unnamed.clone().with(history_checks::RULE_LABEL, "acks-one/gone");
+        let named_in_other_check = history_checks::Violation { rule: Some("acks-one/gone"), ..unnamed.clone() };
         for (violation, expected) in
             [(named_in_other_check, "acked-durable/gone+damaged"), (unnamed, "acked-durable/unnamed+damaged")]
         {

@@ -21,7 +21,9 @@ pub fn describe_as_violation(crash: &ProcessCrash, symptom: &Symptom) -> Violati
     };
     ViolationRow {
         claim: format!("{host} {text}"),
+        rule: None,
         evidence: vec![("message".to_owned(), message.split_whitespace().collect::<Vec<_>>().join(" "))],
+        clues: Vec::new(),
         count: 1,
         first_wrong: None,
         allowed: false,

@@ -3,6 +3,7 @@
 //! The tags of the violated rules decide. If no rule reports harm, the answer claims only what was checked.
 
 use history::hosts::node_id;
+use history::topics::named;
 use protocol::{ApiKey, TopicPartition};
 use report::symptom::{Symptom, symptoms};
 use report::{CheckOutcome, CheckRow, RunResult, StepRank, StoryRow, ViolationRow, story_time};
@@ -109,7 +110,7 @@ pub fn describe(result: &RunResult, headline_check: &str, is_fail_fast: bool) ->
         if harm.check != headline_check
             && let Some(violation) = harm.violation
         {
-            for (label, evidence) in violation.details() {
+            for (label, evidence) in &violation.evidence {
                 text += &format!("; {label}: {evidence}");
             }
         }
@@ -172,25 +173,22 @@ fn describe_gaps(result: &RunResult, client_checks: &[&CheckRow]) -> Vec<String>
 
 /// When a violation happened. If it was found only at the end of the run, the time of that check does not count.
 fn time_of(symptom: &Symptom, violation: &ViolationRow) -> Option<u64> {
-    if clues(violation).any(|clue| clue == Clue::FoundAtEnd) {
+    if violation.clues.contains(&Clue::FoundAtEnd) {
         return symptom.at_ns;
     }
     symptom.at_ns.or(violation.at_ns)
 }
 
-fn clues(violation: &ViolationRow) -> impl Iterator<Item = Clue<'_>> {
-    violation.evidence.iter().filter_map(|(label, text)| Clue::decode(label, text))
-}
-
 /// The partition and offset of the first record that a violation is about.
 fn first_record(violation: &ViolationRow) -> Option<(TopicPartition, i64)> {
-    clues(violation).find_map(|clue| {
+    violation.clues.iter().find_map(|clue| {
         let (partition, offset) = match clue {
-            Clue::Record { partition, offset } => (partition, offset),
-            Clue::Gap(gap) => (None, gap.start),
-            _ => return None,
+            Clue::Record { partition, offset } => (partition.as_ref().map(named), offset),
+            Clue::Gap(gap) => (None, &gap.start),
+            Clue::Time(_) | Clue::FoundAtEnd => return None,
         };
-        Some((parse_partition(partition.or(violation.partition.as_deref())?)?, offset))
+        let partition = partition.or_else(|| parse_partition(violation.partition.as_deref()?))?;
+        Some((partition, offset.0))
     })
 }
 

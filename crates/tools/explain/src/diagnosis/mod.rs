@@ -134,7 +134,7 @@ impl Diagnosis {
             failure.evidence.push(("cause".to_owned(), format!("{} was violated{when}: {}", first.check, first.claim)));
             failure
                 .evidence
-                .extend(earliest.details().map(|(label, text)| (String::new(), format!("{label}: {text}"))));
+                .extend(earliest.evidence.iter().map(|(label, text)| (String::new(), format!("{label}: {text}"))));
         }
         earliest.at_ns = first.at_ns.or(earliest.at_ns);
 

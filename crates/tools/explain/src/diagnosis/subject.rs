@@ -11,6 +11,7 @@ use std::time::Duration;
 use cluster_checks::event::Stamped;
 use collections::{SortedMap, StableSort};
 use history::hosts::{host_of, node_id, original_of};
+use history::topics::named;
 use history::{SendOutcome, SendRef, Transaction};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -73,7 +74,7 @@ impl Subject {
         let rule = failure.rule_name().and_then(NamedRule::find);
         let mut text = if rule.is_some() { String::new() } else { format!("{} ; ", failure.claim) };
         let mut quoted = String::new();
-        for (label, evidence) in failure.details() {
+        for (label, evidence) in &failure.evidence {
             text += &format!("{label} {evidence} ; ");
             if QUOTED_EVIDENCE_LABELS.contains(&label.as_str()) {
                 quoted += &format!("{evidence} ; ");
@@ -93,7 +94,7 @@ impl Subject {
         subject.read_free_text(run, &free_words);
 
         // Decide from the check's id, the rule's tags and keywords whether a transaction or a group is involved.
-        let labels = failure.details().map(|(label, _)| label.as_str());
+        let labels = failure.evidence.iter().map(|(label, _)| label.as_str());
         let keywords: Vec<&str> = labels.chain(free_words).collect();
         let mentions_any = |any: &[&str]| keywords.iter().any(|word| any.contains(word));
         let is_about =
@@ -188,20 +189,20 @@ impl Subject {
 
     /// Adds the times and records that the rule has attached to the violation.
     fn read_clues(&mut self, run: &RunIndex<'_>, failure: &ViolationRow) {
-        for (label, text) in &failure.evidence {
-            match Clue::decode(label, text) {
-                Some(Clue::Time(at_ns)) => self.times.push(Time(at_ns)),
-                Some(Clue::Record { partition, offset }) => {
-                    self.add_mentioned_record(partition.and_then(parse_partition), offset)
+        for clue in &failure.clues {
+            match clue {
+                Clue::Time(at_ns) => self.times.push(Time(*at_ns)),
+                Clue::Record { partition, offset } => {
+                    self.add_mentioned_record(partition.as_ref().map(named), offset.0)
                 }
-                Some(Clue::Gap(gap)) => {
-                    if let Some(offset) =
-                        self.partition.as_ref().and_then(|partition| choose_missed_record(run, partition, gap))
+                Clue::Gap(gap) => {
+                    if let Some(partition) = &self.partition
+                        && let Some(offset) = choose_missed_record(run, partition, gap.start.0..gap.end.0)
                     {
                         self.add_mentioned_record(None, offset);
                     }
                 }
-                _ => {}
+                Clue::FoundAtEnd => {}
             }
         }
     }

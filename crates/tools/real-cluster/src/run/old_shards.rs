@@ -1,6 +1,5 @@
 //! Reads the shards of earlier releases, which stored a violation's message but not its rule.
 
-use history_checks::RULE_LABEL;
 use report::{CheckOutcome, CheckRow};
 use serde::{Deserialize, Deserializer};
 
@@ -26,7 +25,7 @@ pub(super) fn read_checks<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
             && violation.rule_name().is_none()
             && let Some((name, _)) = OLD_MESSAGES.iter().find(|(_, message)| *message == violation.claim)
         {
-            violation.evidence.push((RULE_LABEL.to_owned(), format!("{}/{name}", check.slug)));
+            violation.rule = Some(format!("{}/{name}", check.slug));
         }
     }
     Ok(checks)

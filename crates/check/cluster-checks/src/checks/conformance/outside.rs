@@ -58,7 +58,7 @@ pub fn check_from_outside(
             Some(reason) => text += &format!("not checked: {} ({})\n", violation.claim, reason.why),
             None => text += &format!("FAIL: {}\n", violation.claim),
         }
-        for (label, words) in violation.details() {
+        for (label, words) in &violation.evidence {
             text += &format!("  {label:<12}{words}\n");
         }
         tally.violation_unless(unchecked_reason, || violation);

@@ -15,7 +15,7 @@ use crate::verdict::reason::Verdict;
 pub(super) fn write_failure(out: &mut String, slug: &str, violation: &ViolationRow, style: Style) {
     let heading = paragraph("FAIL  ", &format!("{slug} — {}", violation.claim));
     push(out, &heading.replacen("FAIL", &style.bad("FAIL"), 1));
-    for (label, text) in violation.details() {
+    for (label, text) in &violation.evidence {
         let label = printed(label);
         push(out, &paragraph(&format!("  {label:<8} "), text));
     }

@@ -56,7 +56,7 @@ fn write_evidence(out: &mut String, violation: &ViolationRow, with_timeline: boo
             write_paragraph(out, &format!("  {:>9}  {:<width$}  ", story_time(line.at_ns), line.host), &line.text);
         }
     }
-    for (label, text) in violation.details() {
+    for (label, text) in &violation.evidence {
         let label = printed(label);
         push(out, &style.bold(&paragraph(&format!("  {label:>9}  "), text)));
     }

@@ -29,7 +29,7 @@ pub fn find_rule_violations(run: &RunIndex<'_>, subject: &Subject) -> Vec<FirstV
 }
 
 fn is_about(violation: &ViolationRow, subject: &Subject) -> bool {
-    violation.details().any(|(label, name)| match label.as_str() {
+    violation.evidence.iter().any(|(label, name)| match label.as_str() {
         "group" => subject.group.as_ref() == Some(name),
         "transactional id" => subject.transaction.as_ref() == Some(name),
         _ => false,

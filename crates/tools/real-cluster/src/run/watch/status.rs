@@ -158,7 +158,8 @@ impl Status {
                 && was_broken
                 && !self.broken.contains_key(finding.slug)
             {
-                let evidence: String = violation.details().map(|(label, text)| format!("; {label} {text}")).collect();
+                let evidence: String =
+                    violation.evidence.iter().map(|(label, text)| format!("; {label} {text}")).collect();
                 let text =
                     format!("{}: {} ({} so far){evidence}", finding.slug, violation.claim, count(violation.count));
                 lines.push(self.line(now_ns, "BROKEN", &text));

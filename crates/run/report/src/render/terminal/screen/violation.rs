@@ -50,7 +50,7 @@ pub(super) fn add_evidence(document: &mut Document, failure: &Failure<'_>) {
 
     let mut counts_by_label: SortedMap<&str, usize> = SortedMap::new();
     let mut last_label = "";
-    for (label, text) in violation.details() {
+    for (label, text) in &violation.evidence {
         // A paragraph without a label continues the previous one.
         if !label.is_empty() {
             last_label = label;
