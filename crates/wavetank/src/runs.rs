@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use report::measure::PhaseRow;
-use report::{Build, CheckOutcome, Crash, CrashKind, RunResult, Style, Verdict, VerdictReason};
+use report::{Build, CheckOutcome, Crash, RunResult, Style, Verdict, VerdictReason};
 use scenario::Reading;
 use sim::{Extras, Options, RunError};
 use user_files::input;
@@ -151,8 +151,7 @@ impl Report {
         if let Some(panic) = panic {
             let panicked = VerdictReason::TestPanicked { host: panic.host.clone() };
             self.result = self.result.with_finding(panicked).revised(|mut parts| {
-                // The fingerprint `crash/panic` is reserved for panics in the cluster.
-                parts.findings.crashes.push(panic.of_kind(CrashKind::Exit));
+                parts.findings.crashes.push(panic);
                 parts
             });
         }

@@ -79,7 +79,7 @@ pub fn of_steps(played: &RecordedRun, send: &Send, read: Option<&Read>, end: Tim
         let mut faults = Vec::new();
         for span in played.result.measurements.measured.faults.iter().map(|row| &row.span) {
             if span.hits > 0 && span.start_ns < time.end && span.end_ns > time.start {
-                faults.push(format!("{} since {}", span.what, story_time(span.start_ns)));
+                faults.push(format!("{} since {}", span.describe(), story_time(span.start_ns)));
             }
         }
         if (time.end - time.start) * 10 >= total_ns && !faults.is_empty() {

@@ -160,7 +160,7 @@ fn short_pauses(view: ProgramView<'_>, findings: &mut Findings) {
     if length < session {
         findings.warn(format!(
             "`{}` lasted {}, but the session timeout is {}: only a longer pause makes a member lose its partitions",
-            longest.what,
+            longest.describe(),
             duration(length),
             duration(session)
         ));

@@ -9,7 +9,7 @@ use runtime::Observation;
 use scenario::timers::Bound;
 
 use super::*;
-use crate::measure::{Bin, FaultSpan, Gauge, Input, Window, gaps, measure};
+use crate::measure::{Bin, FaultSpan, Gauge, Input, Leadership, Window, gaps, measure};
 
 /// One second in nanoseconds.
 pub(crate) const S: u64 = 1_000_000_000;
@@ -23,7 +23,8 @@ pub(crate) fn fault_span(label: &str, what: &str, time_ns: Range<u64>) -> FaultS
     FaultSpan {
         label: label.into(),
         kind: what.split(' ').next().unwrap_or_default().into(),
-        what: what.into(),
+        action: what.into(),
+        leadership: None,
         start_ns: time_ns.start,
         end_ns: time_ns.end,
         hosts: vec!["b2".into()],
@@ -69,7 +70,10 @@ pub(crate) fn result() -> RunResult {
         window("after", 16..20, true),
     ];
     let faults = [
-        fault_span("kill-leader", "kill b2 (led 1/2)", 10 * S..15 * S),
+        FaultSpan {
+            leadership: Some(Leadership { led: 1, total: 2 }),
+            ..fault_span("kill-leader", "kill b2", 10 * S..15 * S)
+        },
         FaultSpan { hits: 0, ..fault_span("cut", "cut b1 -> {b2, b3} (one way), which is long", 15 * S..17 * S) },
     ];
     let gauges = [

@@ -7,7 +7,7 @@ use history::Seconds;
 use history::hosts::node_id;
 use protocol::run_time::Time;
 use report::SkippedRow;
-use report::measure::FaultSpan;
+use report::measure::{FaultSpan, Leadership};
 use report::played::MissedFault;
 use runtime::lock;
 use scenario::{Action, FaultKind, FaultLine, Heal, Sides, Spanned, TargetKind};
@@ -77,7 +77,7 @@ pub(crate) async fn begin<'a>(
         _ => {}
     }
 
-    let mut what = describe(line, &hosts, sides.as_ref());
+    let what = describe(line, &hosts, sides.as_ref());
     let involved = match &sides {
         Some((from, to)) => from.iter().chain(to.iter().filter(|host| !from.contains(host))).cloned().collect(),
         None => hosts.clone(),
@@ -94,16 +94,17 @@ pub(crate) async fn begin<'a>(
         led += leaders.iter().filter(|leader| **leader == node_id(host)).count();
     }
     let has_node = hosts.iter().any(|host| !node_id(host).is_none());
-    if has_node && !line.action.downs().is_empty() && !leaders.is_empty() {
-        what.push_str(&format!(" {}{led}/{})", FaultSpan::LED, leaders.len()));
-    }
+    let takes_nodes_down = has_node && !line.action.downs().is_empty();
+    let leadership = (takes_nodes_down && !leaders.is_empty()).then_some(Leadership { led, total: leaders.len() });
+
     let timeline = target.timeline();
     assert_eq!(timeline.faults.len(), index, "a fault gets the index that the target was told");
     plan_end(timeline, line, index, start, !down.is_empty());
     let span = FaultSpan {
         label: line.label.clone(),
         kind: line.action.word().to_owned(),
-        what,
+        action: what,
+        leadership,
         start_ns: start.0,
         end_ns: Time::NEVER.0,
         hosts: involved,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use program_host::{Input, Time};
-use report::Crash;
+use report::{Crash, CrashKind};
 use runtime::lock;
 use tokio::sync::{Notify, oneshot};
 
@@ -54,7 +54,9 @@ impl Mailbox {
 
     /// Notes a panic, which ends the run.
     pub fn panicked(&self, host: &str, message: String) {
-        lock(&self.state).panic.get_or_insert(Crash { at_ns: 0, host: host.to_owned(), message });
+        // The fingerprint `crash/panic` is reserved for panics in the cluster.
+        let crash = Crash { kind: CrashKind::Exit, at_ns: 0, host: host.to_owned(), message };
+        lock(&self.state).panic.get_or_insert(crash);
         self.push(Input::Interrupted { why: format!("{host} panicked") });
     }
 

@@ -74,7 +74,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
             watched.evidence(claim, story).fix(NO_WRITE)
         }
         (None, _) => {
-            let during = fault.map_or(String::new(), |fault| format!(" during `{}`", fault.what));
+            let during = fault.map_or(String::new(), |fault| format!(" during `{}`", fault.describe()));
             return Some(State::Unclear(format!(
                 "the program stopped producing{during}, {silent} ago; it may have finished or be stuck"
             )));

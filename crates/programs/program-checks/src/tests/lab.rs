@@ -381,7 +381,17 @@ impl Lab {
         let what = "kill b1".to_owned();
         let start_ns = self.now;
         let end_ns = self.now + 2 * SECOND;
-        self.faults.push(FaultSpan { label, kind, what, start_ns, end_ns, hosts: Vec::new(), partitions: 0, hits: 1 });
+        self.faults.push(FaultSpan {
+            label,
+            kind,
+            action: what,
+            leadership: None,
+            start_ns,
+            end_ns,
+            hosts: Vec::new(),
+            partitions: 0,
+            hits: 1,
+        });
     }
 
     /// A fault strikes a message.

@@ -7,8 +7,8 @@ use collections::SortedMap;
 use history::{History, SendOutcome};
 use protocol::TopicPartition;
 
+use crate::measure::fault_span::FaultSpan;
 use crate::measure::latency::outcome_time_ns;
-use crate::measure::rows::FaultSpan;
 
 pub use history::counts::OUTAGE_NS;
 

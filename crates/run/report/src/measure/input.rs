@@ -4,8 +4,9 @@ use collections::SortedMap;
 use history::History;
 use protocol::run_time::Time;
 
+use crate::measure::fault_span::FaultSpan;
 use crate::measure::gaps::Gaps;
-use crate::measure::rows::{FaultSpan, Gauge, Window};
+use crate::measure::rows::{Gauge, Window};
 
 pub use history::counts::BIN_NS;
 

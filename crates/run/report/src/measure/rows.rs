@@ -3,6 +3,7 @@
 use history::Seconds;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::fault_span::FaultSpan;
 use crate::measure::latency::Latency;
 
 /// A phase of the scenario, with the times at which it actually ran.
@@ -13,31 +14,6 @@ pub struct Window {
     pub end_ns: u64,
     /// Whether the phase counts for the run's metrics. A warm-up phase does not.
     pub measured: bool,
-}
-
-/// An injected fault, with the times and the hosts that it actually had.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct FaultSpan {
-    pub label: String,
-    /// The fault's keyword in the scenario file, such as `kill`.
-    pub kind: String,
-    /// What was done to which hosts: `kill b2 (led 2/6)`.
-    pub what: String,
-    pub start_ns: u64,
-    /// The end of the run if nothing ended the fault.
-    pub end_ns: u64,
-    /// The hosts that the fault hit.
-    pub hosts: Vec<String>,
-    /// How many partitions lost their leader.
-    pub partitions: u64,
-    /// How often the simulation saw the fault take effect; 0 means that it had no effect.
-    pub hits: u64,
-}
-
-impl FaultSpan {
-    /// Precedes the share of led partitions in `what`. The released type has no field for that share.
-    #[doc(hidden)]
-    pub const LED: &str = "(led ";
 }
 
 /// The state of the cluster from one moment on.

@@ -53,7 +53,17 @@ pub fn window(name: &str, time: Range<u64>) -> Window {
 /// A fault that took effect once, and cost one partition its leader.
 pub fn fault_span(label: &str, kind: &str, time: Range<u64>) -> FaultSpan {
     let [label, kind, what] = [label, kind, kind].map(str::to_owned);
-    FaultSpan { label, kind, what, start_ns: time.start, end_ns: time.end, hosts: vec![], partitions: 1, hits: 1 }
+    FaultSpan {
+        label,
+        kind,
+        action: what,
+        leadership: None,
+        start_ns: time.start,
+        end_ns: time.end,
+        hosts: vec![],
+        partitions: 1,
+        hits: 1,
+    }
 }
 
 /// A send with acks=all that leaves on schedule at `at_ns`, and is acknowledged at `done_ns`.

@@ -125,7 +125,7 @@ pub(super) fn faults_csv(Measurements { measured, delivery, .. }: &Measurements)
     let mut table = TableBuilder::new(measured.faults.iter().enumerate());
     table.add("id", |(_, row)| &row.span.label);
     table.add("kind", |(_, row)| &row.span.kind);
-    table.add("args", |(_, row)| &row.span.what);
+    table.add("args", |(_, row)| row.span.describe());
     table.add("start_s", |(_, row)| seconds(row.span.start_ns));
     table.add("end_s", |(_, row)| seconds(row.span.end_ns));
     table.add("nodes", |(_, row)| row.span.hosts.join(" "));

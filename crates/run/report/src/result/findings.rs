@@ -10,7 +10,7 @@ use crate::result::loss_events::LossEventRow;
 use crate::result::not_checked::NotChecked;
 use crate::result::programs::ProgramRow;
 use crate::result::rows::{
-    CheckRow, CoreRow, Crash, LossRow, ProcessCrash, ReachRow, SkippedRow, StuckRow, ViolationRow, first_violation,
+    CheckRow, CoreRow, Crash, LossRow, ReachRow, SkippedRow, StuckRow, ViolationRow, first_violation,
     forbidden_violations,
 };
 
@@ -20,7 +20,7 @@ pub struct RunFindings {
     /// How often each event in the scenario's `reach` happened.
     pub reached: Vec<ReachRow>,
     /// Processes that panicked, or that exited although no fault explains the exit.
-    pub crashes: Vec<ProcessCrash>,
+    pub crashes: Vec<Crash>,
     /// Processes that stopped as expected: after a disk fault, or because they had to give up their registration.
     pub stops: Vec<Crash>,
     /// Faults of a random plan that were left out.

@@ -147,44 +147,23 @@ pub struct ReachRow {
 }
 
 /// A process that panicked or exited, without being killed by a fault.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Crash {
+    pub kind: CrashKind,
     pub at_ns: u64,
     pub host: String,
     /// The last message of the process.
     pub message: String,
 }
 
-impl Crash {
-    #[doc(hidden)]
-    pub fn of_kind(self, kind: CrashKind) -> ProcessCrash {
-        ProcessCrash { kind, at_ns: self.at_ns, host: self.host, message: self.message }
-    }
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CrashKind {
     /// The message has the form `LABEL: TASK: TEXT at FILE:LINE`.
     Panic,
-    /// The process exited, and no fault explains why.
+    /// The process exited by itself.
     Exit,
     /// The cluster did not form.
     NoCluster,
-}
-
-/// A [`Crash`] with its kind, for which the released type has no field.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ProcessCrash {
-    pub kind: CrashKind,
-    pub at_ns: u64,
-    pub host: String,
-    pub message: String,
-}
-
-impl ProcessCrash {
-    pub(crate) fn row(&self) -> Crash {
-        Crash { at_ns: self.at_ns, host: self.host.clone(), message: self.message.clone() }
-    }
 }
 
 /// The recovery of the core: a subset of the hosts that is healed first, while all other hosts are frozen in their

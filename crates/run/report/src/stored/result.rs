@@ -20,9 +20,7 @@ use crate::result::mechanism::MechanismRow;
 use crate::result::parts::RunParts;
 use crate::result::real_target::RealTarget;
 use crate::result::reduction::{Reduction, Source};
-use crate::result::rows::{
-    Build, CheckRow, CoreRow, Crash, LossRow, ProcessCrash, ReachRow, SkippedRow, SloRow, StuckRow,
-};
+use crate::result::rows::{Build, CheckRow, CoreRow, Crash, LossRow, ReachRow, SkippedRow, SloRow, StuckRow};
 use crate::stored::measured::StoredMeasured;
 use crate::stored::usage::StoredUsage;
 use crate::verdict::fingerprint::Fingerprint;
@@ -58,8 +56,8 @@ pub struct StoredResult {
     pub reached: Vec<ReachRow>,
     #[serde(deserialize_with = "crate::result::bound::read_optional")]
     pub bound: Option<Bound>,
-    pub crashes: Vec<Crash>,
-    pub stops: Vec<Crash>,
+    pub crashes: Vec<StoredCrash>,
+    pub stops: Vec<StoredCrash>,
     pub skipped: Vec<SkippedRow>,
     pub core: Option<CoreRow>,
     pub stuck: Vec<StuckRow>,
@@ -96,6 +94,20 @@ pub struct StoredResult {
     pub reduction: Option<Reduction>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kafka_risks: Vec<KafkaRisk>,
+}
+
+/// A [`Crash`] without its kind, which only the run's fingerprint keeps.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct StoredCrash {
+    pub at_ns: u64,
+    pub host: String,
+    pub message: String,
+}
+
+impl From<&Crash> for StoredCrash {
+    fn from(crash: &Crash) -> Self {
+        Self { at_ns: crash.at_ns, host: crash.host.clone(), message: crash.message.clone() }
+    }
 }
 
 impl StoredResult {
@@ -175,8 +187,8 @@ impl From<&RunResult> for StoredResult {
             slo: evaluation.slo.clone(),
             reached: findings.reached.clone(),
             bound: evaluation.bound.clone(),
-            crashes: findings.crashes.iter().map(ProcessCrash::row).collect(),
-            stops: findings.stops.clone(),
+            crashes: findings.crashes.iter().map(StoredCrash::from).collect(),
+            stops: findings.stops.iter().map(StoredCrash::from).collect(),
             skipped: findings.skipped.clone(),
             core: findings.core.clone(),
             stuck: findings.stuck.clone(),

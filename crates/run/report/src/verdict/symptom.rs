@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::result::decided::RunResult;
 use crate::result::findings::RunFindings;
-use crate::result::rows::{CheckOutcome, CrashKind, ProcessCrash, SloVerdict, ViolationRow, forbidden_violations};
+use crate::result::rows::{CheckOutcome, Crash, CrashKind, SloVerdict, ViolationRow, forbidden_violations};
 use crate::verdict::fingerprint::{Fingerprint, Mark};
 use crate::verdict::marks::find_mark;
 use crate::verdict::reason::Verdict;
@@ -73,7 +73,7 @@ impl Symptom {
         }
     }
 
-    fn of_crash(crash: &ProcessCrash) -> Self {
+    fn of_crash(crash: &Crash) -> Self {
         // The simulator appends the source location to the message of a panic.
         let with_location = crash.message.rsplit_once(" at ").filter(|(_, location)| location.contains(".rs:"));
         let default_site =
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     fn of_crash(kind: CrashKind, message: &str) -> String {
-        let crash = ProcessCrash { kind, at_ns: 0, host: String::new(), message: message.to_owned() };
+        let crash = Crash { kind, at_ns: 0, host: String::new(), message: message.to_owned() };
         Symptom::of_crash(&crash).fingerprint.unwrap().to_string()
     }
 

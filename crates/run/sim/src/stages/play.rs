@@ -126,8 +126,13 @@ impl Stage<'_> {
                 scenario_runner::phases::end_phase(&mut self.driver);
             }
             Err(error) => {
-                let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message: error.to_string() };
-                lock(&self.watch).processes.crashes.push(crash.of_kind(CrashKind::NoCluster));
+                let crash = Crash {
+                    kind: CrashKind::NoCluster,
+                    at_ns: origin,
+                    host: "cluster".to_owned(),
+                    message: error.to_string(),
+                };
+                lock(&self.watch).processes.crashes.push(crash);
             }
         }
         if let Some(queue) = self.driver.queue.take() {

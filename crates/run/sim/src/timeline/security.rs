@@ -16,7 +16,7 @@ impl Driver<'_> {
         }
         let fault = &self.timeline.faults[index].span;
         let label = fault.label.clone();
-        let what = fault.what.clone();
+        let what = fault.describe();
         let has_ended = self.timeline.faults[index].ended;
         let event = if has_ended { Observation::FaultEnded { label } } else { Observation::FaultBegan { label, what } };
         self.world.observe(None, event);

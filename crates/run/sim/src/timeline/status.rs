@@ -80,7 +80,7 @@ impl Driver<'_> {
         Fault {
             label: span.label.clone(),
             state: if self.is_active(index) { FaultState::Active } else { FaultState::Ended },
-            what: span.what.clone(),
+            what: span.describe(),
             hosts: span.hosts.clone(),
             began_ns: Some(span.start_ns),
             ended_ns: (!self.is_active(index)).then_some(ended_ns),

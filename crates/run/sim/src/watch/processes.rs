@@ -15,7 +15,7 @@ use history::topics::name_of;
 use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{NodeId, TopicPartition};
-use report::{Crash, CrashKind, ProcessCrash};
+use report::{Crash, CrashKind};
 use runtime::Observation;
 use runtime::observation::ProcessEnd;
 
@@ -44,7 +44,7 @@ struct ProcessLife {
 #[derive(Default)]
 pub struct Processes {
     /// Processes that ended by themselves.
-    pub crashes: Vec<ProcessCrash>,
+    pub crashes: Vec<Crash>,
     /// Processes that stopped because their disk failed or they could not be registered, as they should.
     pub stops: Vec<Crash>,
     /// Nodes that are down because their disk failed, and have not been started again.
@@ -134,8 +134,13 @@ impl Processes {
             }
             Observation::BrokerRunning { .. } => self.life(event).lacks_log = false,
             Observation::ProcessEnded { how: ProcessEnd::Panicked, why } => {
-                let crash = Crash { at_ns, host: event.host.to_string(), message: format!("panicked: {why}") };
-                self.crashes.push(crash.of_kind(CrashKind::Panic));
+                let crash = Crash {
+                    kind: CrashKind::Panic,
+                    at_ns,
+                    host: event.host.to_string(),
+                    message: format!("panicked: {why}"),
+                };
+                self.crashes.push(crash);
             }
             Observation::ProcessStarted => {
                 *self.life(event) = ProcessLife { is_after_healing: self.is_healed, ..ProcessLife::default() };
@@ -162,7 +167,12 @@ impl Processes {
 
     /// A process has given up. That is a crash unless the run has shown the cause that it names.
     fn gave_up(&mut self, event: &Stamped, why: &str, has_rival: bool) {
-        let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
+        let crash = Crash {
+            kind: CrashKind::Exit,
+            at_ns: event.at_ns,
+            host: event.host.to_string(),
+            message: format!("gave up: {why}"),
+        };
         if std::mem::replace(&mut self.life(event).given_up, true) {
             // The process itself and the process's end both report this.
             return;
@@ -188,7 +198,7 @@ impl Processes {
             }
         } else {
             starts_again = self.crashes.iter().filter(|it| it.host == crash.host).count() < STARTS_AFTER_CRASHES;
-            self.crashes.push(crash.of_kind(CrashKind::Exit));
+            self.crashes.push(crash);
         }
         if starts_again && is_original(event) {
             self.to_start.insert(event.node);

@@ -94,8 +94,17 @@ fn play(loads: &'static str) -> Played {
             measured: true,
         });
         let [label, kind, what] = ["kill"; 3].map(String::from);
-        let fault =
-            FaultSpan { label, kind, what, start_ns: at(6), end_ns: at(16), hosts: vec![], partitions: 1, hits: 1 };
+        let fault = FaultSpan {
+            label,
+            kind,
+            action: what,
+            leadership: None,
+            start_ns: at(6),
+            end_ns: at(16),
+            hosts: vec![],
+            partitions: 1,
+            hits: 1,
+        };
         let counted = measure(&counts, &windows, &[fault], &[]);
         Played { counts, findings, counted }
     })

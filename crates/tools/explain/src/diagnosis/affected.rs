@@ -110,7 +110,7 @@ fn is_lasting_fault(run: &RunIndex<'_>, span: &FaultSpan) -> bool {
 fn name_latest_faults(spans: &[&FaultSpan]) -> String {
     let mut names = Vec::new();
     for span in spans.iter().rev().take(MAX_NAMED_FAULTS) {
-        names.push(span.what.split(FaultSpan::LED).next().unwrap_or_default().trim_end().to_owned());
+        names.push(span.action.clone());
     }
     if spans.len() > MAX_NAMED_FAULTS {
         names.push(format!("{} more", spans.len() - MAX_NAMED_FAULTS));

@@ -1,6 +1,6 @@
 //! The evidence of a crash: its message, what the process was working on, and the backtrace of a panic.
 
-use report::{CrashKind, ProcessCrash, StoryRow, ViolationRow};
+use report::{Crash, CrashKind, StoryRow, ViolationRow};
 use transcript::{Content, Moment, SentMessage};
 
 use super::run_index::RunIndex;
@@ -12,8 +12,8 @@ const NO_SYMBOLS: &str =
     "this binary has no symbols; `cargo simctl replay` or a build with `--profile dist` shows the backtrace";
 
 /// Describes a crash in the form of a violation, for a run in which the crash came before any violated guarantee.
-pub fn describe_as_violation(crash: &ProcessCrash, symptom: &Symptom) -> ViolationRow {
-    let ProcessCrash { kind, at_ns, host, message, .. } = crash.clone();
+pub fn describe_as_violation(crash: &Crash, symptom: &Symptom) -> ViolationRow {
+    let Crash { kind, at_ns, host, message } = crash.clone();
     let text = match kind {
         CrashKind::Panic => "panicked",
         CrashKind::NoCluster => "did not form",
@@ -47,7 +47,7 @@ pub struct CrashContext<'a> {
 }
 
 impl<'a> CrashContext<'a> {
-    pub fn of(run: &RunIndex<'a>, crash: &ProcessCrash) -> Self {
+    pub fn of(run: &RunIndex<'a>, crash: &Crash) -> Self {
         let panic = run.transcript.panics.iter().find(|it| it.at.at_ns == crash.at_ns && *it.host == crash.host);
         let is_just_read =
             |it: &SentMessage<'_>| it.to == crash.host && it.message.read.is_some_and(|at| at.at_ns == crash.at_ns);

@@ -106,9 +106,11 @@ pub fn select(
 }
 
 /// Describes a fault, with its duration if it had ended by `at_ns`.
-pub fn describe_fault(FaultSpan { what, start_ns, end_ns, .. }: &FaultSpan, at_ns: u64) -> String {
+pub fn describe_fault(span: &FaultSpan, at_ns: u64) -> String {
+    let FaultSpan { start_ns, end_ns, .. } = span;
+    let what = span.describe();
     let has_ended = start_ns < end_ns && *end_ns <= at_ns;
-    if has_ended { format!("{what}, for {}", duration(end_ns - start_ns)) } else { what.clone() }
+    if has_ended { format!("{what}, for {}", duration(end_ns - start_ns)) } else { what }
 }
 
 fn event_row(event: &Stamped) -> StoryRow {
@@ -215,7 +217,7 @@ impl<'a> Outline<'a> {
         let distance = |span: &FaultSpan| {
             let age = (self.at - Time(span.start_ns)) + 2 * (self.at - Time(span.end_ns));
             let factor: u32 = match &self.partition {
-                Some(own) if span.hosts.is_empty() && !span.what.ends_with(own.topic.as_str()) => OTHER_TOPIC_FACTOR,
+                Some(own) if span.hosts.is_empty() && !span.action.ends_with(own.topic.as_str()) => OTHER_TOPIC_FACTOR,
                 _ if span.hosts.iter().any(|host| self.is_involved(host)) => 1,
                 _ => OTHER_HOST_FACTOR,
             };
@@ -229,7 +231,7 @@ impl<'a> Outline<'a> {
     fn add_fault(&mut self, index: usize) {
         let fault = self.faults.remove(index);
         self.add(row_without_host(Time(fault.start_ns), describe_fault(fault, self.at.0)));
-        self.faults.retain(|span| span.what != fault.what);
+        self.faults.retain(|span| span.describe() != fault.describe());
     }
 
     /// Adds a line if the violation happened in the recovery test that began at `since`. In that test, faults are

@@ -239,8 +239,8 @@ impl<'a> CauseIndex<'a> {
     }
 
     pub fn fault_reason_by_label(&self, label: &str) -> Reason {
-        let what = self.fault_span(label).map_or(label, |span| &span.what);
-        Reason::Fault { label: label.to_owned(), what: what.to_owned() }
+        let what = self.fault_span(label).map_or_else(|| label.to_owned(), FaultSpan::describe);
+        Reason::Fault { label: label.to_owned(), what }
     }
 
     /// The first fault of the run with this label.

@@ -8,9 +8,9 @@ use runtime::Observation;
 use scenario::{Action, FaultKind, Scenario, TopicOrder};
 use serde::{Deserialize, Serialize};
 
+use crate::measure::fault_span::FaultSpan;
 use crate::measure::gauges::{Gauges, PartitionState};
 use crate::measure::input::Input;
-use crate::measure::rows::FaultSpan;
 use crate::measure::scale::Scale;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ impl PlayedReassignment {
         let ended_at = self.ended_at.filter(|at| at.0 <= end_ns);
         ReassignmentRow {
             label: self.span.label.clone(),
-            what: self.span.what.clone(),
+            what: self.span.describe(),
             start_ns: self.span.start_ns,
             end_ns: ended_at.map_or(end_ns, |at| at.0),
             outcome: match ended_at {

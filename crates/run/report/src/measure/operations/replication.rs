@@ -4,9 +4,9 @@ use history::hosts::node_id;
 use scenario::{FaultKind, Scenario, Support, timers};
 use serde::{Deserialize, Serialize};
 
+use crate::measure::fault_span::FaultSpan;
 use crate::measure::input::Input;
 use crate::measure::operations::throttles;
-use crate::measure::rows::FaultSpan;
 use crate::measure::scale::Scale;
 
 /// A period that ends when no partition is under-replicated any more.

@@ -3,7 +3,6 @@
 use unicode_width::UnicodeWidthStr;
 use wording::grouped;
 
-use crate::measure::FaultSpan;
 use crate::measure::lower_bounds::{LowerBounds, marked};
 use crate::render::terminal::page::{seconds, story_time};
 use crate::result::decided::RunResult;
@@ -28,7 +27,7 @@ pub(super) fn write_faults(out: &mut String, result: &RunResult, bounds: &LowerB
     let mut table = TableBuilder::new(faults.iter().enumerate());
     table.add("fault", |(_, row)| &row.span.label);
     table.add("at", |(_, row)| seconds(row.span.start_ns));
-    table.add("what", |(_, row)| clip(&row.span.what, DESCRIPTION_WIDTH));
+    table.add("what", |(_, row)| clip(&row.span.describe(), DESCRIPTION_WIDTH));
     table.add("hits", |(_, row)| count(row.span.hits));
     table.add("outage", |(index, row)| marked(row.unavailable_ns, bounds.faults[index].outage));
     if no_progress_ns(0).is_some() {
@@ -45,11 +44,11 @@ pub(super) fn write_faults(out: &mut String, result: &RunResult, bounds: &LowerB
     table.write(out, 3);
 
     // The lines below the table explain its columns, and add what did not fit into them.
-    let has_leaders = faults.iter().any(|row| row.span.what.contains(FaultSpan::LED));
+    let has_leaders = faults.iter().any(|row| row.span.leadership.is_some());
     let led = if has_leaders { "; led = partitions led / total" } else { "" };
     push(out, &style.dim(&format!("  hits = times the fault took effect; dip = worst throughput drop{led}")));
-    for row in faults.iter().filter(|row| row.span.what.width() > DESCRIPTION_WIDTH) {
-        push(out, &paragraph(&format!("  {} = ", row.span.label), &row.span.what));
+    for row in faults.iter().filter(|row| row.span.describe().width() > DESCRIPTION_WIDTH) {
+        push(out, &paragraph(&format!("  {} = ", row.span.label), &row.span.describe()));
     }
     let unknown = Vec::from_iter(faults.iter().filter_map(|row| Some((row, row.recover_why_not.as_ref()?))));
     if style.verbose || unknown.len() <= MAX_UNKNOWN_RECOVERIES {

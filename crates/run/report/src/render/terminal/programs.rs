@@ -116,7 +116,7 @@ pub(super) fn write_faults_and_cluster(out: &mut String, result: &RunResult, hea
     let mut words: Vec<String> = Vec::new();
     for span in faults.iter().take(MAX_NAMED_ITEMS).map(|row| &row.span) {
         let remark = if span.hits == 0 { " (no effect)" } else { "" };
-        words.push(format!("{} {}{remark}", seconds(span.start_ns), span.what));
+        words.push(format!("{} {}{remark}", seconds(span.start_ns), span.describe()));
     }
     if faults.len() > MAX_NAMED_ITEMS {
         words.push(format!("{} more (-v)", faults.len() - MAX_NAMED_ITEMS));

@@ -220,7 +220,7 @@ fn add_faults(document: &mut Document, result: &RunResult) {
         // The target of a config change does not say what was changed, but the user's label may.
         let is_labelled = span.kind == FaultKind::AlterConfig.word() && span.label != span.kind;
         let label = if is_labelled { format!(" ({})", span.label) } else { String::new() };
-        phrases.push(format!("{} {}{label}{outcome}", seconds(span.start_ns), span.what));
+        phrases.push(format!("{} {}{label}{outcome}", seconds(span.start_ns), span.describe()));
     }
     document.add(Block::finding(Priority::Cause, "faults", &join_first(phrases)));
 }
