@@ -14,7 +14,7 @@
 
 mod blocks;
 mod entry;
-pub mod iter;
+mod iter;
 mod map;
 mod serialization;
 mod set;

@@ -12,7 +12,7 @@
 
 pub mod client;
 pub mod frame;
-pub mod header;
+mod header;
 pub mod http;
 mod platform;
 mod platform_error;

@@ -439,11 +439,6 @@ impl LogDir {
         self.rename(dir, renamed_dir(dir, id, "delete")).await
     }
 
-    /// Renames the directory of a partition durably, to mark it as a stray. Returns the new name.
-    pub async fn rename_to_stray(&self, dir: &str, id: Uuid) -> Result<String, DiskError> {
-        self.rename(dir, renamed_dir(dir, id, "stray")).await
-    }
-
     /// Durably renames a `-future` directory to the normal name of its partition. Returns that name.
     pub async fn promote(&self, future: &str, partition: &TopicPartition) -> Result<String, DiskError> {
         self.rename(future, partition_dir(partition)).await

@@ -30,7 +30,7 @@ pub mod age;
 pub mod catalog;
 pub mod clue;
 pub mod compaction;
-pub mod compaction_model;
+mod compaction_model;
 pub mod consumed;
 pub mod data_loss;
 pub mod duplicates;

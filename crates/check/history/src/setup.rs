@@ -113,13 +113,6 @@ impl Setup {
         !self.elr || topic.is_none_or(|topic| crashed as i32 >= topic.min_isr.min(topic.replicas.into()))
     }
 
-    /// Whether a leader may have forgotten a producer between these times (`producer.id.expiration.ms`). A request on
-    /// an abandoned connection may arrive long after its send has ended.
-    pub fn may_forget_producer(&self, from_ns: u64, until_ns: u64) -> bool {
-        let age_ms = until_ns.saturating_sub(from_ns) / 1_000_000;
-        self.producers_expire_ms.is_some_and(|expire| self.clocks_lie || age_ms >= expire)
-    }
-
     pub fn voters(&self) -> usize {
         self.nodes.iter().filter(|node| node.controller).count()
     }

@@ -26,7 +26,6 @@ use crate::secure::Secure;
 use crate::traced::TracedCluster;
 
 pub use load::start::ClientProgram;
-pub use scenario::hardware::world_config;
 
 /// The link between two hosts of one machine. Its time is CPU time.
 const WITHIN_MACHINE: LinkProfile =

@@ -17,7 +17,7 @@
 
 mod brokers;
 pub mod catalog;
-pub mod cluster;
+mod cluster;
 mod content;
 pub mod control;
 mod core;

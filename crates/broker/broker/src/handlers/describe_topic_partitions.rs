@@ -12,17 +12,7 @@ use security::acl::{Operation, Resource};
 use super::metadata::{INTERNAL, is_topic_name};
 use crate::authorizer::{Rights, TOPIC_OPERATIONS};
 
-/// Responds from `image`; `limit` is `max.request.partition.size.limit`.
-pub fn handle(
-    image: &Image,
-    listener: &str,
-    limit: usize,
-    request: &DescribeTopicPartitionsRequest,
-) -> DescribeTopicPartitionsResponse {
-    handle_as(image, listener, limit, request, &Rights::ALL)
-}
-
-/// Each topic needs Describe.
+/// Responds from `image`; `limit` is `max.request.partition.size.limit`. Each topic needs Describe.
 pub(crate) fn handle_as(
     image: &Image,
     listener: &str,
@@ -193,7 +183,7 @@ mod tests {
             }),
             ..Default::default()
         };
-        let response = handle(&image(), "PLAINTEXT", 2000, &request);
+        let response = handle_as(&image(), "PLAINTEXT", 2000, &request, &Rights::ALL);
         let topics = response.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| partition.partition_index).collect();
             Listed { name: topic.name.as_deref().unwrap_or("").to_owned(), code: topic.error_code, partitions }

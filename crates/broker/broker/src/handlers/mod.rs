@@ -3,29 +3,29 @@
 //! The `call` of a handler starts the work before it returns, so that the requests of one connection take effect in
 //! their order. The future in its response only waits. Handlers that need nothing but the image respond at once.
 
-pub mod absent;
+pub(crate) mod absent;
 pub(crate) mod alter_replica_log_dirs;
 pub mod api_versions;
-pub mod configs;
-pub mod delete_records;
+pub(crate) mod configs;
+pub(crate) mod delete_records;
 pub(crate) mod describe_access;
-pub mod describe_cluster;
-pub mod describe_log_dirs;
-pub mod describe_producers;
-pub mod describe_topic_partitions;
+pub(crate) mod describe_cluster;
+pub(crate) mod describe_log_dirs;
+pub(crate) mod describe_producers;
+pub(crate) mod describe_topic_partitions;
 pub mod fetch;
 pub mod find_coordinator;
-pub mod groups;
-pub mod init_producer_id;
+pub(crate) mod groups;
+pub(crate) mod init_producer_id;
 pub mod list_offsets;
 mod lookup;
-pub mod metadata;
+pub(crate) mod metadata;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 mod scatter;
 pub(crate) mod share_fetch;
 pub(crate) mod share_groups;
-pub mod transactions;
+pub(crate) mod transactions;
 
 use std::sync::Arc;
 

@@ -24,7 +24,7 @@ use crate::measure::queues::{QueueRow, instants};
 use crate::measure::rows::PhaseRow;
 use crate::measure::totals::Totals;
 
-/// The measurements that complement [`Measured`](super::Measured), a released type that cannot get new fields.
+/// The measurements that complement [`Measured`](super::Measured). A result stores them under `usage`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Delivery {
     /// An entry for each row of `Measured::phases`, in the same order.

@@ -132,17 +132,7 @@ alter!(AlterConfigsRequest, alter_configs_request, AlterConfigsResponse, alter_c
     Operation::Set
 ));
 
-/// Starts one of the two requests.
-pub fn call<R: Alter>(
-    values: &BrokerValues<'_>,
-    link: &controller_link::Handle,
-    context: &RequestContext,
-    request: R,
-) -> ServiceResponse {
-    call_with(values, link, context, request, None)
-}
-
-/// The same at a node whose stores may change.
+/// Starts one of the two requests. `security` is given at a node whose stores may change.
 pub(crate) fn call_with<R: Alter>(
     values: &BrokerValues<'_>,
     link: &controller_link::Handle,

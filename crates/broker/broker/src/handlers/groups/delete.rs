@@ -15,11 +15,6 @@ use crate::handlers::HandlerContext;
 use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::handlers::share_groups::offsets::delete_groups;
 
-/// DeleteGroups at a broker without share groups.
-pub fn groups(broker: &HandlerContext, context: &RequestContext, request: DeleteGroupsRequest) -> ServiceResponse {
-    groups_of_any_type(broker, None, context, request)
-}
-
 /// A name that no classic or consumer group has may be that of a share group.
 pub(crate) fn groups_of_any_type(
     broker: &HandlerContext,

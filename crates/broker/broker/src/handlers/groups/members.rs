@@ -90,15 +90,6 @@ pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGr
     })
 }
 
-/// The heartbeat of a member that may describe every topic.
-pub fn consumer_heartbeat(
-    broker: &HandlerContext,
-    context: &RequestContext,
-    request: ConsumerGroupHeartbeatRequest,
-) -> ServiceResponse {
-    consumer_heartbeat_of(broker, context, request, None)
-}
-
 /// The heartbeat of a member whose regular expressions match only the topics that `principal` may describe.
 pub(crate) fn consumer_heartbeat_of(
     broker: &HandlerContext,
