@@ -1,6 +1,6 @@
 //! The causes for which a node may have to exit.
 //!
-//! An exit is reported as a message, because the released callbacks and `Observation::Fatal` carry only a string. So
+//! An exit is reported as a message, because the callbacks and `Observation::Fatal` carry only a string. So
 //! each cause has a tag, which is defined here and nowhere else. A node puts the tag into its message, as in
 //! `format!("{Metadata} log is broken")`, and the simulator asks [`ExitCause::is_in`]. The other words are free.
 

@@ -1,4 +1,4 @@
-//! The inbox of a shard. It takes the released [`ShardMessage`], which cannot grow, and all newer messages.
+//! The inbox of a shard. It takes a [`ShardMessage`], or one of the messages that only this crate sends.
 
 use coordinator::share_state;
 use protocol::{Offset, TopicIdPartition};

@@ -11,8 +11,7 @@ use transport::client::RpcError;
 use super::cleaning::request::CleaningRequest;
 use super::requests::RequestId;
 use super::requests::deletions::{Deletion, DeletionReply};
-use super::requests::describe::{LogSize, ProducersReply};
-use super::requests::fetch::Fetch;
+use super::requests::describe::ProducersReply;
 use super::requests::markers::{Mark, Marked};
 use super::requests::moves::Move;
 use super::requests::offsets::{EpochEnd, EpochEndReply, ListOffset, OffsetReply};
@@ -31,14 +30,12 @@ pub struct Opened {
     pub result: Result<(Log, Offset), OpenError>,
 }
 
-/// A request to a shard, or the completion of work that a shard has started. This enum is released, so its variants
-/// keep their names. A variant that is named by a past participle, such as `Fetched`, is a completion.
+/// A request to a shard, or the completion of work that a shard has started. A variant that is named by a past
+/// participle, such as `Fetched`, is a completion.
 #[derive(Debug)]
 pub enum ShardMessage {
     /// The part of a Produce request for this shard's partitions.
     Produce(Produce),
-    /// The part of a Fetch request for this shard's partitions.
-    Fetch(Fetch),
     /// A delayed Fetch no longer waits, so the shard removes its watches.
     Unwatch(RequestId),
     /// The part of a ListOffsets request for this shard's partitions.
@@ -55,12 +52,6 @@ pub enum ShardMessage {
     Delete { request: RequestId, parts: Vec<Deletion>, reply: Post<DeletionReply> },
     /// A DeleteRecords request has timed out: all its partitions respond with their present low watermark.
     EndDeletions(RequestId),
-    /// A request about a group, for the partition of `__consumer_offsets` that has its records.
-    Coordinate {
-        partition: TopicIdPartition,
-        request: Box<coordinator::Request>,
-        reply: oneshot::Sender<coordinator::Response>,
-    },
     /// TxnOffsetCommit. The group coordinator gets the request only after the transaction coordinator has verified that
     /// this partition of `__consumer_offsets` is in the transaction.
     CommitInTransaction {
@@ -86,8 +77,6 @@ pub enum ShardMessage {
     Marked(Marked),
     /// A transaction coordinator has responded whether a partition belongs to a transaction (KIP-890).
     Verified(Verified),
-    /// Asks for the sizes of all logs, in one response.
-    LogSizes(Post<Vec<LogSize>>),
     /// The broker has a new metadata image.
     Image(ImageChanged),
     /// An attempt to open a log has completed.
@@ -143,8 +132,6 @@ pub enum ShardMessage {
         /// Whether the checkpoint is durable.
         done: bool,
     },
-    /// The checkpoint with these recovery points is durable.
-    Checkpointed(Vec<(TopicIdPartition, Offset)>),
     /// A request from the log cleaner.
     Cleaning(CleaningRequest),
     /// Asks for the state of all partitions, for metrics.

@@ -119,7 +119,6 @@ impl Shard {
     fn take_message(&mut self, message: ShardMessage) {
         match message {
             ShardMessage::Produce(produce) => self.produce(produce),
-            ShardMessage::Fetch(fetch) => self.fetch(fetch.addressed()),
             ShardMessage::Unwatch(request) => {
                 self.backlog.cancel(request);
                 self.unwatch(request);
@@ -146,10 +145,6 @@ impl Shard {
                 }
             }
             ShardMessage::EndDeletions(request) => self.end_deletions(request),
-            ShardMessage::LogSizes(reply) => reply.post(self.log_sizes()),
-            ShardMessage::Coordinate { partition, request, reply } => {
-                self.coordinate::<Coordinator>(partition, request.into(), reply.into());
-            }
             ShardMessage::CommitInTransaction { partition, transaction, producer, request, reply } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
                     && self.stopping.is_none()
@@ -201,7 +196,6 @@ impl Shard {
             ShardMessage::Ranged { source, generation, partition, leader_epoch, which, result } => {
                 self.ranged(source, generation, (partition, leader_epoch), which, result);
             }
-            ShardMessage::Checkpointed(points) => self.checkpointed(0, points),
             ShardMessage::StartStored { of: (partition, opening), start, done } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
                     && hosted.opening == opening

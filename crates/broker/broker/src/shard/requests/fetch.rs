@@ -30,7 +30,7 @@ pub struct FetchPart {
 
 /// The partitions of a fetch request that one shard owns.
 #[derive(Clone, Debug)]
-pub struct Fetch<R = Post<FetchReply>> {
+pub struct Fetch<R> {
     pub request: RequestId,
     pub parts: Vec<FetchPart>,
     /// The largest number of bytes from all partitions together. The first batch may be larger.
@@ -72,13 +72,6 @@ pub(crate) struct ReplyCallback(pub Arc<dyn Fn(FetchReply) + Send + Sync>);
 impl std::fmt::Debug for ReplyCallback {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("ReplyCallback")
-    }
-}
-
-impl Fetch {
-    pub(crate) fn addressed(self) -> Fetch<ReplyTo> {
-        let Self { request, parts, max_bytes, min_bytes, near, arrives, may_wait, reply } = self;
-        Fetch { request, parts, max_bytes, min_bytes, near, arrives, may_wait, reply: ReplyTo::Inbox(reply) }
     }
 }
 
