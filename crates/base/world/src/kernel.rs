@@ -2,7 +2,6 @@
 
 /// The settings of the kernels. The default sends nothing from files and limits nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Kernel {
     /// Enables sendfile(2) for ranges of at least this many bytes, below which it is not worth its cost.
     pub sendfile: Option<u64>,

@@ -44,7 +44,6 @@ mod libc_interception;
 mod net;
 mod outside;
 mod process;
-mod released;
 mod streams;
 mod survey;
 mod tape;
@@ -66,6 +65,7 @@ pub use crate::{
     },
     event::{Event, FactEvent},
     fault::{
+        basic::Fault,
         clock::ClockFault,
         disk::{DiskFault, Drive},
         forced::{ForceError, Respond, StandIn, StandInFor},
@@ -89,7 +89,6 @@ pub use crate::{
     kernel::Kernel,
     net::{buffers::SocketBuffers, carried::Carried, link::LinkProfile, state::TcpProfile},
     outside::PortState,
-    released::{Fault, FaultReport},
     streams::{below, stream},
     tape::{SentFrame, Tape},
     trace::{CHECKPOINT_EVERY, Checkpoint, Recorded, TraceHash},

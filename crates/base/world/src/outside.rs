@@ -10,7 +10,6 @@ use crate::words::Kind;
 
 /// The outcome that a connection attempt would have.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum PortState {
     Open,
     /// The machine answers with RST.

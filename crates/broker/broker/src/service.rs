@@ -67,7 +67,6 @@ impl Common {
             })),
             // The controller serves these, so they must not get the responses for missing features.
             ApiKey::CreateAcls | ApiKey::DeleteAcls if has_authorizer => None,
-            ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => None,
             _ => handlers::absent::call(context, frame),
         }
     }

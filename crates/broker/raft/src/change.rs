@@ -6,7 +6,6 @@ use crate::message::VoterKey;
 
 /// AddRaftVoter, RemoveRaftVoter or UpdateRaftVoter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum VoterChange {
     Add(VoterKey),
     Remove(VoterKey),
@@ -17,7 +16,6 @@ pub enum VoterChange {
 
 /// The reasons why a change of the voter set is rejected, in the order in which they are checked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum ChangeRefusal {
     NotLeader,
     /// The leader has not committed a record of its own epoch yet, so a previous leader's change could still prevail.
@@ -40,7 +38,6 @@ pub enum ChangeRefusal {
 
 /// A control batch with a single VotersRecord, which the driver must append. It completes like any other append.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct VotersBatch {
     /// The log generation to report in [`Event::Appended`](crate::Event::Appended).
     pub generation: u64,

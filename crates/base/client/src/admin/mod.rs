@@ -91,7 +91,6 @@ pub struct ListedOffset {
 
 /// The progress of a share group in a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct ShareOffset {
     /// The partition.
     pub partition: TopicPartition,

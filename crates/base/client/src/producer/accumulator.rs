@@ -30,7 +30,6 @@ pub const MAX_BLOCK: Duration = Duration::from_secs(60);
 
 /// Settings of a producer that [`ClientConfig`] does not have.
 #[derive(Clone, Copy, Default, Debug)]
-#[non_exhaustive]
 pub struct ProducerLimits {
     /// `max.block.ms`. If set, a record waits for buffer space even outside Java-compatible mode.
     pub max_block: Option<Duration>,

@@ -5,7 +5,6 @@ use protocol::Offset;
 
 /// The type of an acknowledgement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum Acknowledge {
     /// The offset has no record for the application. The consumer sends this type automatically.
     Gap = 0,

@@ -37,7 +37,6 @@ const JOIN_EPOCH: i32 = 0;
 
 /// A non-fatal problem of a share consumer.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum ShareEvent {
     /// Acknowledgements were rejected or got no response.
     NotAcknowledged {

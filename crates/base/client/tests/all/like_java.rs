@@ -168,8 +168,7 @@ fn reserving_whole_batches_in_a_small_buffer_blocks_other_partitions() {
             });
             let linger = Duration::from_millis(100);
             let config = ClientConfig { batch_size: 10_000, buffer_memory: 15_000, linger, ..config(1) };
-            let mut limits = ProducerLimits::default();
-            limits.reserves_whole_batches = reserves_whole_batches;
+            let limits = ProducerLimits { reserves_whole_batches, ..ProducerLimits::default() };
             let producer = Producer::new(&env, config).like_java(true).with_limits(limits);
             producer.send(record(1)).await;
 
@@ -187,8 +186,7 @@ fn reserving_whole_batches_in_a_small_buffer_blocks_other_partitions() {
 fn per_batch_sticky_partitioner_switches_partition_after_each_sent_batch() {
     for switches_with_each_batch in [false, true] {
         with_fake_cluster(3, move |env, _| async move {
-            let mut limits = ProducerLimits::default();
-            limits.switches_with_each_batch = switches_with_each_batch;
+            let limits = ProducerLimits { switches_with_each_batch, ..ProducerLimits::default() };
             let producer = Producer::new(&env, config(3)).with_limits(limits);
             producer.send(record(1)).await;
 

@@ -10,7 +10,6 @@ pub type Chooser = Box<dyn Fn(&WireMessage) -> bool + Send>;
 
 /// Further arguments of a fault. The default changes nothing.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Refinement {
     /// For message faults: only these messages are affected and counted.
     pub chooses: Option<Chooser>,

@@ -16,7 +16,6 @@ use crate::streams::Streams;
 
 /// Totals over all hosts, whether or not they are placed on a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Totals {
     /// Requests that were sent.
     pub requests: u64,

@@ -2,7 +2,6 @@
 
 /// The usage of a resource so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Account {
     /// How many jobs the resource can serve at a time.
     pub servers: u64,

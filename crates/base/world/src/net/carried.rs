@@ -4,7 +4,6 @@ use protocol::ApiKey;
 
 /// The bytes of requests and responses that have arrived, without the headers of TCP and IP.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Carried {
     /// The bytes of Produce requests and responses.
     pub produce: u64,

@@ -54,7 +54,7 @@ fn late_message_also_delays_the_frames_behind_it() {
         let soon = 100 * US;
         let late = 500 * MS + 100 * US;
         assert_eq!(arrivals(&world, &mut pair.far, 5).await, [soon, soon, soon, late, late]);
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         send(&mut pair.near, &[FETCH, FETCH]).await;
         assert_eq!(arrivals(&world, &mut pair.far, 2).await, [soon, soon], "only the second is meant");
         world.heal(fault);
@@ -74,7 +74,7 @@ fn late_message_without_nth_delays_every_matching_frame_until_it_is_healed() {
         world.heal(fault);
         send(&mut pair.near, &[FETCH]).await;
         assert_eq!(arrivals(&world, &mut pair.far, 1).await, [100 * US]);
-        assert_eq!(world.fault(fault).hits, 3);
+        assert_eq!(world.fault_state(fault).hits, 3);
     });
 }
 
@@ -88,7 +88,7 @@ fn lost_message_resets_both_ends_of_its_connection() {
         assert_eq!(read(&mut pair.far, LEN).await.expect("what was sent before arrives"), [0; LEN]);
         assert_eq!(read(&mut pair.far, 1).await.expect_err("and nothing else").kind(), ErrorKind::ConnectionReset);
         assert_eq!(read(&mut pair.near, 1).await.expect_err("a reset").kind(), ErrorKind::ConnectionReset);
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         let mut again = pair.client.connect(Address::new("b", 9092)).await.expect("b listens");
         send(&mut again, &[FETCH]).await;
         assert!(again.writer.write_chunks(support::zeros(1)).await.is_ok(), "the next connection lives");
@@ -115,13 +115,13 @@ fn message_fault_ignores_frames_of_another_direction_listener_or_api() {
         send(&mut pair.far, &[(ApiKey::Fetch, true)]).await;
         assert_eq!(arrivals(&world, &mut pair.near, 1).await, [100 * US]);
         for (what, id) in ids.iter() {
-            assert_eq!(world.fault(*id).hits, 0, "{what}");
+            assert_eq!(world.fault_state(*id).hits, 0, "{what}");
         }
         let all = Messages { link: Link::between(a, b), answers: false, kinds: kind(None, Some(9092)), nth: None };
         let fault = world.apply(NetworkFault::LostMessage(all));
         send(&mut pair.near, &[PRODUCE]).await;
         assert!(read(&mut pair.far, 1).await.is_err());
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
     });
 }
 
@@ -144,9 +144,11 @@ fn hold_second(pair: &Pair) -> Arc<Mutex<Vec<Arc<WireMessage>>>> {
             runtime::lock(&list).push(message);
         }
     }));
-    let mut refinement = Refinement::default();
-    refinement.holds = true;
-    refinement.chooses = Some(Box::new(|message| message.body.to_vec()[0] == 1));
+    let refinement = Refinement {
+        holds: true,
+        chooses: Some(Box::new(|message| message.body.to_vec()[0] == 1)),
+        ..Refinement::default()
+    };
     let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(1));
     let fault = NetworkFault::LateMessage { of, by: Duration::from_secs(1) };
     pair.world.apply_refined("hold".to_owned(), fault.into(), refinement);

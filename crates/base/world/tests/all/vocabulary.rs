@@ -39,8 +39,6 @@ fn every_fault_name_that_the_world_implements_has_a_fault_variant() {
     assert_eq!(faults, words(&[By::World]));
 }
 
-// These families are released and cannot grow, so their lists stay complete.
-
 fn network() -> impl Iterator<Item = Fault> {
     let host = HostId(0);
     let link = Link::between(host, HostId(1));

@@ -12,18 +12,8 @@ use security::acl::{Operation, Resource};
 use super::metadata::{INTERNAL_TOPICS, is_topic_name};
 use crate::authorizer::{Rights, TOPIC_OPERATIONS};
 
-/// Builds the response without ACL checks. `limit` is the value of `max.request.partition.size.limit`.
-pub fn handle(
-    image: &Image,
-    listener: &str,
-    limit: usize,
-    request: &DescribeTopicPartitionsRequest,
-) -> DescribeTopicPartitionsResponse {
-    handle_with_rights(image, listener, limit, request, &Rights::ALL)
-}
-
-/// Like [`handle`], but each topic requires Describe. An unauthorized topic gets an error if the request names it, and
-/// is omitted from a listing of all topics.
+/// Builds the response. `limit` is the value of `max.request.partition.size.limit`. Each topic requires Describe: an
+/// unauthorized topic gets an error if the request names it, and is omitted from a listing of all topics.
 pub(crate) fn handle_with_rights(
     image: &Image,
     listener: &str,
@@ -202,7 +192,7 @@ mod tests {
             }),
             ..Default::default()
         };
-        let response = handle(&image(), "PLAINTEXT", 2000, &request);
+        let response = handle_as(&image(), "PLAINTEXT", 2000, &request, &Rights::ALL);
         let topics = response.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| partition.partition_index).collect();
             Listed { name: topic.name.as_deref().unwrap_or("").to_owned(), code: topic.error_code, partitions }

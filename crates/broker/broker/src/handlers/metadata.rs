@@ -34,9 +34,6 @@ pub struct Requester<'a> {
     pub version: i16,
 }
 
-#[doc(hidden)]
-pub use Requester as Asker;
-
 /// The internal topics, which only the coordinators should write to.
 pub(super) const INTERNAL_TOPICS: &[&str] = &[OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
 

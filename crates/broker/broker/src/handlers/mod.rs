@@ -7,29 +7,29 @@
 //! The partitions of a broker are divided among shards, each of which is one task. A handler that needs a partition
 //! sends a message to the shard that owns it; see `scatter`.
 
-pub mod absent;
+pub(crate) mod absent;
 pub(crate) mod alter_replica_log_dirs;
 pub mod api_versions;
-pub mod configs;
-pub mod delete_records;
+pub(crate) mod configs;
+pub(crate) mod delete_records;
 pub(crate) mod describe_access;
-pub mod describe_cluster;
-pub mod describe_log_dirs;
-pub mod describe_producers;
-pub mod describe_topic_partitions;
+pub(crate) mod describe_cluster;
+pub(crate) mod describe_log_dirs;
+pub(crate) mod describe_producers;
+pub(crate) mod describe_topic_partitions;
 pub mod fetch;
 pub mod find_coordinator;
-pub mod groups;
-pub mod init_producer_id;
+pub(crate) mod groups;
+pub(crate) mod init_producer_id;
 pub mod list_offsets;
 mod lookup;
-pub mod metadata;
+pub(crate) mod metadata;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 mod scatter;
 pub(crate) mod share_fetch;
 pub(crate) mod share_groups;
-pub mod transactions;
+pub(crate) mod transactions;
 
 use std::sync::Arc;
 
@@ -40,10 +40,6 @@ use transport::server::{RequestContext, RequestFrame};
 
 use crate::image::ImageCell;
 use crate::shard::Shards;
-
-// Released names.
-#[doc(hidden)]
-pub use HandlerContext as Serving;
 
 /// `IsolationLevel` of consumers that do not read records of open or aborted transactions
 /// (`isolation.level=read_committed`).

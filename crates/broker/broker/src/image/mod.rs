@@ -353,7 +353,6 @@ pub fn apply(image: &Image, batch: &CommittedBatch) -> (Image, Delta) {
 }
 
 /// The observation that reports a committed change to the simulator's checks, if they need one.
-#[doc(hidden)]
 pub fn observation(changed: &Changed) -> Option<Observation> {
     match &changed.change {
         Change::Partition { id, topic, new, .. } => Some(Observation::PartitionCommitted {

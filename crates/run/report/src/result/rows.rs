@@ -2,6 +2,7 @@
 
 use history::topics::named;
 use history::{Loss, Stuck, StuckClass};
+use history_checks::clue::Clue;
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize};
 
@@ -58,9 +59,14 @@ pub enum CheckOutcome {
 pub struct ViolationRow {
     /// For example "an acknowledged record is gone".
     pub claim: String,
-    /// Labelled lines. One of them holds the [name of the rule](Self::rule_name).
-    #[serde(flatten, with = "crate::stored::evidence")]
+    /// The name of the violated rule. `None` in results of earlier releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
+    /// Labelled lines.
     pub evidence: Vec<(String, String)>,
+    /// They are not stored, because failure timelines are only built from a run in memory.
+    #[serde(skip)]
+    pub clues: Vec<Clue>,
     /// How many items violated the guarantee.
     pub count: u64,
     /// The id of the first event that violated the guarantee.
@@ -141,46 +147,23 @@ pub struct ReachRow {
 }
 
 /// A process that panicked or exited, without being killed by a fault.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Crash {
+    pub kind: CrashKind,
     pub at_ns: u64,
     pub host: String,
     /// The last message of the process.
     pub message: String,
 }
 
-impl Crash {
-    #[doc(hidden)]
-    pub fn of_kind(self, kind: CrashKind) -> ProcessCrash {
-        ProcessCrash { kind, at_ns: self.at_ns, host: self.host, message: self.message }
-    }
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum CrashKind {
     /// The message has the form `LABEL: TASK: TEXT at FILE:LINE`.
     Panic,
-    /// The process exited, and no fault explains why.
+    /// The process exited by itself.
     Exit,
     /// The cluster did not form.
     NoCluster,
-}
-
-/// A [`Crash`] with its kind, for which the released type has no field.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub struct ProcessCrash {
-    pub kind: CrashKind,
-    pub at_ns: u64,
-    pub host: String,
-    pub message: String,
-}
-
-impl ProcessCrash {
-    pub(crate) fn row(&self) -> Crash {
-        Crash { at_ns: self.at_ns, host: self.host.clone(), message: self.message.clone() }
-    }
 }
 
 /// The recovery of the core: a subset of the hosts that is healed first, while all other hosts are frozen in their
@@ -279,7 +262,6 @@ impl From<&Loss> for LossRow {
 /// How often a kind of event, such as `isr_shrunk`, happened between the start of the first phase and the end of the
 /// last.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct EventCount {
     pub event: &'static str,
     pub times: u64,

@@ -46,14 +46,7 @@ pub trait Alter: Request + Clone {
     fn put(&mut self, resources: Vec<Self::Resource>);
     fn id(resource: &Self::Resource) -> ResourceId;
     /// Validates a resource's changes, as far as a broker can without the controller.
-    fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), ApiError> {
-        Self::judge(values.config, resource)
-    }
-    /// The released form of `check`, which knows only the node's file. An impl must define one of the two.
-    #[doc(hidden)]
-    fn judge(config: &config::Config, resource: &Self::Resource) -> Result<(), ApiError> {
-        Self::check(&BrokerValues::new(&metadata::Image::new(), config), resource)
-    }
+    fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), ApiError>;
     /// The values that a resource would have after the request. APPEND and SUBTRACT are not evaluated.
     fn changed(_resource: &Self::Resource, before: Configs) -> Configs {
         before
@@ -141,18 +134,8 @@ alter!(AlterConfigsRequest, alter_configs_request, AlterConfigsResponse, alter_c
     Operation::Set
 ));
 
-/// Starts an IncrementalAlterConfigs or AlterConfigs request.
-pub fn call<R: Alter>(
-    values: &BrokerValues<'_>,
-    link: &controller_link::Handle,
-    context: &RequestContext,
-    request: R,
-) -> ServiceResponse {
-    call_with_security(values, link, context, request, None)
-}
-
-/// Like [`call`]. With `security`, it also checks that the key stores and trust stores of the new configuration can be
-/// loaded.
+/// Starts an IncrementalAlterConfigs or AlterConfigs request. With `security`, it also checks that the key stores and
+/// trust stores of the new configuration can be loaded.
 pub(crate) fn call_with_security<R: Alter>(
     values: &BrokerValues<'_>,
     link: &controller_link::Handle,

@@ -80,12 +80,6 @@ fn topic_response(
     OffsetCommitResponseTopic { name, topic_id, partitions, ..Default::default() }
 }
 
-/// Adds the responses for one topic to those that are there. A released name.
-#[doc(hidden)]
-pub fn merge(topics: &mut Vec<OffsetCommitResponseTopic>, topic: OffsetCommitResponseTopic) {
-    merge_topic_responses(topics, vec![topic]);
-}
-
 /// Merges topic responses into a list, and combines the partitions of entries for the same topic.
 pub(crate) fn merge_topic_responses(topics: &mut Vec<OffsetCommitResponseTopic>, more: Vec<OffsetCommitResponseTopic>) {
     many::merge(

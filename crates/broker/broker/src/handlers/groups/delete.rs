@@ -15,11 +15,6 @@ use crate::handlers::HandlerContext;
 use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::handlers::share_groups::offsets::delete_groups;
 
-/// Handles DeleteGroups on a broker without share groups.
-pub fn groups(broker: &HandlerContext, context: &RequestContext, request: DeleteGroupsRequest) -> ServiceResponse {
-    delete_groups_of_any_type(broker, None, context, request)
-}
-
 /// Handles DeleteGroups. Each group is first deleted as a classic or consumer group. If it is not found, it is then
 /// deleted as a share group.
 pub(crate) fn delete_groups_of_any_type(

@@ -96,15 +96,6 @@ pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGr
     })
 }
 
-/// Handles a ConsumerGroupHeartbeat of a member that may describe every topic.
-pub fn consumer_heartbeat(
-    broker: &HandlerContext,
-    context: &RequestContext,
-    request: ConsumerGroupHeartbeatRequest,
-) -> ServiceResponse {
-    consumer_heartbeat_with_principal(broker, context, request, None)
-}
-
 /// Handles a ConsumerGroupHeartbeat. A regex subscription matches only the topics that `principal` may describe.
 pub(crate) fn consumer_heartbeat_with_principal(
     broker: &HandlerContext,

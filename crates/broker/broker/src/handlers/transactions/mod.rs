@@ -48,9 +48,6 @@ pub fn to_verify(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -
     (joins || is_verification_enabled()).then_some(Transactional { id, joins })
 }
 
-#[doc(hidden)]
-pub use to_verify as question;
-
 /// Passes a request to the coordinator of a transactional ID.
 fn ask(broker: &HandlerContext, image: &Image, id: &str, request: Request) -> Submitted<Response> {
     match partition(image, id) {

@@ -27,7 +27,6 @@ history_checks::reasons! {
 
 /// What may have happened in a real cluster, apart from its clients' requests.
 #[derive(Clone, Default, Debug)]
-#[non_exhaustive]
 pub struct ClusterChanges {
     /// The intervals in which leaders may have changed: around each fault, and around each observed leader change.
     pub unsettled_ns: Vec<RangeInclusive<u64>>,
@@ -59,7 +58,7 @@ pub fn check_from_outside(
             Some(reason) => text += &format!("not checked: {} ({})\n", violation.claim, reason.why),
             None => text += &format!("FAIL: {}\n", violation.claim),
         }
-        for (label, words) in violation.details() {
+        for (label, words) in &violation.evidence {
             text += &format!("  {label:<12}{words}\n");
         }
         tally.violation_unless(unchecked_reason, || violation);
