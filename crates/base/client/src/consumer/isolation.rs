@@ -69,11 +69,7 @@ mod tests {
     #[test]
     fn records_of_aborted_transactions_are_skipped() {
         let listed = |producer_id, first_offset| AbortedTransaction { producer_id, first_offset, ..Default::default() };
-        let mut aborted = AbortedTransactions::new(&[
-            on_list_offsets_response(5, 7),
-            on_list_offsets_response(6, 1),
-            on_list_offsets_response(5, 0),
-        ]);
+        let mut aborted = AbortedTransactions::new(&[listed(5, 7), listed(6, 1), listed(5, 0)]);
         let log = [
             (data(0, 5), true),
             (data(1, 6), true),
