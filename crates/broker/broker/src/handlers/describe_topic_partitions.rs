@@ -192,7 +192,7 @@ mod tests {
             }),
             ..Default::default()
         };
-        let response = handle_as(&image(), "PLAINTEXT", 2000, &request, &Rights::ALL);
+        let response = handle_with_rights(&image(), "PLAINTEXT", 2000, &request, &Rights::ALL);
         let topics = response.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| partition.partition_index).collect();
             Listed { name: topic.name.as_deref().unwrap_or("").to_owned(), code: topic.error_code, partitions }
