@@ -14,6 +14,7 @@ use crate::disk::glob::Glob;
 use crate::disk::operation::{HeldFile, Operation, Performed, Touched};
 use crate::disk::part;
 use crate::disk::profile::Cost;
+use crate::fault::disk::DiskFault;
 use crate::heap::Scheduled;
 use crate::ids::{FaultId, HostId};
 use crate::inner::{Garbage, Inner};
@@ -265,11 +266,15 @@ impl Inner {
             }
 
             let word = self.faults.word(fault);
+            let disk_fault = self.faults.disk_fault(fault);
+            let is_disk_full = matches!(disk_fault, Some(DiskFault::Full { .. }));
+            let is_misdirected_write = matches!(disk_fault, Some(DiskFault::MisdirectedWrite { .. }));
+
             let device = self.device_mut(disk.host, &disk.device);
             // A full disk is reported once for each process, because it makes all further writes fail.
             let reported =
-                word == "disk_full" && device.full_reported.replace((disk.start, fault)) == Some((disk.start, fault));
-            if (error.is_some() && !reported) || word == "misdirected_write" {
+                is_disk_full && device.full_reported.replace((disk.start, fault)) == Some((disk.start, fault));
+            if (error.is_some() && !reported) || is_misdirected_write {
                 let error = error.is_some();
                 // A misdirected sector corrupts two files: the one that lacks it, and the one that received it.
                 let misdirected_into = std::mem::take(&mut device.misdirected_into);

@@ -111,6 +111,14 @@ impl Faults {
         self.all.get(id.0 as usize).map_or("", |state| &state.label)
     }
 
+    /// The fault with this id, if it is a fault of disks.
+    pub fn disk_fault(&self, id: FaultId) -> Option<&DiskFault> {
+        match &self.all.get(id.0 as usize)?.fault {
+            AnyFault::Disk(fault) => Some(fault),
+            _ => None,
+        }
+    }
+
     /// The word of a fault.
     pub fn word(&self, id: FaultId) -> &'static str {
         self.all.get(id.0 as usize).map_or("", |state| state.fault.word())
