@@ -220,7 +220,7 @@ impl Compaction {
                     ..violation
                         .with("record", format!("{} offset {}", log.partition, offset))
                         .about_offsets([Offset(offset), Offset(later)])
-                        .with("later", format!("offset {}, committed, with the same key", later))
+                        .with("newer", format!("offset {}, committed, with the same key", later))
                         .with("clean", format!("below {} on the disk of {}", end.0, disk.host))
                 });
             }
