@@ -83,15 +83,12 @@ impl Order {
         self.files.iter().map(|file| shell_word(file)).collect::<Vec<_>>().join(" ")
     }
 
-    /// The command that repeats the sweep.
+    /// The command that repeats the sweep. It omits [`Self::corpus`], for which `simctl sweep` has no option.
     pub fn command(&self) -> String {
         let word = if self.command_places.is_some() { "test" } else { "sweep" };
         let mut text = format!("simctl {word} {} --seeds {}{}", self.file_words(), self.seeds, self.options());
         if self.double_run > 0 {
             text.push_str(&format!(" --double-run {}", show_share(self.double_run)));
-        }
-        if let Some(corpus) = &self.corpus {
-            text.push_str(&format!(" --corpus {}", shell_word(corpus)));
         }
         if !self.metrics.is_empty() {
             text.push_str(&format!(" --metric {}", shell_word(&self.metrics.join(","))));
