@@ -268,7 +268,7 @@ impl Shard {
 
     fn start_openings(&mut self) {
         while let Some(opening) = self.admission.next_opening() {
-            opening.start(&self.ctx.env, &self.ctx.directories, self.ctx.post.clone());
+            opening.start(&self.ctx.env, &self.ctx.directories, self.ctx.shard_sender.clone());
         }
     }
 
@@ -606,7 +606,7 @@ impl Shard {
         self.pending_removals.entry(name.clone()).or_default().tasks += 1;
         let removal = Removal { name, id: self.random_id(), directory, dir, disposal, forgotten };
         let directories = Arc::clone(&self.ctx.directories);
-        removal.start(&self.ctx.env, directories, self.ctx.allowance.clone(), self.ctx.post.clone());
+        removal.start(&self.ctx.env, directories, self.ctx.allowance.clone(), self.ctx.shard_sender.clone());
     }
 
     /// A random id that makes the name of a renamed directory unique.

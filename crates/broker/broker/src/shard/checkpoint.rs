@@ -13,8 +13,7 @@ use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
 use super::directories::{Directories, Storage};
-use super::mail::{Mail, ShardPost};
-use super::message::ShardMessage;
+use super::message::{ShardMessage, ShardSender};
 
 /// A new log start offset that has yet to be checkpointed.
 pub struct LogStart {
@@ -43,13 +42,13 @@ pub struct LogOffsets {
 /// A request to the checkpoint writer.
 pub enum Report {
     /// The offsets of a shard's logs. If they contain recovery points, the writer responds with
-    /// [`Mail::Checkpointed`].
-    LogOffsets { offsets: Vec<LogOffsets>, shard: ShardPost },
+    /// [`ShardMessage::Checkpointed`].
+    LogOffsets { offsets: Vec<LogOffsets>, shard: ShardSender },
     /// New log start offsets. The writer responds to each with [`ShardMessage::StartStored`].
-    Starts { starts: Vec<LogStart>, shard: ShardPost },
+    Starts { starts: Vec<LogStart>, shard: ShardSender },
     /// The previous report lowered the first dirty offsets of these logs. The writer responds with
-    /// [`Mail::CleanerCheckpointStored`] once that is durable. On a full disk, this waits until a later write succeeds.
-    Lowered { logs: Vec<LogId>, shard: ShardPost },
+    /// [`ShardMessage::CleanerCheckpointStored`] once that is durable. On a full disk, this waits until a later write succeeds.
+    Lowered { logs: Vec<LogId>, shard: ShardSender },
     /// A log is about to be removed, and its entries must not apply to the next log of the same name. The writer
     /// responds once it has removed them from the files, or has failed to because the disk is full.
     Gone(TopicPartition, oneshot::Sender<()>),
@@ -197,10 +196,10 @@ impl Writer {
             match written {
                 Ok(()) => {
                     for (shard, points) in recovery_points_to_confirm {
-                        shard.0.post(Mail::Checkpointed(self.directory, points));
+                        shard.post(ShardMessage::Checkpointed(self.directory, points));
                     }
                     for (shard, logs) in lowered.drain(..) {
-                        shard.0.post(Mail::CleanerCheckpointStored(logs));
+                        shard.post(ShardMessage::CleanerCheckpointStored(logs));
                     }
                     for done in adopted {
                         let _ = done.send(());

@@ -14,7 +14,7 @@ use super::allowance::Allowance;
 use super::checkpoint::LogStart;
 use super::conditions::Past;
 use super::directories::Directories;
-use super::mail::ShardPost;
+use super::message::ShardSender;
 use super::partition::scan::Unfinished;
 use super::requests::RequestId;
 use super::requests::fetch::{FetchReply, FetchTicket, ReplyTo};
@@ -81,10 +81,10 @@ pub struct Context {
     pub config: Arc<Config>,
     pub lifecycle: Arc<dyn Lifecycle>,
     /// Sends messages to this shard.
-    pub post: ShardPost,
+    pub shard_sender: ShardSender,
     /// The index of this shard in `shards`.
     pub shard: usize,
-    pub shards: Arc<[ShardPost]>,
+    pub shards: Arc<[ShardSender]>,
     /// Replies from this shard's partitions to this shard's delayed fetches, which bypass the inbox.
     pub replies: VecDeque<QueuedReply>,
     pub directories: Arc<Directories>,

@@ -13,7 +13,7 @@ use runtime::{Disk, Env, Fact, lock};
 use storage::{LogDir, MovableDisk, Startup};
 use tokio::sync::{Semaphore, oneshot};
 
-use super::mail::{Mail, ShardPost};
+use super::message::{ShardMessage, ShardSender};
 use crate::controller_link;
 use crate::quorum::METADATA_TOPIC;
 
@@ -85,7 +85,7 @@ pub struct Directories {
     failure_timeout: Duration,
     env: Env,
     link: Option<controller_link::Handle>,
-    shards: Arc<[ShardPost]>,
+    shards: Arc<[ShardSender]>,
     pub fatal: FatalCallback,
     state: Mutex<State>,
 }
@@ -115,7 +115,7 @@ impl Directories {
         config: &Config,
         all: Vec<Directory>,
         link: Option<controller_link::Handle>,
-        shards: Arc<[ShardPost]>,
+        shards: Arc<[ShardSender]>,
         fatal: FatalCallback,
     ) -> Self {
         let layout = config.layout();
@@ -273,7 +273,7 @@ impl Directories {
         let Directory { name, id, .. } = &self.all[index];
         announce_offline(&self.env, name, why);
         for shard in self.shards.iter() {
-            shard.0.post(Mail::DirectoryFailed(index));
+            shard.post(ShardMessage::DirectoryFailed(index));
         }
 
         // Only the controller can move leadership away from the failed replicas. If it cannot be told in time, the

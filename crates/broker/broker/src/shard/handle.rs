@@ -16,8 +16,7 @@ use super::cleaning::cleaner::Cleaner;
 use super::context::Lifecycle;
 use super::directories::{Directories, Directory, FatalCallback, Storage};
 use super::gate::Gate;
-use super::mail::{Mail, ShardPost};
-use super::message::{ShardMessage, owner};
+use super::message::{ShardMessage, ShardSender, owner};
 use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
 use super::requests::directories::DirectoryRequest;
@@ -64,7 +63,7 @@ pub struct Shards {
 struct Shared {
     env: Env,
     node: NodeId,
-    posts: Arc<[ShardPost]>,
+    senders: Arc<[ShardSender]>,
     checkpoints: Arc<[Post<checkpoint::Report>]>,
     directories: Arc<Directories>,
     requests: AtomicU64,
@@ -76,7 +75,7 @@ struct Shared {
 
 impl std::fmt::Debug for Shards {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Shards({})", self.shared.posts.len())
+        write!(f, "Shards({})", self.shared.senders.len())
     }
 }
 
@@ -110,17 +109,17 @@ impl Shards {
 
         // The inboxes need no bound: connections limit their requests in flight, which in turn limits disk completions
         // and responses.
-        let (posts, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
-        let posts: Arc<[ShardPost]> = posts.into_iter().map(ShardPost).collect();
+        let (senders, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
+        let senders: Arc<[ShardSender]> = senders.into();
 
-        let directories = Directories::new(&env, &config, directories, link, Arc::clone(&posts), Arc::clone(&fatal));
+        let directories = Directories::new(&env, &config, directories, link, Arc::clone(&senders), Arc::clone(&fatal));
         let directories = Arc::new(directories);
         let checkpoints: Arc<[_]> =
             (0..directories.all.len()).map(|index| checkpoint::start(&env, &directories, index)).collect();
 
         let slots = usize::try_from(config.numbers.max_incremental_fetch_session_cache_slots).unwrap_or(usize::MAX);
-        let sessions = Sessions::of_shards(slots, env.rng("fetch-sessions"), Arc::clone(&posts));
-        let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), posts.to_vec()));
+        let sessions = Sessions::of_shards(slots, env.rng("fetch-sessions"), Arc::clone(&senders));
+        let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), senders.to_vec()));
         let allowance = Allowance::new(FileBudget::of(&config), room, count, is_disk_full);
         let [leader, follower] = ["leader", "follower"].map(|side| ReplicationThrottle::new(&config, side));
 
@@ -135,7 +134,7 @@ impl Shards {
                 directories: Arc::clone(&directories),
                 lifecycle: Arc::clone(&lifecycle),
                 fatal: Arc::clone(&fatal),
-                shards: Arc::clone(&posts),
+                shards: Arc::clone(&senders),
                 checkpoints: checkpoints.clone(),
                 unready: Arc::clone(&unready),
                 sessions: sessions.clone(),
@@ -153,7 +152,7 @@ impl Shards {
         let shared = Shared {
             env,
             node,
-            posts,
+            senders,
             checkpoints,
             directories,
             requests,
@@ -167,29 +166,29 @@ impl Shards {
 
     /// Passes every new image to all shards, once a controller has recorded which logs are missing.
     pub fn subscriber(&self) -> Subscriber {
-        let posts = Arc::clone(&self.shared.posts);
+        let senders = Arc::clone(&self.shared.senders);
         let mut gate = Gate::new(self.shared.env.clone(), self.shared.node, Arc::clone(&self.shared.directories));
         Box::new(move |changed| {
             let Some(changed) = gate.admit(changed) else { return };
-            for post in posts.iter() {
-                post.post(ShardMessage::Image(changed.clone()));
+            for shard in senders.iter() {
+                shard.post(ShardMessage::Image(changed.clone()));
             }
         })
     }
 
     pub fn count(&self) -> usize {
-        self.shared.posts.len()
+        self.shared.senders.len()
     }
 
     /// The shard that owns a partition. It depends on the topic's name: a topic that is created again under the same
     /// name goes to the shard that still has to remove the old one.
     pub fn owner(&self, topic: &str, partition: i32) -> usize {
-        if self.shared.posts.len() == 1 { 0 } else { owner(topic, partition, self.shared.posts.len()) }
+        if self.shared.senders.len() == 1 { 0 } else { owner(topic, partition, self.shared.senders.len()) }
     }
 
     /// Sends a message to the shard with this index.
-    pub fn post(&self, index: usize, message: ShardMessage) {
-        self.shared.posts[index].post(message);
+    pub(crate) fn post(&self, index: usize, message: ShardMessage) {
+        self.shared.senders[index].post(message);
     }
 
     /// Passes a request about a group to the shard of its coordinator.
@@ -200,7 +199,7 @@ impl Shards {
         request: GroupRequest,
         reply: GroupReplyTo,
     ) {
-        self.shared.posts[index].0.post(Mail::Coordinate { partition, request, reply });
+        self.shared.senders[index].post(ShardMessage::Coordinate { partition, request, reply });
     }
 
     /// Passes a request about a share-partition to the shard of its share coordinator.
@@ -211,22 +210,22 @@ impl Shards {
         reply: oneshot::Sender<share_state::Response>,
     ) {
         let index = self.owner(SHARE_GROUPS_TOPIC, partition.partition);
-        self.shared.posts[index].0.post(Mail::CoordinateShareState { partition, request, reply });
+        self.shared.senders[index].post(ShardMessage::CoordinateShareState { partition, request, reply });
     }
 
     /// Hands a fetch to the shard named in its ticket, which keeps it until it completes.
     pub(crate) fn keep(&self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
-        self.shared.posts[ticket.shard].0.post(Mail::KeepFetch(ticket, fetch));
+        self.shared.senders[ticket.shard].post(ShardMessage::DelayFetch(ticket, fetch));
     }
 
     /// Asks the shard with this index to read the partitions of a fetch.
     pub(crate) fn read(&self, index: usize, fetch: Fetch<ReplyTo>) {
-        self.shared.posts[index].0.post(Mail::ReadPartitions(fetch));
+        self.shared.senders[index].post(ShardMessage::ReadPartitions(fetch));
     }
 
     /// Drops a delayed fetch without a response.
     pub(crate) fn abandon(&self, ticket: FetchTicket) {
-        self.shared.posts[ticket.shard].0.post(Mail::AbandonFetch(ticket));
+        self.shared.senders[ticket.shard].post(ShardMessage::AbandonFetch(ticket));
     }
 
     pub(crate) fn directories(&self) -> &Directories {
@@ -234,7 +233,7 @@ impl Shards {
     }
 
     pub(crate) fn ask_about_directories(&self, index: usize, request: DirectoryRequest) {
-        self.shared.posts[index].0.post(Mail::Directory(request));
+        self.shared.senders[index].post(ShardMessage::Directory(request));
     }
 
     /// The metrics of the log cleaner.
@@ -271,9 +270,9 @@ impl Shards {
     /// [`Settings::fatal`] was not called.
     pub async fn stop(&self) {
         let mut stopped = Vec::new();
-        for post in self.shared.posts.iter() {
+        for shard in self.shared.senders.iter() {
             let (sender, receiver) = oneshot::channel();
-            post.post(ShardMessage::Stop(sender));
+            shard.post(ShardMessage::Stop(sender));
             stopped.push(receiver);
         }
         for receiver in stopped {

@@ -9,7 +9,7 @@ use protocol::Monotonic;
 use runtime::cause;
 
 use super::context::QueuedReply;
-use super::mail::Mail;
+use super::message::ShardMessage;
 use super::requests::fetch::{FetchEvent, FetchTicket, KeptFetch};
 use super::state::Shard;
 
@@ -59,7 +59,7 @@ impl Shard {
             if shard == self.index {
                 self.fetch(read)
             } else {
-                self.ctx.shards[shard].0.post(Mail::ReadPartitions(read))
+                self.ctx.shards[shard].post(ShardMessage::ReadPartitions(read))
             }
         }
     }

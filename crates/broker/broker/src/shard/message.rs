@@ -1,17 +1,22 @@
 //! Everything that a shard can receive.
 
+use coordinator::share_state;
 use protocol::messages::{FetchResponse, ListOffsetsResponse};
 use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, Timestamp, TopicIdPartition, TopicPartition};
 use replication::AlterResponse;
 use runtime::{DiskResult, Post};
-use storage::{DiskError, Log, OpenError, Token as DiskToken};
+use storage::{DiskError, Log, OpenError, Scrubbed, Token as DiskToken};
 use tokio::sync::oneshot;
 use transport::client::RpcError;
 
-use super::cleaning::request::CleaningRequest;
+use super::cleaning::request::{CleaningRequest, LogId};
+use super::repair::request::RepairRequest;
 use super::requests::RequestId;
 use super::requests::deletions::{Deletion, DeletionReply};
 use super::requests::describe::ProducersReply;
+use super::requests::directories::DirectoryRequest;
+use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
+use super::requests::groups::{GroupReplyTo, GroupRequest};
 use super::requests::markers::{Mark, Marked};
 use super::requests::moves::Move;
 use super::requests::offsets::{EpochEnd, EpochEndReply, ListOffset, OffsetReply};
@@ -32,10 +37,17 @@ pub struct Opened {
 
 /// A request to a shard, or the completion of work that a shard has started. A variant that is named by a past
 /// participle, such as `Fetched`, is a completion.
-#[derive(Debug)]
 pub enum ShardMessage {
     /// The part of a Produce request for this shard's partitions.
     Produce(Produce),
+    /// A Fetch request that this shard is to delay until its response is due.
+    DelayFetch(FetchTicket, Box<dyn KeptFetch>),
+    /// The connection of a delayed Fetch has closed.
+    AbandonFetch(FetchTicket),
+    /// A read of this shard's partitions, for a Fetch that another shard delays or for a share-partition.
+    ReadPartitions(Fetch<ReplyTo>),
+    /// The reply of another shard's partition to a Fetch that this shard delays.
+    FetchReply(FetchTicket, Box<FetchReply>),
     /// A delayed Fetch no longer waits, so the shard removes its watches.
     Unwatch(RequestId),
     /// The part of a ListOffsets request for this shard's partitions.
@@ -60,6 +72,14 @@ pub enum ShardMessage {
         producer: (i64, i16),
         request: Box<coordinator::Request>,
         reply: oneshot::Sender<coordinator::Response>,
+    },
+    /// A request about a group, for the partition of `__consumer_offsets` that has its records.
+    Coordinate { partition: TopicIdPartition, request: GroupRequest, reply: GroupReplyTo },
+    /// A request about a share-partition, for the partition of `__share_group_state` that has its records.
+    CoordinateShareState {
+        partition: TopicIdPartition,
+        request: Box<share_state::Request>,
+        reply: oneshot::Sender<share_state::Response>,
     },
     /// A request about a transactional id, for the partition of `__transaction_state` that has its records.
     CoordinateTransaction {
@@ -132,12 +152,38 @@ pub enum ShardMessage {
         /// Whether the checkpoint is durable.
         done: bool,
     },
+    /// The checkpoint of the log directory with this index stores these recovery points.
+    Checkpointed(usize, Vec<(TopicIdPartition, Offset)>),
+    /// The cleaner's checkpoint stores the lowered first dirty offsets of these logs.
+    CleanerCheckpointStored(Vec<LogId>),
+    /// The log directory with this index has gone offline.
+    DirectoryFailed(usize),
+    /// A request about log directories, or a step in the move of a replica between them.
+    Directory(DirectoryRequest),
     /// A request from the log cleaner.
     Cleaning(CleaningRequest),
+    /// A request about the repair of a corrupt log.
+    Repair(LogId, RepairRequest),
+    /// A step of the scrubber has completed.
+    Scrubbed(LogId, Scrubbed),
     /// Asks for the state of all partitions, for metrics.
     Vitals(oneshot::Sender<ShardVitals>),
     /// Closes all logs, then responds.
     Stop(oneshot::Sender<()>),
+}
+
+/// Sends messages to the inbox of one shard.
+pub type ShardSender = Post<ShardMessage>;
+
+impl ReplyTo {
+    /// Sends a reply through an inbox. `shards` has the senders of all of the broker's shards.
+    pub fn post(&self, shards: &[ShardSender], reply: FetchReply) {
+        match self {
+            Self::Keeper(ticket) => shards[ticket.shard].post(ShardMessage::FetchReply(*ticket, Box::new(reply))),
+            Self::Inbox(post) => post.post(reply),
+            Self::SharePartition(callback) => callback.0(reply),
+        }
+    }
 }
 
 /// The index of the shard that owns a partition.

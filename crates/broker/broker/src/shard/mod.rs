@@ -28,7 +28,7 @@
 //! | `coordinator/` | the groups and transactional ids whose records are in a partition that this broker leads |
 //! | `opening`, `checkpoint` | tasks that wait for the disk |
 //! | `state`, `context` | the fields that these files work with |
-//! | `mail`, `message`, `requests/` | the requests of the handlers, and the responses |
+//! | `message`, `requests/` | the requests of the handlers, and the responses |
 //!
 //! By design, the state of a partition needs no lock, a partition has no task of its own, and a shard never waits for a
 //! disk.
@@ -51,7 +51,6 @@ mod gate;
 mod handle;
 mod hold;
 mod keeping;
-mod mail;
 mod message;
 mod missing;
 mod mover;
@@ -77,7 +76,7 @@ pub(crate) use directories::{Directory, announce_offline};
 pub use directories::{FatalCallback, Storage};
 pub use handle::{Settings, Shards};
 pub use hold::hold_logs;
-pub use message::{Opened, ShardMessage};
+pub(crate) use message::ShardMessage;
 pub use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 pub(crate) use requests::groups::{GroupReplyTo, GroupRequest};
 pub use sessions::{SessionKey, Sessions};

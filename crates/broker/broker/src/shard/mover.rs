@@ -19,7 +19,7 @@ use storage::{CopyError, DiskError, LogCopy, MovableDisk, OpenError, partition_d
 use tokio::sync::oneshot;
 
 use super::directories::Directories;
-use super::mail::{Mail, ShardPost};
+use super::message::{ShardMessage, ShardSender};
 use super::requests::directories::{DirectoryRequest, MoveEnd, MoveStep};
 
 /// The maximum size of one copy or comparison step.
@@ -39,7 +39,7 @@ pub enum Cancel {
 pub struct Mover {
     pub env: Env,
     pub directories: Arc<Directories>,
-    pub shard: ShardPost,
+    pub shard: ShardSender,
     pub partition: TopicIdPartition,
     pub name: TopicPartition,
     pub disk: MovableDisk,
@@ -78,7 +78,7 @@ impl Mover {
     }
 
     fn report_step(&self, step: MoveStep) {
-        self.shard.0.post(Mail::Directory(DirectoryRequest::Step(self.partition, step)));
+        self.shard.post(ShardMessage::Directory(DirectoryRequest::Step(self.partition, step)));
     }
 
     /// Reports a step and waits for the shard's approval. Returns whether the move may continue.

@@ -71,7 +71,7 @@ impl Shard {
 
         let env = self.ctx.env.clone();
         let directories = Arc::clone(&self.ctx.directories);
-        let shard = self.ctx.post.clone();
+        let shard = self.ctx.shard_sender.clone();
         Mover { env, directories, shard, partition: id, name, disk, from, to, id: suffix }.start(cancelled);
     }
 
@@ -164,7 +164,8 @@ impl Shard {
             hosted.store_start();
             hosted.settle(&mut self.ctx);
             let offsets = vec![hosted.offsets_to_checkpoint(true)];
-            self.checkpoints[hosted.place.directory].post(Report::LogOffsets { offsets, shard: self.ctx.post.clone() });
+            self.checkpoints[hosted.place.directory]
+                .post(Report::LogOffsets { offsets, shard: self.ctx.shard_sender.clone() });
         }
         self.sync_directory_assignment(id);
         self.start_requested_move(id);

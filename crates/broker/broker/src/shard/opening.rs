@@ -12,8 +12,7 @@ use tokio::sync::oneshot;
 
 use super::allowance::Allowance;
 use super::directories::{Directories, Place, Storage};
-use super::mail::ShardPost;
-use super::message::{Opened, ShardMessage};
+use super::message::{Opened, ShardMessage, ShardSender};
 
 /// The delay before a retry when the disk is full or no file descriptor is available.
 pub const RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -40,19 +39,24 @@ pub struct Opening {
 
 impl Opening {
     /// Opens the log in a task of its own, which sends [`ShardMessage::Opened`] to the shard.
-    pub fn start(self, env: &Env, directories: &Directories, post: ShardPost) {
+    pub fn start(self, env: &Env, directories: &Directories, shard_sender: ShardSender) {
         let task_env = env.clone();
         let storage = directories.all[self.place.directory].storage.clone();
         env.spawn_detached("open-log", async move {
             let partition = self.partition;
             let opening = self.opening;
-            let result = self.open(&task_env, &storage, post.clone()).await;
-            post.post(ShardMessage::Opened(Box::new(Opened { partition, opening, result })));
+            let result = self.open(&task_env, &storage, shard_sender.clone()).await;
+            shard_sender.post(ShardMessage::Opened(Box::new(Opened { partition, opening, result })));
         });
     }
 
     /// Opens and recovers the log. Returns it with its checkpointed high watermark.
-    pub async fn open(&self, env: &Env, storage: &Storage, post: ShardPost) -> Result<(Log, Offset), OpenError> {
+    pub async fn open(
+        &self,
+        env: &Env,
+        storage: &Storage,
+        shard_sender: ShardSender,
+    ) -> Result<(Log, Offset), OpenError> {
         if let Some(future) = &self.future {
             match storage.dir.promote(future, &self.name).await {
                 Ok(_) => instrument::sometimes!("future_promoted"),
@@ -80,7 +84,8 @@ impl Opening {
         let how = known.how;
         let partition = self.partition;
         let opening = self.opening;
-        let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
+        let completions =
+            move |token, result| shard_sender.post(ShardMessage::Disk { partition, opening, token, result });
         let disk = self.place.disk.clone();
         let (mut log, recovery) = Log::open_partition(disk, &dir, self.config.clone(), &known, completions).await?;
 
@@ -152,7 +157,7 @@ pub struct Removal {
 
 impl Removal {
     /// Removes the directory in a task of its own, which sends [`ShardMessage::Removed`] to the shard.
-    pub fn start(self, env: &Env, directories: Arc<Directories>, allowance: Allowance, post: ShardPost) {
+    pub fn start(self, env: &Env, directories: Arc<Directories>, allowance: Allowance, shard_sender: ShardSender) {
         let Self { name, id, directory, dir: from, disposal, forgotten } = self;
         let task_env = env.clone();
         env.spawn_detached("remove-log", async move {
@@ -173,7 +178,7 @@ impl Removal {
                 Err(error) if !directories.take_offline(directory, &error.to_string()) => Some(error.clone()),
                 _ => None,
             };
-            post.post(ShardMessage::Removed { name, error });
+            shard_sender.post(ShardMessage::Removed { name, error });
 
             let delay = match disposal {
                 Disposal::Stray => return,

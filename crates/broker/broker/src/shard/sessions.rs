@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 use replication::{Begun, Held, SessionCache, SessionEntry, SessionId, SessionRequest};
 use runtime::{Post, lock};
 
-use super::mail::ShardPost;
+use super::message::ShardSender;
 use super::requests::fetch::{FetchReply, FetchTicket, ReplyTo};
 
 /// A partition as the client names it: by id (from version 13 on; the name is empty) or by name (the id is zero).
@@ -34,7 +34,7 @@ struct Inner {
     random: ChaCha8Rng,
     /// For each session, the fetch that is waiting for a change.
     parked: SortedMap<SessionId, Parked>,
-    shards: Arc<[ShardPost]>,
+    shards: Arc<[ShardSender]>,
 }
 
 struct Parked {
@@ -76,7 +76,7 @@ impl Sessions {
         Self::of_shards(slots, random, Arc::default())
     }
 
-    pub(super) fn of_shards(slots: usize, random: ChaCha8Rng, shards: Arc<[ShardPost]>) -> Self {
+    pub(super) fn of_shards(slots: usize, random: ChaCha8Rng, shards: Arc<[ShardSender]>) -> Self {
         Self(Arc::new(Mutex::new(Inner { cache: SessionCache::new(slots), random, parked: SortedMap::new(), shards })))
     }
 

@@ -25,7 +25,7 @@ use super::conditions::Past;
 use super::context::{Context, Lifecycle};
 use super::copying::source::{Source, SourceResponse};
 use super::directories::{Directories, FatalCallback, Place};
-use super::mail::ShardPost;
+use super::message::ShardSender;
 use super::mover::Cancel;
 use super::partition::state::HostedPartition;
 use super::repair::state::{Reopening, ScrubState};
@@ -48,7 +48,7 @@ pub struct Start {
     pub directories: Arc<Directories>,
     pub lifecycle: Arc<dyn Lifecycle>,
     pub fatal: FatalCallback,
-    pub shards: Arc<[ShardPost]>,
+    pub shards: Arc<[ShardSender]>,
     pub checkpoints: Arc<[Post<Report>]>,
     /// The number of shards that are not ready yet.
     pub unready: Arc<AtomicUsize>,
@@ -209,7 +209,7 @@ impl Shard {
                 node: start.node,
                 config: start.config,
                 lifecycle: start.lifecycle,
-                post: start.shards[start.index].clone(),
+                shard_sender: start.shards[start.index].clone(),
                 shard: start.index,
                 shards: start.shards,
                 replies: VecDeque::new(),

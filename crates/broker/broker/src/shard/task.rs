@@ -10,7 +10,6 @@ use replication::Event;
 use runtime::{Alarm, Elapsed, Inbox, Observation, Turn, Work, WorkPlace};
 
 use super::backlog::Slice;
-use super::mail::Mail;
 use super::message::ShardMessage;
 use super::partition::waiting::UnverifiedCommit;
 use super::requests::fetch::FetchEvent;
@@ -23,7 +22,7 @@ const DISK_RETRY: Timer =
 const BATCH_MESSAGES_MAX: usize = 256;
 
 impl Shard {
-    pub async fn run(mut self, mut inbox: Inbox<Mail>) {
+    pub async fn run(mut self, mut inbox: Inbox<ShardMessage>) {
         self.next_high_watermarks = self.ctx.now.mono + self.high_watermark_interval();
         self.next_recovery_points = self.ctx.now.mono + self.first_recovery_point_delay();
         self.next_expiry = self.ctx.now.mono + self.expiry_interval();
@@ -56,7 +55,7 @@ impl Shard {
             match first {
                 Ok(None) => return,
                 Ok(Some(message)) => {
-                    self.handle_mail(message);
+                    self.handle_message(message);
                     for _ in 1..BATCH_MESSAGES_MAX {
                         let Some(message) = inbox.try_recv() else { break };
                         if has_pools {
@@ -65,7 +64,7 @@ impl Shard {
                             self.serve_fetches();
                             self.ctx.env.work_at(WorkPlace::IoThread);
                         }
-                        self.handle_mail(message);
+                        self.handle_message(message);
                     }
                 }
                 Err(_) => {}
@@ -100,33 +99,13 @@ impl Shard {
             .min(self.stopping.as_ref().map_or(Monotonic::NEVER, |stopping| stopping.truncation_deadline))
     }
 
-    fn handle_mail(&mut self, mail: Mail) {
-        match mail {
-            Mail::Message(message) => self.handle_message(message),
-            Mail::Coordinate { partition, request, reply } => self.coordinate::<Coordinator>(partition, request, reply),
-            Mail::CoordinateShareState { partition, request, reply } => {
-                self.coordinate::<coordinator::share_state::Coordinator>(partition, request, reply);
-            }
-            Mail::KeepFetch(ticket, fetch) => self.keep(ticket, fetch),
-            Mail::AbandonFetch(ticket) => drop(self.kept.remove(&ticket)),
-            Mail::ReadPartitions(fetch) => self.fetch(fetch),
-            Mail::FetchReply(ticket, reply) => self.step_fetch(ticket, FetchEvent::Reply(*reply)),
-            Mail::Checkpointed(directory, points) => self.checkpointed(directory, points),
-            Mail::DirectoryFailed(directory) => self.directory_failed(directory),
-            Mail::Directory(request) => self.directory_request(request),
-            Mail::Repair(log, request) => self.repair_request(log, request),
-            Mail::Scrubbed(log, scrubbed) => self.finish_scrub_step(log, &scrubbed),
-            Mail::CleanerCheckpointStored(logs) => {
-                for log in logs {
-                    self.lowered_stored(log);
-                }
-            }
-        }
-    }
-
     fn handle_message(&mut self, message: ShardMessage) {
         match message {
             ShardMessage::Produce(produce) => self.produce(produce),
+            ShardMessage::DelayFetch(ticket, fetch) => self.keep(ticket, fetch),
+            ShardMessage::AbandonFetch(ticket) => drop(self.kept.remove(&ticket)),
+            ShardMessage::ReadPartitions(fetch) => self.fetch(fetch),
+            ShardMessage::FetchReply(ticket, reply) => self.step_fetch(ticket, FetchEvent::Reply(*reply)),
             ShardMessage::Unwatch(request) => {
                 self.backlog.cancel(request);
                 self.unwatch(request);
@@ -163,6 +142,12 @@ impl Shard {
                     return hosted.verify_commit(&mut self.ctx, transaction, commit);
                 }
                 self.coordinate::<Coordinator>(partition, request.into(), reply.into());
+            }
+            ShardMessage::Coordinate { partition, request, reply } => {
+                self.coordinate::<Coordinator>(partition, request, reply)
+            }
+            ShardMessage::CoordinateShareState { partition, request, reply } => {
+                self.coordinate::<coordinator::share_state::Coordinator>(partition, request, reply);
             }
             ShardMessage::CoordinateTransaction { partition, request, reply } => {
                 self.coordinate::<transactions::Coordinator>(partition, request, reply);
@@ -211,7 +196,17 @@ impl Shard {
                     hosted.start_stored(&mut self.ctx, start, done);
                 }
             }
+            ShardMessage::Checkpointed(directory, points) => self.checkpointed(directory, points),
+            ShardMessage::CleanerCheckpointStored(logs) => {
+                for log in logs {
+                    self.lowered_stored(log);
+                }
+            }
+            ShardMessage::DirectoryFailed(directory) => self.directory_failed(directory),
+            ShardMessage::Directory(request) => self.directory_request(request),
             ShardMessage::Cleaning(request) => self.cleaning(request),
+            ShardMessage::Repair(log, request) => self.repair_request(log, request),
+            ShardMessage::Scrubbed(log, scrubbed) => self.finish_scrub_step(log, &scrubbed),
             ShardMessage::Vitals(reply) => drop(reply.send(self.vitals())),
             ShardMessage::Stop(done) => self.stop(done),
         }

@@ -79,7 +79,7 @@ impl Shard {
 
         for (writer, offsets) in self.checkpoints.iter().zip(by_directory) {
             if !offsets.is_empty() {
-                writer.post(Report::LogOffsets { offsets, shard: self.ctx.post.clone() });
+                writer.post(Report::LogOffsets { offsets, shard: self.ctx.shard_sender.clone() });
             }
         }
     }
@@ -93,11 +93,11 @@ impl Shard {
         for (directory, writer) in self.checkpoints.iter().enumerate() {
             let logs: Vec<_> = lowered.iter().filter(|(of, _)| *of == directory).map(|(_, log)| *log).collect();
             if !logs.is_empty() {
-                writer.post(Report::Lowered { logs, shard: self.ctx.post.clone() });
+                writer.post(Report::Lowered { logs, shard: self.ctx.shard_sender.clone() });
             }
             let starts: Vec<_> = self.ctx.starts.extract_if(.., |start| start.directory == directory).collect();
             if !starts.is_empty() {
-                writer.post(Report::Starts { starts, shard: self.ctx.post.clone() });
+                writer.post(Report::Starts { starts, shard: self.ctx.shard_sender.clone() });
             }
         }
     }

@@ -19,8 +19,7 @@ use super::request::{Candidate, CleaningEnd, CleaningJob, CleaningRequest};
 use super::settings::Settings;
 use super::state::CleaningState;
 use crate::shard::conditions::is_stepped;
-use crate::shard::mail::{Mail, ShardPost};
-use crate::shard::message::{ShardMessage, owner};
+use crate::shard::message::{ShardMessage, ShardSender, owner};
 use crate::shard::repair::request::RepairRequest;
 use crate::shard::vitals::CleanerVitals;
 
@@ -36,7 +35,7 @@ fn is_transient(error: &DiskError) -> bool {
 pub struct Cleaner {
     env: Env,
     config: Arc<Config>,
-    shards: Vec<ShardPost>,
+    shards: Vec<ShardSender>,
     /// Wakes the threads from their backoff or throttling when the settings change.
     settings_changed: Notify,
     shared: Mutex<Shared>,
@@ -56,7 +55,7 @@ struct Shared {
 }
 
 impl Cleaner {
-    pub fn new(env: Env, config: Arc<Config>, shards: Vec<ShardPost>) -> Self {
+    pub fn new(env: Env, config: Arc<Config>, shards: Vec<ShardSender>) -> Self {
         Self { env, config, shards, settings_changed: Notify::new(), shared: Mutex::default() }
     }
 
@@ -199,7 +198,8 @@ impl Cleaner {
             }
             Err(error) => {
                 tracing::error!(partition = %chosen.name, %error, "log not cleaned, and not tried again before a repair or the next start");
-                self.shard_of(&chosen.name).0.post(Mail::Repair(chosen.log, RepairRequest::ReadFailed(error.clone())));
+                self.shard_of(&chosen.name)
+                    .post(ShardMessage::Repair(chosen.log, RepairRequest::ReadFailed(error.clone())));
                 let partition = chosen.name.clone();
                 self.env.report(Fact::CleanerGaveUp { partition, after: elapsed, error: error.to_string() });
                 CleaningEnd::Failed
@@ -264,7 +264,7 @@ impl Cleaner {
         self.shard_of(name).post(ShardMessage::Cleaning(request));
     }
 
-    fn shard_of(&self, name: &TopicPartition) -> &ShardPost {
+    fn shard_of(&self, name: &TopicPartition) -> &ShardSender {
         &self.shards[owner(&name.topic, name.partition, self.shards.len())]
     }
 

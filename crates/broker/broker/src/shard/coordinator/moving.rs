@@ -56,7 +56,7 @@ impl Shard {
             }
 
             let env = self.ctx.env.clone();
-            let post = self.ctx.post.clone();
+            let shard_sender = self.ctx.shard_sender.clone();
             self.ctx.env.spawn_detached("group-mover", async move {
                 let mut is_done = true;
                 for (group, offsets, channel) in groups {
@@ -65,7 +65,7 @@ impl Shard {
                         None => Ok(false),
                     };
                     if matches!(moved, Ok(true)) {
-                        post.post(ShardMessage::GroupMoved { partition, group });
+                        shard_sender.post(ShardMessage::GroupMoved { partition, group });
                     } else {
                         is_done = false;
                     }
@@ -73,7 +73,8 @@ impl Shard {
 
                 if !is_done {
                     env.sleep(INITIAL_BACKOFF.saturating_mul(1 << failed_attempts.min(16)).min(MAX_BACKOFF)).await;
-                    post.post(ShardMessage::MoveGroups(Move { partition, failed_attempts: failed_attempts + 1 }));
+                    shard_sender
+                        .post(ShardMessage::MoveGroups(Move { partition, failed_attempts: failed_attempts + 1 }));
                 }
             });
         }

@@ -57,7 +57,7 @@ impl Shard {
     /// Sends the markers that the transaction coordinators have queued to the partition leaders.
     pub fn send_markers(&mut self) {
         for Markers { partition, flight, broker, request } in std::mem::take(&mut self.ctx.markers) {
-            let post = self.ctx.post.clone();
+            let shard_sender = self.ctx.shard_sender.clone();
             let marked = move |response| ShardMessage::Marked(Marked { partition, flight, response });
             match self.channel(broker, "txn-marker-sender", |shard| &mut shard.marker_channels) {
                 Some(channel) => channel.submit(request, move |result| {
@@ -65,9 +65,9 @@ impl Shard {
                     if matches!(result, Err(RpcError::Connect { reason: Reason::Timeout, .. })) {
                         instrument::sometimes!("marker_connect_timed_out");
                     }
-                    post.post(marked(result.ok()));
+                    shard_sender.post(marked(result.ok()));
                 }),
-                None => post.post(marked(None)),
+                None => shard_sender.post(marked(None)),
             }
         }
     }
@@ -85,7 +85,7 @@ impl Shard {
             let (transaction, _) = &batch[0].transaction;
             let coordinator =
                 self.image.as_ref().and_then(|image| find_transaction_coordinator(image, &transaction.id));
-            let post = self.ctx.post.clone();
+            let shard_sender = self.ctx.shard_sender.clone();
             let request = build_request(&batch);
             // While a producer's previous transaction is completing, this broker's coordinator delays the request, but
             // Kafka's returns CONCURRENT_TRANSACTIONS. Kafka's leader then retries, if the request adds a partition for
@@ -94,7 +94,7 @@ impl Shard {
                 transaction.joins && batch[0].name.topic != OFFSETS_TOPIC && self.ctx.config.conduct().is_kafka();
             let respond = move |response: Option<AddPartitionsToTxnResponse>| {
                 for outcome in split_response(&batch, response) {
-                    post.post(ShardMessage::Verified(outcome));
+                    shard_sender.post(ShardMessage::Verified(outcome));
                 }
             };
 

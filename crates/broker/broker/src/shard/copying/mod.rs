@@ -198,7 +198,7 @@ impl Shard {
                     node: self.ctx.node,
                     broker_epoch: self.ctx.lifecycle.broker_epoch(),
                     image,
-                    post: &self.ctx.post,
+                    shard_sender: &self.ctx.shard_sender,
                     name: &name,
                 };
                 source.act(&context, self.ctx.now);

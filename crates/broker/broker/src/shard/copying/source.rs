@@ -19,8 +19,7 @@ use runtime::credentials::Peer;
 use runtime::{Address, Env, effect};
 use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
 
-use crate::shard::mail::ShardPost;
-use crate::shard::message::ShardMessage;
+use crate::shard::message::{ShardMessage, ShardSender};
 use crate::shard::rules;
 
 pub struct Source {
@@ -43,7 +42,7 @@ pub struct SourceContext<'a> {
     pub broker_epoch: protocol::BrokerEpoch,
     /// The metadata, which provides the source's address and the `metadata.version`.
     pub image: &'a Image,
-    pub post: &'a ShardPost,
+    pub shard_sender: &'a ShardSender,
     /// The name of a partition's topic.
     pub name: &'a dyn Fn(TopicIdPartition) -> Option<Str>,
 }
@@ -186,10 +185,10 @@ impl Source {
             ..Default::default()
         };
 
-        let post = context.post.clone();
+        let shard_sender = context.shard_sender.clone();
         let source = self.node;
         let generation = self.generation;
-        channel.submit(request, move |result| post.post(ShardMessage::Fetched { source, generation, result }));
+        channel.submit(request, move |result| shard_sender.post(ShardMessage::Fetched { source, generation, result }));
     }
 
     /// Asks for the leader's log start and end offsets. For a replica, `LATEST` returns the log end offset rather than
@@ -213,12 +212,12 @@ impl Source {
                 ..Default::default()
             };
 
-            let post = context.post.clone();
+            let shard_sender = context.shard_sender.clone();
             let source = self.node;
             let generation = self.generation;
             let leader_epoch = position.leader_epoch;
             channel.submit(request, move |result| {
-                post.post(ShardMessage::Ranged { source, generation, partition, leader_epoch, which, result });
+                shard_sender.post(ShardMessage::Ranged { source, generation, partition, leader_epoch, which, result });
             });
         }
     }

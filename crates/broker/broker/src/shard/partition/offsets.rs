@@ -105,7 +105,7 @@ impl HostedPartition {
                 let env = ctx.env.clone();
                 let log = (self.id, self.opening);
                 let unfinished = ctx.scans.0.clone();
-                let shard = ctx.post.clone();
+                let shard = ctx.shard_sender.clone();
                 ctx.env.spawn_detached("scan", async move {
                     let (found, scan) = env.compute(move || (scan.examine_in_background(batch), scan)).await;
                     if let Progress::Done(found) = found {

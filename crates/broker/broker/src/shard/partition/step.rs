@@ -273,7 +273,7 @@ impl HostedPartition {
         let isr = change.isr.iter().map(|(member, _)| *member).collect();
         ctx.env.report(Fact::IsrProposed { partition: self.name.clone(), isr });
         let partition = self.id;
-        let post = ctx.post.clone();
+        let shard_sender = ctx.shard_sender.clone();
         let leader_epoch = change.leader_epoch;
         let partition_epoch = change.partition_epoch;
 
@@ -282,7 +282,7 @@ impl HostedPartition {
             change,
             recovery: metadata::LeaderRecovery::Recovered,
             done: Box::new(move |answer| {
-                post.post(ShardMessage::Altered { partition, leader_epoch, partition_epoch, answer });
+                shard_sender.post(ShardMessage::Altered { partition, leader_epoch, partition_epoch, answer });
             }),
         });
     }

@@ -117,7 +117,7 @@ impl Shard {
         let (cancel, cancelled) = oneshot::channel();
         hosted.repair.as_mut().expect("the repair has decided this").cancel = Some(cancel);
         let log = (id, hosted.opening);
-        let attempt = Attempt { env: ctx.env.clone(), shard: ctx.post.clone(), log, name: hosted.name.clone() };
+        let attempt = Attempt { env: ctx.env.clone(), shard: ctx.shard_sender.clone(), log, name: hosted.name.clone() };
         attempt.start(hosted.place.disk.clone(), plan, sources, cancelled);
     }
 

@@ -10,7 +10,7 @@ use rand::RngExt;
 use storage::Scrubbed;
 
 use crate::shard::cleaning::request::LogId;
-use crate::shard::mail::Mail;
+use crate::shard::message::ShardMessage;
 use crate::shard::state::{Shard, Slot};
 
 /// A step counts as at least this many bytes, because it opens a file and seeks.
@@ -49,9 +49,9 @@ impl Shard {
             let step = plan.run(hosted.place.disk.clone());
             let log = (id, hosted.opening);
             let env = self.ctx.env.clone();
-            let shard = self.ctx.post.clone();
+            let shard = self.ctx.shard_sender.clone();
             self.ctx.env.spawn_detached("scrub", async move {
-                shard.0.post(Mail::Scrubbed(log, env.in_background(step).await));
+                shard.post(ShardMessage::Scrubbed(log, env.in_background(step).await));
             });
             return;
         }

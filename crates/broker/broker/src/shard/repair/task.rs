@@ -14,11 +14,11 @@ use tokio::sync::oneshot;
 use super::request::RepairRequest;
 use super::source::Peer;
 use crate::shard::cleaning::request::LogId;
-use crate::shard::mail::{Mail, ShardPost};
+use crate::shard::message::{ShardMessage, ShardSender};
 
 pub struct Attempt {
     pub env: Env,
-    pub shard: ShardPost,
+    pub shard: ShardSender,
     pub log: LogId,
     pub name: TopicPartition,
 }
@@ -112,7 +112,7 @@ impl Attempt {
     }
 
     fn submit(&self, request: RepairRequest) {
-        self.shard.0.post(Mail::Repair(self.log, request));
+        self.shard.post(ShardMessage::Repair(self.log, request));
     }
 }
 
