@@ -54,7 +54,7 @@ fn quorum(criterion: &mut Criterion) {
             };
             let next = Event::Propose {
                 epoch: EPOCH,
-                ticket: end.0.unsigned_abs(),
+                proposal_id: end.0.unsigned_abs(),
                 records: vec![Bytes::from_static(&[0; 64])],
             };
             for event in [

@@ -27,7 +27,7 @@ pub type Decision = Result<(), ErrorCode>;
 
 /// The permissions of a request's sender, according to the ACLs at the time when the request arrived. Clones are cheap.
 #[derive(Clone)]
-pub struct Rights(Option<Arc<AclContext>>);
+pub struct Permissions(Option<Arc<AclContext>>);
 
 /// What is needed to evaluate the ACLs for a sender that is not a super user.
 struct AclContext {
@@ -45,7 +45,7 @@ impl AclContext {
     }
 }
 
-impl Rights {
+impl Permissions {
     /// The permissions of a super user, and of every client if there is no authorizer.
     pub const ALL: Self = Self(None);
 

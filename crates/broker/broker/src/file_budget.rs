@@ -19,7 +19,7 @@ pub struct FileBudget {
     pub segments: usize,
     /// How many small files the logs may write at the same time, and how many logs may be opened, closed or deleted at
     /// the same time.
-    pub at_once: usize,
+    pub max_concurrent: usize,
 }
 
 impl FileBudget {
@@ -28,14 +28,15 @@ impl FileBudget {
         let connections = (limit / 16).clamp(8, 256);
         let listener_groups = config.client_listeners().count().min(2) + usize::from(config.is_controller);
         let segments = (limit / 32).max(8);
-        let at_once = (limit / 64).clamp(4, 64);
+        let max_concurrent = (limit / 64).clamp(4, 64);
 
         // Set aside for the runtime, the listeners, the metadata log, checkpoints, the log cleaner, metrics scrapes,
         // and connections to other nodes.
         let process_overhead = 32 + (limit / 64).min(512);
-        // `at_once` counts twice: for the small files, and because a log needs one extra file while it is being opened.
-        let reserved = process_overhead + listener_groups * connections + segments + 2 * at_once;
-        Self { replicas: limit.saturating_sub(reserved).max(limit / 8), connections, segments, at_once }
+        // `max_concurrent` counts twice: for the small files, and because a log needs one extra file while it is being
+        // opened.
+        let reserved = process_overhead + listener_groups * connections + segments + 2 * max_concurrent;
+        Self { replicas: limit.saturating_sub(reserved).max(limit / 8), connections, segments, max_concurrent }
     }
 
     /// Creates the pool of file descriptors that replicas and connections share.

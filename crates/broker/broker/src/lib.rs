@@ -29,7 +29,7 @@
 //! 1. `start`: startup order, listeners and shutdown
 //! 2. `vitals`: the state of a node, for metrics
 //! 3. `service`: routes each request to its handler
-//! 4. `door`, `guard`: the checks that a connection and a request pass before they reach a handler
+//! 4. `listener_service`, `guard`: the checks of a connection and a request, before they reach a handler
 //! 5. `handlers`, `share_leader`: one file per client API; the share-partitions that two of those APIs use
 //! 6. `shard`: this broker's partitions, their logs, and replication from other brokers
 //! 7. `controller_link`, `share_state`: requests to the active controller, and to share coordinators
@@ -39,7 +39,7 @@
 //! 11. `quorum`: the metadata log and its elections
 //! 12. `authorizer`, `refusal`: client permissions, and the responses to denied requests
 //! 13. `file_budget`: divides the open file limit
-//! 14. `throttle`, `variant`: warnings that are logged once a minute; event names for tracing spans
+//! 14. `warning_rate_limiter`, `variant`: warnings that are logged once a minute; event names for tracing spans
 //! 15. `exit_cause`: why a node may have to exit
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
@@ -48,12 +48,12 @@ mod access;
 mod authorizer;
 pub mod controller;
 pub mod controller_link;
-mod door;
 mod exit_cause;
 mod file_budget;
 mod guard;
 pub mod handlers;
 pub mod image;
+mod listener_service;
 pub mod quorum;
 mod refusal;
 mod service;
@@ -61,9 +61,9 @@ pub mod shard;
 mod share_leader;
 mod share_state;
 mod start;
-mod throttle;
 mod variant;
 pub mod vitals;
+mod warning_rate_limiter;
 
 pub use ::config::release::{self, Release};
 pub use ::config::{self, Config, ConfigError};

@@ -17,20 +17,20 @@ use security::quota::Key;
 use transport::ApiRanges;
 use transport::server::{RequestContext, RequestFrame, ServiceResponse};
 
-use crate::authorizer::Rights;
-use crate::controller::envelope::{self, Elsewhere};
-use crate::door::{Checks, Handlers};
+use crate::authorizer::Permissions;
+use crate::controller::envelope::{self, NotControllerFlag};
 use crate::guard::{self, Call, Role, metering, mutations};
 use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::handlers::{self, HandlerContext, describe_access};
 use crate::image::ImageCell;
+use crate::listener_service::{Checks, Handlers};
 use crate::shard::OFFSETS_TOPIC;
 use crate::share_leader::ShareLeader;
 use crate::{controller, controller_link, quorum, refusal};
 
 /// The state that broker listeners and controller listeners share.
 #[derive(Clone)]
-pub struct Common {
+pub struct SharedServiceState {
     pub release: Arc<Release>,
     pub cluster_id: Str,
     pub image: ImageCell,
@@ -40,7 +40,7 @@ pub struct Common {
     pub checks: Checks,
 }
 
-impl Common {
+impl SharedServiceState {
     /// Whether this node is the only voter of the quorum.
     pub fn votes_alone(&self) -> bool {
         self.config.is_controller && matches!(&self.quorum.voters()[..], [only] if only.id == self.config.node_id)
@@ -102,7 +102,7 @@ pub fn ranges(apis: &[ServedApi]) -> ApiRanges {
 
 /// Serves the requests of clients and followers on a broker listener.
 pub struct BrokerService {
-    pub common: Common,
+    pub common: SharedServiceState,
     pub share_leader: ShareLeader,
     pub broker: HandlerContext,
     pub share_groups: Coordinators,
@@ -110,7 +110,7 @@ pub struct BrokerService {
 }
 
 impl Handlers for BrokerService {
-    fn handle(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse {
+    fn handle(&self, context: &RequestContext, frame: &RequestFrame, permissions: &Permissions) -> ServiceResponse {
         if let Some(response) = self.common.handle_shared_api(&self.common.release.broker_apis, context, frame) {
             return response;
         }
@@ -118,19 +118,25 @@ impl Handlers for BrokerService {
         let broker = &self.broker;
         match context.api_key {
             ApiKey::Produce => handlers::produce::call(broker, context, frame),
-            ApiKey::Fetch => {
-                handlers::fetch::call_with_rights(broker, context, frame, rights, Some(&self.common.checks.quotas))
-            }
+            ApiKey::Fetch => handlers::fetch::call_with_permissions(
+                broker,
+                context,
+                frame,
+                permissions,
+                Some(&self.common.checks.quotas),
+            ),
             ApiKey::ShareFetch => {
                 let quotas = &self.common.checks.quotas;
-                handlers::share_fetch::handle_fetch(broker, &self.share_leader, context, frame, rights, quotas)
+                handlers::share_fetch::handle_fetch(broker, &self.share_leader, context, frame, permissions, quotas)
             }
             ApiKey::ShareAcknowledge => {
-                handlers::share_fetch::handle_acknowledge(broker, &self.share_leader, context, frame, rights)
+                handlers::share_fetch::handle_acknowledge(broker, &self.share_leader, context, frame, permissions)
             }
             ApiKey::ListOffsets => handlers::list_offsets::call(broker, context, frame),
             ApiKey::OffsetForLeaderEpoch => handlers::offset_for_leader_epoch::call(broker, context, frame),
-            ApiKey::Metadata => with_request(context, frame, |request| self.handle_metadata(context, &request, rights)),
+            ApiKey::Metadata => {
+                with_request(context, frame, |request| self.handle_metadata(context, &request, permissions))
+            }
             ApiKey::DescribeCluster => with_request(context, frame, |request| self.describe_cluster(context, &request)),
             ApiKey::FindCoordinator => with_request(context, frame, |request| self.find_coordinator(context, &request)),
             ApiKey::JoinGroup
@@ -144,7 +150,7 @@ impl Handlers for BrokerService {
             | ApiKey::DeleteGroups
             | ApiKey::ListGroups
             | ApiKey::DescribeGroups
-            | ApiKey::ConsumerGroupDescribe => self.route_group_request(context, frame, rights),
+            | ApiKey::ConsumerGroupDescribe => self.route_group_request(context, frame, permissions),
             ApiKey::ShareGroupHeartbeat
             | ApiKey::ShareGroupDescribe
             | ApiKey::DescribeShareGroupOffsets
@@ -160,8 +166,12 @@ impl Handlers for BrokerService {
                 let limit = usize::try_from(limit).unwrap_or(usize::MAX);
                 let image = self.common.image.load();
                 let listener = &context.listener;
-                context.respond(&handlers::describe_topic_partitions::handle_with_rights(
-                    &image, listener, limit, &request, rights,
+                context.respond(&handlers::describe_topic_partitions::handle_with_permissions(
+                    &image,
+                    listener,
+                    limit,
+                    &request,
+                    permissions,
                 ))
             }),
             ApiKey::ListConfigResources => with_request(context, frame, |request| {
@@ -226,7 +236,12 @@ impl Handlers for BrokerService {
 
 impl BrokerService {
     /// Routes the APIs of classic groups, consumer groups and committed offsets.
-    fn route_group_request(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse {
+    fn route_group_request(
+        &self,
+        context: &RequestContext,
+        frame: &RequestFrame,
+        permissions: &Permissions,
+    ) -> ServiceResponse {
         use handlers::groups::{commit, delete, describe, fetch, members};
         let broker = &self.broker;
         match context.api_key {
@@ -235,7 +250,7 @@ impl BrokerService {
             ApiKey::Heartbeat => with_request(context, frame, |request| members::heartbeat(broker, context, request)),
             ApiKey::LeaveGroup => with_request(context, frame, |request| members::leave(broker, context, request)),
             ApiKey::ConsumerGroupHeartbeat => with_request(context, frame, |request| {
-                members::consumer_heartbeat_with_principal(broker, context, request, rights.principal())
+                members::consumer_heartbeat_with_principal(broker, context, request, permissions.principal())
             }),
             ApiKey::OffsetCommit => with_request(context, frame, |request| commit::call(broker, context, request)),
             ApiKey::OffsetFetch => with_request(context, frame, |request| fetch::call(broker, context, request)),
@@ -345,7 +360,12 @@ impl BrokerService {
         self.link.create_topic_in_background(topic);
     }
 
-    fn handle_metadata(&self, context: &RequestContext, request: &MetadataRequest, rights: &Rights) -> ServiceResponse {
+    fn handle_metadata(
+        &self,
+        context: &RequestContext,
+        request: &MetadataRequest,
+        permissions: &Permissions,
+    ) -> ServiceResponse {
         let requester = handlers::metadata::Requester {
             listener: &context.listener,
             cluster_id: &self.common.cluster_id,
@@ -355,8 +375,8 @@ impl BrokerService {
         };
 
         let mut outcome = handlers::metadata::handle(&self.common.image.load(), requester, request);
-        if rights.are_restricted() {
-            guard::hide_unauthorized_topics(rights, request, &mut outcome);
+        if permissions.are_restricted() {
+            guard::hide_unauthorized_topics(permissions, request, &mut outcome);
         }
 
         if !outcome.to_create.is_empty() {
@@ -398,44 +418,46 @@ impl BrokerService {
 
 /// Serves the requests of brokers and other controllers on a controller listener.
 pub struct ControllerService {
-    pub common: Common,
+    pub common: SharedServiceState,
     pub controller: controller::rpc::Rpc,
     pub quorum: quorum::Handle,
 }
 
 impl Handlers for ControllerService {
-    fn handle(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse {
+    fn handle(&self, context: &RequestContext, frame: &RequestFrame, permissions: &Permissions) -> ServiceResponse {
         match context.api_key {
-            ApiKey::Envelope => envelope::open(context, frame, &|context, frame, elsewhere| {
-                self.handle_forwarded_request(context, frame, elsewhere)
+            ApiKey::Envelope => envelope::open(context, frame, &|context, frame, not_controller| {
+                self.handle_forwarded_request(context, frame, not_controller)
             }),
-            _ => self.handle_with_mutation_quota(context, frame, rights, None),
+            _ => self.handle_with_mutation_quota(context, frame, permissions, None),
         }
     }
 }
 
 impl ControllerService {
     /// Serves the request inside an Envelope. The forwarding broker has already been authorized, and this authorizes
-    /// the original client. Setting `elsewhere` tells the broker to send the request to the active controller instead.
+    /// the original client. Setting `not_controller` tells the broker to send the request to the active controller
+    /// instead.
     fn handle_forwarded_request(
         &self,
         context: &RequestContext,
         frame: &RequestFrame,
-        elsewhere: &Elsewhere,
+        not_controller: &NotControllerFlag,
     ) -> ServiceResponse {
         // A standby controller may have stale ACLs, so it leaves requests that depend on ACLs to the active controller.
         let is_active_controller = || self.quorum.status().leader == Some(self.common.config.node_id);
-        let Some(mut rights) =
-            self.common.checks.rights(context).filter(|it| !it.are_restricted() || is_active_controller())
+        let Some(mut permissions) =
+            self.common.checks.permissions(context).filter(|it| !it.are_restricted() || is_active_controller())
         else {
-            elsewhere.set(true);
+            not_controller.set(true);
             return ServiceResponse::NO_RESPONSE;
         };
-        inject!(envelope_has_all_rights, rights = Rights::ALL);
+        inject!(envelope_has_all_rights, permissions = Permissions::ALL);
 
-        let rights = &rights;
-        let handler = &|frame: &RequestFrame| self.handle_with_mutation_quota(context, frame, rights, Some(elsewhere));
-        guard::authorize_and_handle(&Call { context, frame, rights, handler }, Role::Controller)
+        let permissions = &permissions;
+        let handler =
+            &|frame: &RequestFrame| self.handle_with_mutation_quota(context, frame, permissions, Some(not_controller));
+        guard::authorize_and_handle(&Call { context, frame, permissions, handler }, Role::Controller)
     }
 
     /// Passes a request to the controller or to the quorum, and applies the controller mutation quota if there is one.
@@ -443,13 +465,13 @@ impl ControllerService {
         &self,
         context: &RequestContext,
         frame: &RequestFrame,
-        rights: &Rights,
-        elsewhere: Option<&Elsewhere>,
+        permissions: &Permissions,
+        not_controller: Option<&NotControllerFlag>,
     ) -> ServiceResponse {
-        let Common { release, checks, image, config, .. } = &self.common;
+        let SharedServiceState { release, checks, image, config, .. } = &self.common;
         let handler = &|frame: &RequestFrame| {
             (self.common.handle_shared_api(&release.controller_apis, context, frame))
-                .or_else(|| self.controller.start(context, frame, elsewhere))
+                .or_else(|| self.controller.start(context, frame, not_controller))
                 .unwrap_or_else(|| self.quorum.call(context.clone(), frame.clone()))
         };
 
@@ -457,7 +479,7 @@ impl ControllerService {
             .and_then(|_| checks.quotas.find_quota(Key::Mutations, context))
         {
             Some(quota) => mutations::charge_and_handle(
-                &Call { context, frame, rights, handler },
+                &Call { context, frame, permissions, handler },
                 &quota,
                 &image.load(),
                 config.numbers.num_partitions,

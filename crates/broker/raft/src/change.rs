@@ -31,7 +31,7 @@ pub enum ChangeRefusal {
     /// The only voter cannot be removed.
     LastVoter,
     /// No observer with this id and directory id has caught up to the leader's log end offset.
-    Behind,
+    NotCaughtUp,
     /// This node recently resigned so that the other of two voters could remove it, but was elected again.
     ElectedAgain,
 }

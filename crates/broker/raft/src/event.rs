@@ -86,7 +86,7 @@ pub enum Event {
         /// The epoch of the last [`Effect::Elected`].
         epoch: LeaderEpoch,
         /// The id that the result carries.
-        ticket: ProposalId,
+        proposal_id: ProposalId,
         /// The serialized records. There must be at least one.
         records: Vec<Bytes>,
     },
@@ -199,13 +199,13 @@ pub enum Effect {
     },
     /// Tell the controller that its proposed batch was assigned offsets.
     Proposed {
-        ticket: ProposalId,
+        proposal_id: ProposalId,
         /// The offset of the batch's last record.
         last: Offset,
     },
     /// Tell the controller that its proposed batch was rejected, because it is not active in that epoch or the node is
     /// shutting down.
-    Refused { ticket: ProposalId },
+    Refused { proposal_id: ProposalId },
     /// The high watermark has advanced. Followers and observers get this effect too.
     Committed {
         /// The first offset that is not committed.

@@ -108,7 +108,7 @@ pub struct VoteRequest {
     pub epoch: LeaderEpoch,
     pub candidate: VoterKey,
     /// The voter that the request is meant for.
-    pub addressee: VoterKey,
+    pub voter_key: VoterKey,
     /// The epoch of the last record in the candidate's log.
     pub last_epoch: LeaderEpoch,
     /// The candidate's log end offset.
@@ -131,7 +131,7 @@ pub struct BeginRequest {
     pub epoch: LeaderEpoch,
     pub leader: NodeId,
     /// The voter that the request is meant for.
-    pub addressee: VoterKey,
+    pub voter_key: VoterKey,
 }
 
 /// EndQuorumEpoch.

@@ -122,7 +122,7 @@ impl Quorum {
             Event::PieceStored { whole } => self.on_piece_stored(now, whole, out),
             Event::PieceRefused => self.on_piece_refused(now),
             Event::Clean { segments } => self.log.clean(&segments, self.config.retention, now.wall, out),
-            Event::Propose { epoch, ticket, records } => self.on_propose(now, epoch, ticket, records, out),
+            Event::Propose { epoch, proposal_id, records } => self.on_propose(now, epoch, proposal_id, records, out),
             Event::Voters { voters, in_log } => self.on_voters(now, voters, in_log, out),
             Event::Resign { epoch } => {
                 if self.role.name() == RoleName::Leader && self.election.epoch == epoch {
@@ -468,7 +468,7 @@ impl Quorum {
                 };
                 out.push(Effect::Reply { to, response });
             }
-            Event::Propose { ticket, .. } => out.push(Effect::Refused { ticket }),
+            Event::Propose { proposal_id, .. } => out.push(Effect::Refused { proposal_id }),
             _ => {}
         }
     }

@@ -6,8 +6,8 @@
 //!   broker.
 //! - [`Repair`] decides when and from whom a corrupt replica is repaired.
 //! - [`SessionCache`] holds the leader's fetch sessions (KIP-227).
-//! - [`ProduceGather`] and [`FetchGather`] let a request wait for all of its partitions, like Kafka's `DelayedProduce`
-//!   and `DelayedFetch`.
+//! - [`DelayedProduce`] and [`DelayedFetchState`] let a request wait for all of its partitions, as Kafka's
+//!   purgatories do.
 //!
 //! For example, a follower's fetch tells the leader how far that follower has replicated. Once the whole ISR has a
 //! batch, the leader advances the high watermark, and a Produce request that waits for the batch can complete.
@@ -26,16 +26,16 @@ mod session;
 
 pub use fetcher::{FetchOrder, FetchOutcome, FetchPart, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
 pub use gather::{
-    FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, ProduceGather, ProduceOutcome, ResponseRoom,
-    share_out,
+    DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState, DelayedProduce, FetchEnd, PartRead, ProduceOutcome,
+    ResponseBudget, share_out,
 };
 pub use partition::{
-    AlterPartition, AlterResponse, BatchFacts, BrokerState, Brokers, Diverging, Effect, Effects, Event, FetchFrom,
-    FetchPlan, FetchPosition, Fetched, Fired, FollowerFetch, ListOffsets, ListOffsetsPlan, ListedOffset, LogFacts,
+    AlterPartition, AlterResponse, BatchFacts, BrokerState, Brokers, Completion, Diverging, Effect, Effects, Event,
+    FetchFrom, FetchPlan, FetchPosition, Fetched, FollowerFetch, ListOffsets, ListOffsetsPlan, ListedOffset, LogFacts,
     Partition, PartitionConfig, PartitionState, ReadLimit, Role, Token, View, WatchKind,
 };
 pub use repair::{AttemptOutcome, Repair, RepairAction, RepairFacts, RepairPeer};
 pub use session::{
-    Begun, Due, FINAL_EPOCH, Held, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionCache, SessionEntry,
-    SessionId, SessionRequest, next_epoch,
+    FINAL_EPOCH, FetchContext, INITIAL_EPOCH, PartitionFetch, PartitionResponse, PartitionToRead, SessionCache,
+    SessionEntry, SessionHandle, SessionId, SessionRequest, next_epoch,
 };

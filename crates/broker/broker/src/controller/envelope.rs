@@ -16,9 +16,9 @@ use super::principal::read_principal;
 /// A flag that the handler of a forwarded request sets if this node is not the active controller. The Envelope then
 /// fails with NOT_CONTROLLER, so that the broker retries instead of passing that error on to the client.
 #[derive(Clone, Default)]
-pub struct Elsewhere(Arc<AtomicBool>);
+pub struct NotControllerFlag(Arc<AtomicBool>);
 
-impl Elsewhere {
+impl NotControllerFlag {
     pub fn set(&self, is_not_controller: bool) {
         self.0.store(is_not_controller, Ordering::Relaxed);
     }
@@ -29,7 +29,7 @@ impl Elsewhere {
 pub fn open(
     context: &RequestContext,
     frame: &RequestFrame,
-    serve: &dyn Fn(&RequestContext, &RequestFrame, &Elsewhere) -> ServiceResponse,
+    serve: &dyn Fn(&RequestContext, &RequestFrame, &NotControllerFlag) -> ServiceResponse,
 ) -> ServiceResponse {
     let Ok(envelope) = frame.decode(context.api_version) else { return ServiceResponse::CLOSE };
     let (client, request) = match extract_request(context, frame, envelope) {
@@ -37,15 +37,15 @@ pub fn open(
         Err(code) => return context.respond(&error_response(code)),
     };
 
-    let elsewhere = Elsewhere::default();
-    let response = serve(&client, &request, &elsewhere);
+    let not_controller = NotControllerFlag::default();
+    let response = serve(&client, &request, &not_controller);
     if matches!(response, ServiceResponse::Now(Reply::Close)) {
         return context.respond(&error_response(ErrorCode::UnsupportedVersion));
     }
 
     let context = context.clone();
     response.map(Box::new(move |reply| match reply {
-        _ if elsewhere.0.load(Ordering::Relaxed) => context.reply(&error_response(ErrorCode::NotController)),
+        _ if not_controller.0.load(Ordering::Relaxed) => context.reply(&error_response(ErrorCode::NotController)),
         Reply::Response(body) => {
             context.reply(&EnvelopeResponse { response_data: with_header(&client, body), ..Default::default() })
         }

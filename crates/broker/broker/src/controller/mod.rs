@@ -13,4 +13,4 @@ pub mod rpc;
 mod task;
 pub(crate) mod voters;
 
-pub use task::{Found, Handle, machine_config, start, start_with};
+pub use task::{ControllerStartup, Handle, machine_config, start, start_with};

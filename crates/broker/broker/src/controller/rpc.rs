@@ -18,7 +18,7 @@ use protocol::{ApiKey, Decoder, ErrorCode, NodeId, Str};
 use runtime::Env;
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
-use super::envelope::{self, Elsewhere};
+use super::envelope::{self, NotControllerFlag};
 use super::features;
 use super::task::Handle;
 use super::voters::VoterChangeHandler;
@@ -44,39 +44,39 @@ impl Rpc {
         if context.api_key != ApiKey::Envelope {
             return self.start(context, frame, None);
         }
-        Some(envelope::open(context, frame, &|context, frame, elsewhere| {
-            self.start(context, frame, Some(elsewhere)).unwrap_or(ServiceResponse::CLOSE)
+        Some(envelope::open(context, frame, &|context, frame, not_controller| {
+            self.start(context, frame, Some(not_controller)).unwrap_or(ServiceResponse::CLOSE)
         }))
     }
 
-    /// Like [`Self::call`], for a request that is not an Envelope. `elsewhere` is given if the request was forwarded in
-    /// one.
+    /// Like [`Self::call`], for a request that is not an Envelope. `not_controller` is given if the request was
+    /// forwarded in one.
     pub(crate) fn start(
         &self,
         context: &RequestContext,
         frame: &RequestFrame,
-        elsewhere: Option<&Elsewhere>,
+        not_controller: Option<&NotControllerFlag>,
     ) -> Option<ServiceResponse> {
-        let elsewhere = elsewhere.cloned();
+        let not_controller = not_controller.cloned();
         Some(match context.api_key {
-            ApiKey::DescribeQuorum => self.describe_quorum(context, frame, elsewhere?),
+            ApiKey::DescribeQuorum => self.describe_quorum(context, frame, not_controller?),
             ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::UpdateRaftVoter => {
                 let handler = VoterChangeHandler {
                     env: self.env.clone(),
                     controller: self.controller.clone(),
                     quorum: self.quorum.clone(),
                 };
-                handler.call(context.clone(), frame, elsewhere).unwrap_or(ServiceResponse::CLOSE)
+                handler.call(context.clone(), frame, not_controller).unwrap_or(ServiceResponse::CLOSE)
             }
-            ApiKey::CreateAcls => self.change_access::<CreateAclsRequest>(context, frame, elsewhere),
-            ApiKey::DeleteAcls => self.change_access::<DeleteAclsRequest>(context, frame, elsewhere),
-            ApiKey::AlterClientQuotas => self.change_access::<AlterClientQuotasRequest>(context, frame, elsewhere),
+            ApiKey::CreateAcls => self.change_access::<CreateAclsRequest>(context, frame, not_controller),
+            ApiKey::DeleteAcls => self.change_access::<DeleteAclsRequest>(context, frame, not_controller),
+            ApiKey::AlterClientQuotas => self.change_access::<AlterClientQuotasRequest>(context, frame, not_controller),
             ApiKey::AlterUserScramCredentials => {
-                self.change_access::<AlterUserScramCredentialsRequest>(context, frame, elsewhere)
+                self.change_access::<AlterUserScramCredentialsRequest>(context, frame, not_controller)
             }
             ApiKey::AssignReplicasToDirs => match frame.decode(context.api_version) {
                 Ok(request) => {
-                    respond_when_committed(self.controller.assign_directories(request), context, frame, elsewhere)
+                    respond_when_committed(self.controller.assign_directories(request), context, frame, not_controller)
                 }
                 Err(_) => ServiceResponse::CLOSE,
             },
@@ -90,7 +90,7 @@ impl Rpc {
                     let pending_response = self.route_request(request);
                     ServiceResponse::later(async move {
                         let Some(response) = pending_response.await else { return Reply::Close };
-                        elsewhere.inspect(|it| it.set(response.is_not_controller()));
+                        not_controller.inspect(|it| it.set(response.is_not_controller()));
                         context.reply_with(|out| response.encode(out, context.api_version))
                     })
                 }
@@ -135,15 +135,20 @@ impl Rpc {
         &self,
         context: &RequestContext,
         frame: &RequestFrame,
-        elsewhere: Option<Elsewhere>,
+        not_controller: Option<NotControllerFlag>,
     ) -> ServiceResponse {
         let Ok(request) = frame.decode::<R>(context.api_version) else { return ServiceResponse::CLOSE };
-        respond_when_committed(self.controller.change_access(request), context, frame, elsewhere)
+        respond_when_committed(self.controller.change_access(request), context, frame, not_controller)
     }
 
     /// Handles a forwarded DescribeQuorum. If this node does not lead, the quorum reports that as a partition error,
     /// which is turned into NOT_CONTROLLER for the Envelope.
-    fn describe_quorum(&self, context: &RequestContext, frame: &RequestFrame, elsewhere: Elsewhere) -> ServiceResponse {
+    fn describe_quorum(
+        &self,
+        context: &RequestContext,
+        frame: &RequestFrame,
+        not_controller: NotControllerFlag,
+    ) -> ServiceResponse {
         let Ok(request) = frame.decode::<DescribeQuorumRequest>(context.api_version) else {
             return ServiceResponse::CLOSE;
         };
@@ -152,7 +157,7 @@ impl Rpc {
         ServiceResponse::later(async move {
             let Some(response) = pending_response.await else { return Reply::Close };
             let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-            elsewhere.set(partitions.any(|it| it.error_code == ErrorCode::NotLeaderOrFollower.code()));
+            not_controller.set(partitions.any(|it| it.error_code == ErrorCode::NotLeaderOrFollower.code()));
             context.reply(&response)
         })
     }
@@ -206,13 +211,13 @@ fn respond_when_committed<M: protocol::Message + Send>(
     committed: impl Future<Output = Option<M>> + Send + 'static,
     context: &RequestContext,
     frame: &RequestFrame,
-    elsewhere: Option<Elsewhere>,
+    not_controller: Option<NotControllerFlag>,
 ) -> ServiceResponse {
     let context = context.clone();
     let body = frame.body();
     ServiceResponse::later(async move {
         let response = committed.await;
-        elsewhere.inspect(|it| it.set(response.is_none()));
+        not_controller.inspect(|it| it.set(response.is_none()));
         response.map_or_else(|| refusal::reply(&context, body, ErrorCode::NotController), |it| context.reply(&it))
     })
 }

@@ -14,7 +14,7 @@ use protocol::{ErrorCode, MetadataRecord, Monotonic, Offset, Str, Uuid};
 use runtime::{Env, Inbox, Observation, Post, effect, inbox};
 use tokio::sync::oneshot;
 
-use crate::quorum::{self, ChangeRequest, HostCallback, HostEvent, decode_record};
+use crate::quorum::{self, ChangeRequest, ControllerCallback, ControllerEvent, decode_record};
 use crate::variant::Variant;
 
 /// The interface to this node's controller. Clones are cheap.
@@ -75,7 +75,7 @@ impl Handle {
 enum Message {
     Quorum(quorum::Handle),
     DiskFullFlag(Arc<AtomicBool>),
-    Host(HostEvent),
+    Host(ControllerEvent),
     ChangeVoters(Box<ChangeRequest>),
     AssignDirectories {
         request: AssignReplicasToDirsRequest,
@@ -116,7 +116,7 @@ pub fn machine_config(config: &Config, cluster_id: Str) -> machine::Config {
 
 /// What the node has found out during startup that its controller needs.
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct ControllerStartup {
     /// The incarnation id of the broker in this process, if there is one.
     pub incarnation: Option<Uuid>,
     /// Whether this node is the only voter.
@@ -128,24 +128,34 @@ pub struct Found {
 }
 
 /// Starts the controller's task. The callback is for the quorum, whose handle must then be [attached](Handle::attach).
-pub fn start(env: &Env, config: &Config, cluster_id: Str, incarnation: Option<Uuid>) -> (Handle, HostCallback) {
-    start_with(env, config, cluster_id, Found { incarnation, is_alone: config.voters.len() == 1, ..Found::default() })
+pub fn start(env: &Env, config: &Config, cluster_id: Str, incarnation: Option<Uuid>) -> (Handle, ControllerCallback) {
+    start_with(
+        env,
+        config,
+        cluster_id,
+        ControllerStartup { incarnation, is_alone: config.voters.len() == 1, ..ControllerStartup::default() },
+    )
 }
 
 /// Like [`start`], with the findings of the node's startup.
-pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> (Handle, HostCallback) {
+pub fn start_with(
+    env: &Env,
+    config: &Config,
+    cluster_id: Str,
+    startup: ControllerStartup,
+) -> (Handle, ControllerCallback) {
     // The inbox needs no bound: the quorum must not wait, and each connection limits its own requests.
     let (post, inbox) = inbox(usize::MAX);
 
     let mut machine = machine_config(config, cluster_id);
     // If this node is the only voter, its own broker may register without waiting for the session of its previous
     // incarnation to expire: that process must have ended, because this one uses its directory.
-    machine.lone_broker = match found.incarnation {
-        Some(own) if found.is_alone => Some((config.node_id, own)),
+    machine.lone_broker = match startup.incarnation {
+        Some(own) if startup.is_alone => Some((config.node_id, own)),
         _ => None,
     };
-    machine.has_lost_changes = found.has_lost_changes;
-    if let Some(formatted) = found.formatted {
+    machine.has_lost_changes = startup.has_lost_changes;
+    if let Some(formatted) = startup.formatted {
         machine.bootstrap = bootstrap::opening(formatted, config.numbers.min_insync_replicas);
     }
 
@@ -263,15 +273,15 @@ impl Driver {
         self.notify_commit_waiters();
     }
 
-    fn on_quorum_event(&mut self, event: HostEvent) {
+    fn on_quorum_event(&mut self, event: ControllerEvent) {
         match event {
-            HostEvent::Load(state) => {
+            ControllerEvent::Load(state) => {
                 let last = state.snapshot.id.end.plus(-1);
                 self.machine.load(last, state.records.iter().map(|value| decode_record(last, value)));
                 self.has_unreported_changes = true;
                 self.report_digest();
             }
-            HostEvent::Replay(batches) => {
+            ControllerEvent::Replay(batches) => {
                 for (offset, value) in batches.iter().flat_map(|batch| &batch.records) {
                     let record = decode_record(*offset, value);
                     self.has_unreported_changes |= !matches!(record, MetadataRecord::NoOp(_));
@@ -279,11 +289,11 @@ impl Driver {
                 }
                 self.report_digest();
             }
-            HostEvent::Elected { epoch, start } => self.step(Event::Elected { epoch, start }),
-            HostEvent::Appended { ticket, last } => {
-                self.step(Event::Appended { ticket: machine::AppendId(ticket), last });
+            ControllerEvent::Elected { epoch, start } => self.step(Event::Elected { epoch, start }),
+            ControllerEvent::Appended { proposal_id, last } => {
+                self.step(Event::Appended { ticket: machine::AppendId(proposal_id), last });
             }
-            HostEvent::Committed { offset } => {
+            ControllerEvent::Committed { offset } => {
                 self.step(Event::Committed { offset });
                 self.report_digest();
                 self.notify_commit_waiters();
@@ -291,7 +301,7 @@ impl Driver {
                     self.respond(id, response);
                 }
             }
-            HostEvent::Lost { epoch } => {
+            ControllerEvent::Lost { epoch } => {
                 self.step(Event::Lost { epoch });
                 // The next leader may or may not commit these records, so their senders have to retry.
                 self.commit_waiters.lost();
@@ -300,7 +310,7 @@ impl Driver {
                 }
             }
             // These need no action: if this node has stopped leading, `Lost` arrives too.
-            HostEvent::Refused { .. } | HostEvent::Leader { .. } => {}
+            ControllerEvent::Refused { .. } | ControllerEvent::Leader { .. } => {}
         }
     }
 

@@ -25,7 +25,7 @@ use tokio::sync::oneshot;
 use transport::client::{Channel, ChannelOptions, ClientOptions};
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
-use super::envelope::Elsewhere;
+use super::envelope::NotControllerFlag;
 use super::task::Handle;
 use crate::quorum::{self, Change, ChangeError, ChangeRequest, Entry};
 
@@ -87,7 +87,7 @@ impl VoterChangeHandler {
         self,
         context: RequestContext,
         frame: &RequestFrame,
-        elsewhere: Option<Elsewhere>,
+        not_controller: Option<NotControllerFlag>,
     ) -> Option<ServiceResponse> {
         let request = match context.api_key {
             ApiKey::AddRaftVoter => Request::Add(frame.decode(context.api_version).ok()?),
@@ -102,8 +102,8 @@ impl VoterChangeHandler {
                 CHANGE_TIMER.ran_out(timeout);
                 Err(ChangeError::new(ErrorCode::RequestTimedOut, "the change is not committed, but may still be"))
             });
-            if let Some(elsewhere) = elsewhere {
-                elsewhere.set(outcome.is_err_and(|error| error.code == ErrorCode::NotLeaderOrFollower));
+            if let Some(not_controller) = not_controller {
+                not_controller.set(outcome.is_err_and(|error| error.code == ErrorCode::NotLeaderOrFollower));
             }
             reply(&self.quorum, &context, outcome)
         }))
@@ -123,7 +123,7 @@ impl VoterChangeHandler {
 
         let precheck = self.quorum.check_change(&Change::Add(voter.clone())).await;
         // A new voter that lags is not refused yet, because it may catch up during the ApiVersions request.
-        if precheck != Err(ChangeRefusal::Behind) {
+        if precheck != Err(ChangeRefusal::NotCaughtUp) {
             precheck?;
         }
 

@@ -14,7 +14,7 @@ use runtime::{Env, Inbox, Post, inbox, lock};
 
 use super::channel::ControllerChannel;
 use super::status::SharedStatus;
-use crate::throttle::Throttle;
+use crate::warning_rate_limiter::WarningRateLimiter;
 
 /// The maximum number of replicas in one request. Their records must fit into one batch of a Kafka controller.
 const REQUEST_REPLICAS_MAX: usize = 2_000;
@@ -54,7 +54,7 @@ impl Assignments {
 impl AssignmentTask {
     async fn run(mut self, env: Env) {
         let mut pending = SortedMap::new();
-        let mut warning = Throttle::default();
+        let mut warning = WarningRateLimiter::default();
         loop {
             // Assignments are batched, and only the latest one for each partition is kept.
             if pending.is_empty() {

@@ -18,7 +18,7 @@ use transport::server::{Reply, RequestContext, RequestFrame};
 use super::channel::{ChannelError, ControllerChannel};
 use crate::controller::principal::write_principal;
 use crate::refusal;
-use crate::throttle::Throttle;
+use crate::warning_rate_limiter::WarningRateLimiter;
 
 /// How long a forwarded request is retried. Kafka also gives up after a minute.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(60);
@@ -139,7 +139,7 @@ pub async fn run(
     settings: AutoTopicSettings,
     mut inbox: Inbox<Message>,
 ) {
-    let mut warnings = SortedMap::<_, Throttle>::new();
+    let mut warnings = SortedMap::<_, WarningRateLimiter>::new();
     while let Some(message) = inbox.recv().await {
         let forward = match message {
             Message::Forward(forward) => forward,

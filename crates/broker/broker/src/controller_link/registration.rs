@@ -214,7 +214,7 @@ impl Lifecycle {
 
     pub async fn run(mut self, mut inbox: Inbox<Message>) {
         if self.register(&mut inbox).await {
-            self.beat_until_stopped(&mut inbox).await;
+            self.send_heartbeats(&mut inbox).await;
         }
         self.set_state(BrokerState::ShuttingDown);
 
@@ -245,7 +245,7 @@ impl Lifecycle {
                 }
                 Ok(response) => {
                     let code = ErrorCode::from_code(response.error_code);
-                    if let Some(why) = hopeless(code) {
+                    if let Some(why) = fatal_registration_error(code) {
                         let mut why = format!("the controllers refuse this broker ({}): {why}", code.name());
                         if code == ErrorCode::UnsupportedVersion {
                             let supported = &self.registration.features;
@@ -281,7 +281,7 @@ impl Lifecycle {
     }
 
     /// Sends heartbeats until the controlled shutdown has ended, or until all handles have been dropped.
-    async fn beat_until_stopped(&mut self, inbox: &mut Inbox<Message>) {
+    async fn send_heartbeats(&mut self, inbox: &mut Inbox<Message>) {
         loop {
             while let Some(message) = inbox.try_recv() {
                 self.on_message(message);
@@ -517,7 +517,7 @@ impl Lifecycle {
 
 /// Explains a registration error that retrying cannot fix; `None` for any other error. A Kafka broker retries even
 /// these until its registration timeout expires.
-const fn hopeless(code: ErrorCode) -> Option<&'static str> {
+const fn fatal_registration_error(code: ErrorCode) -> Option<&'static str> {
     match code {
         ErrorCode::UnsupportedVersion => Some("the cluster's features have levels that this version does not know"),
         ErrorCode::InconsistentClusterId => {

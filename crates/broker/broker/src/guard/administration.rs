@@ -16,23 +16,23 @@ use crate::authorizer::Decision;
 /// CreateTopics requires Create on the cluster or on each topic.
 pub fn authorize_create_topics(call: &Call<'_>) -> GuardResult {
     let request: CreateTopicsRequest = call.decode_request()?;
-    let response = if call.rights.allows_on_cluster(Create) {
+    let response = if call.permissions.allows_on_cluster(Create) {
         call.run_handler()
     } else {
         call.filter_entries(
             request,
             |it| &mut it.topics,
             |it| &mut it.topics,
-            |it| call.rights.authorize(Create, Topic, &it.name),
+            |it| call.permissions.authorize(Create, Topic, &it.name),
         )
     };
 
     // The response describes each new topic, but only to a client that has DescribeConfigs on that topic.
-    Ok(call.edit_response(response, |response: &mut CreateTopicsResponse, rights| {
+    Ok(call.edit_response(response, |response: &mut CreateTopicsResponse, permissions| {
         for topic in response
             .topics
             .iter_mut()
-            .filter(|it| it.error_code == 0 && !rights.allows(DescribeConfigs, Topic, &it.name))
+            .filter(|it| it.error_code == 0 && !permissions.allows(DescribeConfigs, Topic, &it.name))
         {
             topic.topic_config_error_code = Topic.refusal().code();
             topic.num_partitions = -1;
@@ -44,16 +44,16 @@ pub fn authorize_create_topics(call: &Call<'_>) -> GuardResult {
 
 /// DeleteTopics requires Delete on the cluster, or both Describe and Delete on each topic.
 pub fn authorize_delete_topics(call: &Call<'_>) -> GuardResult {
-    let rights = call.rights;
-    if rights.allows_on_cluster(Delete) {
+    let permissions = call.permissions;
+    if permissions.allows_on_cluster(Delete) {
         return Ok(call.run_handler());
     }
 
     // Describe is checked first, so only a client that may describe a topic learns whether it exists.
     let decide = |name: &str, id: Uuid| {
-        rights.authorize_on_topic(Describe, name, id)?;
-        let is_missing = id.is_zero() && !rights.topic_exists(name);
-        rights
+        permissions.authorize_on_topic(Describe, name, id)?;
+        let is_missing = id.is_zero() && !permissions.topic_exists(name);
+        permissions
             .authorize_on_topic(Delete, name, id)
             .map_err(|code| if is_missing { ErrorCode::UnknownTopicOrPartition } else { code })
     };
@@ -83,9 +83,10 @@ pub fn authorize_delete_topics(call: &Call<'_>) -> GuardResult {
     );
 
     // The error entry for a topic ID has no name. Add the name if the client may describe the topic.
-    Ok(call.edit_response(response, |response: &mut DeleteTopicsResponse, rights| {
+    Ok(call.edit_response(response, |response: &mut DeleteTopicsResponse, permissions| {
         for topic in response.responses.iter_mut().filter(|it| it.name.is_none()) {
-            topic.name = rights.topic_name(topic.topic_id).filter(|name| rights.may_describe_topic(name)).cloned();
+            topic.name =
+                permissions.topic_name(topic.topic_id).filter(|name| permissions.may_describe_topic(name)).cloned();
         }
     }))
 }
@@ -96,7 +97,7 @@ pub fn authorize_create_partitions(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.topics,
         |it| &mut it.results,
-        |it| call.rights.authorize(Alter, Topic, &it.name),
+        |it| call.permissions.authorize(Alter, Topic, &it.name),
     ))
 }
 
@@ -104,9 +105,9 @@ pub fn authorize_create_partitions(call: &Call<'_>) -> GuardResult {
 /// the operation on the cluster.
 fn authorize_config_resource(call: &Call<'_>, operation: Operation, resource_type: i8, name: &str) -> Decision {
     match ResourceKind::from_code(resource_type) {
-        Some(ResourceKind::Topic) => call.rights.authorize(operation, Topic, name),
-        Some(ResourceKind::Group) => call.rights.authorize(operation, Group, name),
-        _ => call.rights.authorize_on_cluster(operation),
+        Some(ResourceKind::Topic) => call.permissions.authorize(operation, Topic, name),
+        Some(ResourceKind::Group) => call.permissions.authorize(operation, Group, name),
+        _ => call.permissions.authorize_on_cluster(operation),
     }
 }
 
@@ -144,13 +145,13 @@ pub fn authorize_alter_configs(call: &Call<'_>) -> GuardResult {
 
 /// Any client may send DescribeCluster to a broker. Only the authorized operations in the response depend on the ACLs.
 pub fn filter_cluster_operations(call: &Call<'_>) -> GuardResult {
-    Ok(call.edit_response(call.run_handler(), |it: &mut DescribeClusterResponse, rights| {
-        rights.filter_authorized_operations(&mut it.cluster_authorized_operations, Cluster, CLUSTER)
+    Ok(call.edit_response(call.run_handler(), |it: &mut DescribeClusterResponse, permissions| {
+        permissions.filter_authorized_operations(&mut it.cluster_authorized_operations, Cluster, CLUSTER)
     }))
 }
 
 /// On a controller listener, DescribeCluster requires Alter on the cluster.
 pub fn authorize_describe_controllers(call: &Call<'_>) -> GuardResult {
-    call.rights.authorize_on_cluster(Alter)?;
+    call.permissions.authorize_on_cluster(Alter)?;
     filter_cluster_operations(call)
 }

@@ -5,7 +5,7 @@ use collections::SortedMap;
 use protocol::{Decoder, ErrorCode, Message, Request};
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
-use crate::authorizer::{Decision, Rights};
+use crate::authorizer::{Decision, Permissions};
 use crate::{handlers, refusal};
 
 /// The result of a guard function. `Err` refuses the whole request with that error code.
@@ -15,7 +15,7 @@ pub type GuardResult = Result<ServiceResponse, ErrorCode>;
 pub struct Call<'a> {
     pub context: &'a RequestContext,
     pub frame: &'a RequestFrame,
-    pub rights: &'a Rights,
+    pub permissions: &'a Permissions,
     /// Serves the request, or a copy from which unauthorized entries were removed.
     pub handler: &'a dyn Fn(&RequestFrame) -> ServiceResponse,
 }
@@ -89,13 +89,13 @@ impl Call<'_> {
     pub fn edit_response<M: Message>(
         &self,
         response: ServiceResponse,
-        change: impl FnOnce(&mut M, &Rights) + Send + 'static,
+        change: impl FnOnce(&mut M, &Permissions) + Send + 'static,
     ) -> ServiceResponse {
         let context = self.context.clone();
-        let rights = self.rights.clone();
+        let permissions = self.permissions.clone();
         response.map(Box::new(move |reply| {
             let Some(mut response) = decode_response(reply, context.api_version) else { return Reply::Close };
-            change(&mut response, &rights);
+            change(&mut response, &permissions);
             context.reply(&response)
         }))
     }

@@ -14,7 +14,7 @@ use security::acl::Operation::{ClusterAction, Delete, Describe, Read};
 use security::acl::Resource::{Group, Topic, TransactionalId};
 
 use super::call::{Call, GuardResult};
-use crate::authorizer::Rights;
+use crate::authorizer::Permissions;
 
 /// A group (key type 0) or a transactional ID (key type 1) requires Describe. Other key types are meant for brokers,
 /// and require ClusterAction.
@@ -22,9 +22,9 @@ pub fn authorize_find_coordinator(call: &Call<'_>) -> GuardResult {
     let request: FindCoordinatorRequest = call.decode_request()?;
     let key_type = request.key_type;
     let decide = |key: &Str| match key_type {
-        0 => call.rights.authorize(Describe, Group, key),
-        1 => call.rights.authorize(Describe, TransactionalId, key),
-        _ => call.rights.authorize_on_cluster(ClusterAction),
+        0 => call.permissions.authorize(Describe, Group, key),
+        1 => call.permissions.authorize(Describe, TransactionalId, key),
+        _ => call.permissions.authorize_on_cluster(ClusterAction),
     };
 
     // Before version 4 the request has a single key instead of a list.
@@ -42,41 +42,41 @@ pub fn authorize_classic_member(call: &Call<'_>) -> GuardResult {
         ApiKey::Heartbeat => call.decode_request::<HeartbeatRequest>()?.group_id,
         _ => call.decode_request::<LeaveGroupRequest>()?.group_id,
     };
-    call.rights.authorize(Read, Group, &group)?;
+    call.permissions.authorize(Read, Group, &group)?;
     Ok(call.run_handler())
 }
 
 /// ConsumerGroupHeartbeat requires Read on the group, and Describe on each topic that it subscribes to by name.
 pub fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
     let request: ConsumerGroupHeartbeatRequest = call.decode_request()?;
-    call.rights.authorize(Read, Group, &request.group_id)?;
+    call.permissions.authorize(Read, Group, &request.group_id)?;
     request
         .subscribed_topic_names
         .iter()
         .flatten()
-        .try_for_each(|name| call.rights.authorize(Describe, Topic, name))?;
+        .try_for_each(|name| call.permissions.authorize(Describe, Topic, name))?;
     Ok(call.run_handler())
 }
 
 pub fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
     let request: OffsetCommitRequest = call.decode_request()?;
-    call.rights.authorize(Read, Group, &request.group_id)?;
+    call.permissions.authorize(Read, Group, &request.group_id)?;
     Ok(call.filter_entries(
         request,
         |it| &mut it.topics,
         |it| &mut it.topics,
-        |it| call.rights.authorize_on_topic(Read, &it.name, it.topic_id),
+        |it| call.permissions.authorize_on_topic(Read, &it.name, it.topic_id),
     ))
 }
 
 pub fn authorize_offset_delete(call: &Call<'_>) -> GuardResult {
     let request: OffsetDeleteRequest = call.decode_request()?;
-    call.rights.authorize(Delete, Group, &request.group_id)?;
+    call.permissions.authorize(Delete, Group, &request.group_id)?;
     Ok(call.filter_entries(
         request,
         |it| &mut it.topics,
         |it| &mut it.topics,
-        |it| call.rights.authorize(Read, Topic, &it.name),
+        |it| call.permissions.authorize(Read, Topic, &it.name),
     ))
 }
 
@@ -86,7 +86,7 @@ pub fn authorize_offset_fetch(call: &Call<'_>) -> GuardResult {
     let request: OffsetFetchRequest = call.decode_request()?;
     // Before version 8 the request has a single group instead of a list.
     if call.context.api_version < 8 {
-        call.rights.authorize(Describe, Group, &request.group_id)?;
+        call.permissions.authorize(Describe, Group, &request.group_id)?;
     }
 
     // A null list of topics asks for all offsets of the group.
@@ -98,15 +98,15 @@ pub fn authorize_offset_fetch(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.groups,
         |it| &mut it.groups,
-        |it| call.rights.authorize(Describe, Group, &it.group_id),
+        |it| call.permissions.authorize(Describe, Group, &it.group_id),
     );
-    Ok(call.edit_response(response, move |response: &mut OffsetFetchResponse, rights| {
+    Ok(call.edit_response(response, move |response: &mut OffsetFetchResponse, permissions| {
         // The single-group and multi-group responses have the same field names but different types.
         macro_rules! hide {
             ($topics:expr, $wants_all:expr, $partition:ident, |$topic:ident| $id:expr) => {
-                $topics.retain(|$topic| !$wants_all || is_topic_visible(rights, &$topic.name, $id));
+                $topics.retain(|$topic| !$wants_all || is_topic_visible(permissions, &$topic.name, $id));
                 for $topic in &mut $topics {
-                    let Err(code) = rights.authorize_on_topic(Describe, &$topic.name, $id) else { continue };
+                    let Err(code) = permissions.authorize_on_topic(Describe, &$topic.name, $id) else { continue };
                     let hidden = $partition { committed_offset: -1, error_code: code.code(), ..Default::default() };
                     for it in &mut $topic.partitions {
                         *it = $partition { partition_index: it.partition_index, ..hidden.clone() };
@@ -125,8 +125,9 @@ pub fn authorize_offset_fetch(call: &Call<'_>) -> GuardResult {
 }
 
 /// Whether the client may describe a topic that is identified by name or, if `id` is not zero, by topic ID.
-fn is_topic_visible(rights: &Rights, name: &Str, id: Uuid) -> bool {
-    if id.is_zero() { Some(name) } else { rights.topic_name(id) }.is_some_and(|name| rights.may_describe_topic(name))
+fn is_topic_visible(permissions: &Permissions, name: &Str, id: Uuid) -> bool {
+    if id.is_zero() { Some(name) } else { permissions.topic_name(id) }
+        .is_some_and(|name| permissions.may_describe_topic(name))
 }
 
 pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
@@ -135,11 +136,11 @@ pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.groups,
         |it| &mut it.groups,
-        |it| call.rights.authorize(Describe, Group, it),
+        |it| call.permissions.authorize(Describe, Group, it),
     );
-    Ok(call.edit_response(response, |response: &mut DescribeGroupsResponse, rights| {
+    Ok(call.edit_response(response, |response: &mut DescribeGroupsResponse, permissions| {
         for it in &mut response.groups {
-            rights.filter_authorized_operations(&mut it.authorized_operations, Group, &it.group_id);
+            permissions.filter_authorized_operations(&mut it.authorized_operations, Group, &it.group_id);
         }
     }))
 }
@@ -152,16 +153,16 @@ pub fn authorize_consumer_group_describe(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.group_ids,
         |it| &mut it.groups,
-        |it| call.rights.authorize(Describe, Group, it),
+        |it| call.permissions.authorize(Describe, Group, it),
     );
-    Ok(call.edit_response(response, |response: &mut ConsumerGroupDescribeResponse, rights| {
+    Ok(call.edit_response(response, |response: &mut ConsumerGroupDescribeResponse, permissions| {
         for group in &mut response.groups {
-            rights.filter_authorized_operations(&mut group.authorized_operations, Group, &group.group_id);
+            permissions.filter_authorized_operations(&mut group.authorized_operations, Group, &group.group_id);
 
             let assignments = group.members.iter().flat_map(|it| [&it.assignment, &it.target_assignment]);
             let decision = assignments
                 .flat_map(|it| &it.topic_partitions)
-                .try_for_each(|it| rights.authorize(Describe, Topic, &it.topic_name));
+                .try_for_each(|it| permissions.authorize(Describe, Topic, &it.topic_name));
             if let Err(code) = decision {
                 let error_message = Some(Str::from_static("the group has a topic that the client may not describe"));
                 *group = DescribedGroup {
@@ -177,9 +178,9 @@ pub fn authorize_consumer_group_describe(call: &Call<'_>) -> GuardResult {
 
 /// ListGroups shows all groups to a client with Describe on the cluster, and otherwise those that it may describe.
 pub fn filter_listed_groups(call: &Call<'_>) -> GuardResult {
-    Ok(call.edit_response(call.run_handler(), |response: &mut ListGroupsResponse, rights| {
-        let sees_all = rights.allows_on_cluster(Describe);
-        response.groups.retain(|it| sees_all || rights.allows(Describe, Group, &it.group_id));
+    Ok(call.edit_response(call.run_handler(), |response: &mut ListGroupsResponse, permissions| {
+        let sees_all = permissions.allows_on_cluster(Describe);
+        response.groups.retain(|it| sees_all || permissions.allows(Describe, Group, &it.group_id));
     }))
 }
 
@@ -189,6 +190,6 @@ pub fn authorize_delete_groups(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.groups_names,
         |it| &mut it.results,
-        |it| call.rights.authorize(Delete, Group, it),
+        |it| call.permissions.authorize(Delete, Group, it),
     ))
 }

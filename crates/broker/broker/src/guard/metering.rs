@@ -27,7 +27,7 @@ pub const fn first_strict_quota_version(api: ApiKey) -> Option<i16> {
 }
 
 /// Authorizes and handles a request, and then applies the quotas for produced bytes and for request time.
-pub fn metered(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> ServiceResponse {
+pub fn handle_with_quotas(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> ServiceResponse {
     let context = call.context;
     let api = context.api_key;
     let response = authorize_and_handle(call, role);
@@ -35,7 +35,9 @@ pub fn metered(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> Servi
     // Requests between nodes are exempt from quotas, and the Fetch handler applies the quotas itself.
     let is_inter_node = matches!(requirement_of(api, role), Some(Requirement::OnCluster(ClusterAction)))
         || matches!((api, context.api_version), (ApiKey::WriteTxnMarkers, _) | (ApiKey::AddPartitionsToTxn, 4..));
-    if !quotas.any_configured() || api == ApiKey::Fetch || is_inter_node && call.rights.allows_on_cluster(ClusterAction)
+    if !quotas.any_configured()
+        || api == ApiKey::Fetch
+        || is_inter_node && call.permissions.allows_on_cluster(ClusterAction)
     {
         return response;
     }

@@ -15,7 +15,7 @@ use security::acl::Resource::{Cluster, Topic, TransactionalId};
 use transport::server::Reply;
 
 use super::call::{Call, GuardResult};
-use crate::authorizer::Rights;
+use crate::authorizer::Permissions;
 use crate::handlers::metadata::Outcome;
 
 /// Produce requires Write on each topic. With a transactional batch it also requires Write on the transactional ID.
@@ -28,7 +28,7 @@ pub fn authorize_produce(call: &Call<'_>) -> GuardResult {
     let is_transactional =
         |it: Chunks| single(it, call.context.api_version).is_ok_and(|it| it.header.attributes.is_transactional());
     let transaction_decision = match &request.transactional_id {
-        Some(id) if batches.any(is_transactional) => call.rights.authorize(Write, TransactionalId, id),
+        Some(id) if batches.any(is_transactional) => call.permissions.authorize(Write, TransactionalId, id),
         _ => Ok(()),
     };
 
@@ -36,7 +36,7 @@ pub fn authorize_produce(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.topic_data,
         |it| &mut it.responses,
-        |it| transaction_decision.and_then(|()| call.rights.authorize_on_topic(Write, &it.name, it.topic_id)),
+        |it| transaction_decision.and_then(|()| call.permissions.authorize_on_topic(Write, &it.name, it.topic_id)),
     );
 
     // With acks=0 the producer reads no response, so closing the connection is the only way to report a refusal.
@@ -50,13 +50,13 @@ pub fn authorize_list_offsets(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.topics,
         |it| &mut it.topics,
-        |it| call.rights.authorize(Describe, Topic, &it.name),
+        |it| call.permissions.authorize(Describe, Topic, &it.name),
     ))
 }
 
 /// Brokers, which have ClusterAction, may ask about any topic. Other clients need Describe on each topic.
 pub fn authorize_offset_for_leader_epoch(call: &Call<'_>) -> GuardResult {
-    if call.rights.allows_on_cluster(ClusterAction) {
+    if call.permissions.allows_on_cluster(ClusterAction) {
         return Ok(call.run_handler());
     }
     let request: OffsetForLeaderEpochRequest = call.decode_request()?;
@@ -64,7 +64,7 @@ pub fn authorize_offset_for_leader_epoch(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.topics,
         |it| &mut it.topics,
-        |it| call.rights.authorize(Describe, Topic, &it.topic),
+        |it| call.permissions.authorize(Describe, Topic, &it.topic),
     ))
 }
 
@@ -74,7 +74,7 @@ pub fn authorize_delete_records(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.topics,
         |it| &mut it.topics,
-        |it| call.rights.authorize(Delete, Topic, &it.name),
+        |it| call.permissions.authorize(Delete, Topic, &it.name),
     ))
 }
 
@@ -84,7 +84,7 @@ pub fn authorize_describe_producers(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.topics,
         |it| &mut it.topics,
-        |it| call.rights.authorize(Read, Topic, &it.name),
+        |it| call.permissions.authorize(Read, Topic, &it.name),
     ))
 }
 
@@ -93,7 +93,7 @@ pub fn authorize_describe_producers(call: &Call<'_>) -> GuardResult {
 /// A topic that the client may not describe gets the same error whether it exists or not. A missing topic is only
 /// created if the client has Create on that topic or on the cluster.
 pub fn hide_unauthorized_topics(
-    rights: &Rights,
+    permissions: &Permissions,
     request: &MetadataRequest,
     Outcome { response, to_create }: &mut Outcome,
 ) {
@@ -105,7 +105,7 @@ pub fn hide_unauthorized_topics(
     let mut lists_all_topics = requested_topics.is_empty();
     inject!(metadata_lists_hidden, lists_all_topics = false);
     if lists_all_topics {
-        response.topics.retain(|topic| topic.name.as_ref().is_some_and(|name| rights.may_describe_topic(name)));
+        response.topics.retain(|topic| topic.name.as_ref().is_some_and(|name| permissions.may_describe_topic(name)));
     }
 
     for topic in &mut response.topics {
@@ -115,18 +115,22 @@ pub fn hide_unauthorized_topics(
         }
         let Some(name) = topic.name.clone() else { continue };
 
-        let mut decision = rights.authorize(Describe, Topic, &name);
+        let mut decision = permissions.authorize(Describe, Topic, &name);
         if decision.is_ok() && missing.contains(&name) {
-            decision = if rights.allows_on_cluster(Create) { Ok(()) } else { rights.authorize(Create, Topic, &name) };
+            decision = if permissions.allows_on_cluster(Create) {
+                Ok(())
+            } else {
+                permissions.authorize(Create, Topic, &name)
+            };
             to_create.extend(decision.map(|()| name.detached()));
         }
 
-        rights.filter_authorized_operations(&mut topic.topic_authorized_operations, Topic, &name);
+        permissions.filter_authorized_operations(&mut topic.topic_authorized_operations, Topic, &name);
         if let Err(code) = decision {
             let (name, topic_id) = if by_id { (None, topic.topic_id) } else { (Some(name), Uuid::ZERO) };
             *topic = MetadataResponseTopic { error_code: code.code(), name, topic_id, ..Default::default() };
         }
     }
 
-    rights.filter_authorized_operations(&mut response.cluster_authorized_operations, Cluster, CLUSTER);
+    permissions.filter_authorized_operations(&mut response.cluster_authorized_operations, Cluster, CLUSTER);
 }

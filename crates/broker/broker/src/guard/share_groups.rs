@@ -17,9 +17,9 @@ use super::call::{Call, GuardResult};
 /// ShareGroupHeartbeat requires Read on the group, and Describe on each subscribed topic.
 pub fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
     let request: ShareGroupHeartbeatRequest = call.decode_request()?;
-    call.rights.authorize(Read, Group, &request.group_id)?;
+    call.permissions.authorize(Read, Group, &request.group_id)?;
     for name in request.subscribed_topic_names.iter().flatten() {
-        call.rights.authorize(Describe, Topic, name)?;
+        call.permissions.authorize(Describe, Topic, name)?;
     }
     Ok(call.run_handler())
 }
@@ -31,14 +31,14 @@ pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.group_ids,
         |it| &mut it.groups,
-        |it| call.rights.authorize(Describe, Group, it),
+        |it| call.permissions.authorize(Describe, Group, it),
     );
-    Ok(call.edit_response(response, |response: &mut ShareGroupDescribeResponse, rights| {
+    Ok(call.edit_response(response, |response: &mut ShareGroupDescribeResponse, permissions| {
         for group in &mut response.groups {
-            rights.filter_authorized_operations(&mut group.authorized_operations, Group, &group.group_id);
+            permissions.filter_authorized_operations(&mut group.authorized_operations, Group, &group.group_id);
 
             let mut topics = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
-            if let Err(code) = topics.try_for_each(|topic| rights.authorize(Describe, Topic, &topic.topic_name)) {
+            if let Err(code) = topics.try_for_each(|topic| permissions.authorize(Describe, Topic, &topic.topic_name)) {
                 *group = DescribedGroup {
                     error_code: code.code(),
                     error_message: Some(Str::from_static("the group has a topic that the client may not describe")),
@@ -61,16 +61,16 @@ pub fn authorize_describe_offsets(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.groups,
         |it| &mut it.groups,
-        |it| call.rights.authorize(Describe, Group, &it.group_id),
+        |it| call.permissions.authorize(Describe, Group, &it.group_id),
     );
-    Ok(call.edit_response(response, move |response: &mut DescribeShareGroupOffsetsResponse, rights| {
+    Ok(call.edit_response(response, move |response: &mut DescribeShareGroupOffsetsResponse, permissions| {
         for group in &mut response.groups {
             if groups_wanting_all.contains(&group.group_id) {
-                group.topics.retain(|topic| rights.may_describe_topic(&topic.topic_name));
+                group.topics.retain(|topic| permissions.may_describe_topic(&topic.topic_name));
             }
 
             for topic in &mut group.topics {
-                let Err(code) = rights.authorize(Describe, Topic, &topic.topic_name) else { continue };
+                let Err(code) = permissions.authorize(Describe, Topic, &topic.topic_name) else { continue };
                 topic.topic_id = Uuid::ZERO;
                 for partition in &mut topic.partitions {
                     *partition = DescribeShareGroupOffsetsResponsePartition {
@@ -87,22 +87,22 @@ pub fn authorize_describe_offsets(call: &Call<'_>) -> GuardResult {
 
 pub fn authorize_alter_offsets(call: &Call<'_>) -> GuardResult {
     let request: AlterShareGroupOffsetsRequest = call.decode_request()?;
-    call.rights.authorize(Read, Group, &request.group_id)?;
+    call.permissions.authorize(Read, Group, &request.group_id)?;
     Ok(call.filter_entries(
         request,
         |it| &mut it.topics,
         |it| &mut it.responses,
-        |it| call.rights.authorize(Read, Topic, &it.topic_name),
+        |it| call.permissions.authorize(Read, Topic, &it.topic_name),
     ))
 }
 
 pub fn authorize_delete_offsets(call: &Call<'_>) -> GuardResult {
     let request: DeleteShareGroupOffsetsRequest = call.decode_request()?;
-    call.rights.authorize(Delete, Group, &request.group_id)?;
+    call.permissions.authorize(Delete, Group, &request.group_id)?;
     Ok(call.filter_entries(
         request,
         |it| &mut it.topics,
         |it| &mut it.responses,
-        |it| call.rights.authorize(Read, Topic, &it.topic_name),
+        |it| call.permissions.authorize(Read, Topic, &it.topic_name),
     ))
 }

@@ -120,7 +120,7 @@ pub(super) fn requirement_of(api: ApiKey, role: Role) -> Option<Requirement> {
 /// Serves those parts of a request that its sender is authorized for. An API without an entry in the table is open to
 /// super users only; for anyone else the connection is closed.
 pub fn authorize_and_handle(call: &Call<'_>, role: Role) -> ServiceResponse {
-    if !call.rights.are_restricted() {
+    if !call.permissions.are_restricted() {
         return call.run_handler();
     }
 
@@ -128,7 +128,7 @@ pub fn authorize_and_handle(call: &Call<'_>, role: Role) -> ServiceResponse {
         None => Ok(ServiceResponse::CLOSE),
         Some(Requirement::Nothing | Requirement::InHandler | Requirement::AtController) => Ok(call.run_handler()),
         Some(Requirement::OnCluster(operation)) => {
-            call.rights.authorize_on_cluster(operation).map(|()| call.run_handler())
+            call.permissions.authorize_on_cluster(operation).map(|()| call.run_handler())
         }
         Some(Requirement::Guard(guard)) => guard(call),
     };

@@ -15,9 +15,9 @@ use super::call::{Call, GuardResult};
 /// topic or IdempotentWrite on the cluster.
 pub fn authorize_init_producer_id(call: &Call<'_>) -> GuardResult {
     match call.decode_request::<InitProducerIdRequest>()?.transactional_id {
-        Some(id) => call.rights.authorize(Write, TransactionalId, &id)?,
-        None if call.rights.allows_on_any(Write, Topic) => {}
-        None => call.rights.authorize_on_cluster(IdempotentWrite)?,
+        Some(id) => call.permissions.authorize(Write, TransactionalId, &id)?,
+        None if call.permissions.allows_on_any(Write, Topic) => {}
+        None => call.permissions.authorize_on_cluster(IdempotentWrite)?,
     }
     Ok(call.run_handler())
 }
@@ -25,13 +25,13 @@ pub fn authorize_init_producer_id(call: &Call<'_>) -> GuardResult {
 pub fn authorize_add_partitions(call: &Call<'_>) -> GuardResult {
     // From version 4 on, only brokers send this request.
     if call.context.api_version >= 4 {
-        call.rights.authorize_on_cluster(ClusterAction)?;
+        call.permissions.authorize_on_cluster(ClusterAction)?;
         return Ok(call.run_handler());
     }
 
     let request: AddPartitionsToTxnRequest = call.decode_request()?;
-    call.rights.authorize(Write, TransactionalId, &request.v3_and_below_transactional_id)?;
-    if request.v3_and_below_topics.iter().all(|it| call.rights.allows(Write, Topic, &it.name)) {
+    call.permissions.authorize(Write, TransactionalId, &request.v3_and_below_transactional_id)?;
+    if request.v3_and_below_topics.iter().all(|it| call.permissions.allows(Write, Topic, &it.name)) {
         return Ok(call.run_handler());
     }
 
@@ -41,8 +41,8 @@ pub fn authorize_add_partitions(call: &Call<'_>) -> GuardResult {
         |it| &mut it.v3_and_below_topics,
         |it| &mut it.results_by_topic_v3_and_below,
         |it| {
-            call.rights.authorize(Write, Topic, &it.name)?;
-            let exists = call.rights.topic_exists(&it.name);
+            call.permissions.authorize(Write, Topic, &it.name)?;
+            let exists = call.permissions.topic_exists(&it.name);
             Err(if exists { ErrorCode::OperationNotAttempted } else { ErrorCode::UnknownTopicOrPartition })
         },
     ))
@@ -50,8 +50,8 @@ pub fn authorize_add_partitions(call: &Call<'_>) -> GuardResult {
 
 pub fn authorize_add_offsets(call: &Call<'_>) -> GuardResult {
     let request: AddOffsetsToTxnRequest = call.decode_request()?;
-    call.rights.authorize(Write, TransactionalId, &request.transactional_id)?;
-    call.rights.authorize(Read, Group, &request.group_id)?;
+    call.permissions.authorize(Write, TransactionalId, &request.transactional_id)?;
+    call.permissions.authorize(Read, Group, &request.group_id)?;
     Ok(call.run_handler())
 }
 
@@ -63,26 +63,26 @@ pub fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
             request,
             |it| &mut it.topics,
             |it| &mut it.topics,
-            |it| call.rights.authorize(Read, Topic, &it.name),
+            |it| call.permissions.authorize(Read, Topic, &it.name),
         )
     };
 
-    call.rights.authorize(Write, TransactionalId, &request.transactional_id)?;
+    call.permissions.authorize(Write, TransactionalId, &request.transactional_id)?;
     inject!(txn_commit_skips_group, return Ok(guard_topics(request)));
-    call.rights.authorize(Read, Group, &request.group_id)?;
+    call.permissions.authorize(Read, Group, &request.group_id)?;
     Ok(guard_topics(request))
 }
 
 pub fn authorize_end_txn(call: &Call<'_>) -> GuardResult {
-    call.rights.authorize(Write, TransactionalId, &call.decode_request::<EndTxnRequest>()?.transactional_id)?;
+    call.permissions.authorize(Write, TransactionalId, &call.decode_request::<EndTxnRequest>()?.transactional_id)?;
     Ok(call.run_handler())
 }
 
 /// WriteTxnMarkers requires Alter on the cluster (for an administrator who aborts a transaction) or ClusterAction (for
 /// a transaction coordinator).
 pub fn authorize_write_markers(call: &Call<'_>) -> GuardResult {
-    if !call.rights.allows_on_cluster(Alter) {
-        call.rights.authorize_on_cluster(ClusterAction)?;
+    if !call.permissions.allows_on_cluster(Alter) {
+        call.permissions.authorize_on_cluster(ClusterAction)?;
     }
     Ok(call.run_handler())
 }
@@ -94,17 +94,17 @@ pub fn authorize_describe_transactions(call: &Call<'_>) -> GuardResult {
         request,
         |it| &mut it.transactional_ids,
         |it| &mut it.transaction_states,
-        |id| call.rights.authorize(Describe, TransactionalId, id),
+        |id| call.permissions.authorize(Describe, TransactionalId, id),
     );
-    Ok(call.edit_response(response, |response: &mut DescribeTransactionsResponse, rights| {
+    Ok(call.edit_response(response, |response: &mut DescribeTransactionsResponse, permissions| {
         for state in &mut response.transaction_states {
-            state.topics.retain(|it| rights.may_describe_topic(&it.topic));
+            state.topics.retain(|it| permissions.may_describe_topic(&it.topic));
         }
     }))
 }
 
 pub fn filter_listed_transactions(call: &Call<'_>) -> GuardResult {
-    Ok(call.edit_response(call.run_handler(), |response: &mut ListTransactionsResponse, rights| {
-        response.transaction_states.retain(|it| rights.allows(Describe, TransactionalId, &it.transactional_id));
+    Ok(call.edit_response(call.run_handler(), |response: &mut ListTransactionsResponse, permissions| {
+        response.transaction_states.retain(|it| permissions.allows(Describe, TransactionalId, &it.transactional_id));
     }))
 }

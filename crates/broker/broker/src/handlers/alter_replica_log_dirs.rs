@@ -12,7 +12,7 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 use super::HandlerContext;
 use super::describe_log_dirs::{LogDir, list_log_dirs};
 use super::lookup::find_partition;
-use crate::shard::requests::directories::{DirectoryRequest, Wish};
+use crate::shard::requests::directories::{DirectoryRequest, ReplicaDirAssignment};
 
 /// The longest `topic-partition` name that Kafka can move. The directory of the future replica has a suffix of 40
 /// characters, and a file name can have at most 255.
@@ -41,8 +41,9 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: AlterRep
             let mut outcome = AlterReplicaLogDirPartitionResult { partition_index, ..Default::default() };
             match validate_move(broker, name, partition_index, target) {
                 Ok((partition, to)) => {
-                    let wish = Wish { topic: results.len(), part: result.partitions.len(), partition, to };
-                    by_shard[broker.shards.owner(name, partition_index)].push(wish);
+                    let assignment =
+                        ReplicaDirAssignment { topic: results.len(), part: result.partitions.len(), partition, to };
+                    by_shard[broker.shards.owner(name, partition_index)].push(assignment);
                 }
                 Err(error) => outcome.error_code = error.code(),
             }
@@ -54,16 +55,16 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: AlterRep
     // The inbox needs no bound: each shard sends one response.
     let (reply, mut inbox) = inbox(usize::MAX);
     let shards = by_shard.len();
-    for (shard, wishes) in by_shard.into_iter().enumerate() {
-        broker.shards.ask_about_directories(shard, DirectoryRequest::Move { wishes, reply: reply.clone() });
+    for (shard, assignments) in by_shard.into_iter().enumerate() {
+        broker.shards.ask_about_directories(shard, DirectoryRequest::Move { assignments, reply: reply.clone() });
     }
 
     let context = context.clone();
     ServiceResponse::later(async move {
         for _ in 0..shards {
             let Some(outcomes) = inbox.recv().await else { return Reply::Close };
-            for (wish, error) in outcomes {
-                results[wish.topic].partitions[wish.part].error_code = error.code();
+            for (assignment, error) in outcomes {
+                results[assignment.topic].partitions[assignment.part].error_code = error.code();
             }
         }
         context.reply(&AlterReplicaLogDirsResponse { results, ..Default::default() })

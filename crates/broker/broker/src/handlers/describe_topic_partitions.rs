@@ -10,16 +10,16 @@ use protocol::{ErrorCode, NodeId, Str, Uuid};
 use security::acl::{Operation, Resource};
 
 use super::metadata::{INTERNAL_TOPICS, is_topic_name};
-use crate::authorizer::{Rights, TOPIC_OPERATIONS};
+use crate::authorizer::{Permissions, TOPIC_OPERATIONS};
 
 /// Builds the response. `limit` is the value of `max.request.partition.size.limit`. Each topic requires Describe: an
 /// unauthorized topic gets an error if the request names it, and is omitted from a listing of all topics.
-pub(crate) fn handle_with_rights(
+pub(crate) fn handle_with_permissions(
     image: &Image,
     listener: &str,
     limit: usize,
     request: &DescribeTopicPartitionsRequest,
-    rights: &Rights,
+    permissions: &Permissions,
 ) -> DescribeTopicPartitionsResponse {
     let wants_all_topics = request.topics.is_empty();
     let start = request.cursor.as_ref();
@@ -29,7 +29,7 @@ pub(crate) fn handle_with_rights(
             .topics()
             .map(|topic| &topic.name)
             .filter(is_at_or_after_cursor)
-            .filter(|name| rights.may_describe_topic(name))
+            .filter(|name| permissions.may_describe_topic(name))
             .cloned()
             .collect()
     } else {
@@ -46,7 +46,7 @@ pub(crate) fn handle_with_rights(
     let mut partitions_left = limit.min(requested).max(1);
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in names {
-        if let Err(code) = rights.authorize(Operation::Describe, Resource::Topic, &name) {
+        if let Err(code) = permissions.authorize(Operation::Describe, Resource::Topic, &name) {
             response.topics.push(DescribeTopicPartitionsResponseTopic {
                 error_code: code.code(),
                 name: Some(name),
@@ -84,7 +84,7 @@ pub(crate) fn handle_with_rights(
     }
 
     for topic in &mut response.topics {
-        rights.filter_authorized_operations(
+        permissions.filter_authorized_operations(
             &mut topic.topic_authorized_operations,
             Resource::Topic,
             topic.name.as_deref().unwrap_or_default(),
@@ -192,7 +192,7 @@ mod tests {
             }),
             ..Default::default()
         };
-        let response = handle_with_rights(&image(), "PLAINTEXT", 2000, &request, &Rights::ALL);
+        let response = handle_with_permissions(&image(), "PLAINTEXT", 2000, &request, &Permissions::ALL);
         let topics = response.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| partition.partition_index).collect();
             Listed { name: topic.name.as_deref().unwrap_or("").to_owned(), code: topic.error_code, partitions }

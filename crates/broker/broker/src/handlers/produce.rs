@@ -20,7 +20,7 @@ use protocol::messages::produce_response::{
 };
 use protocol::messages::{ProduceRequest, ProduceResponse};
 use protocol::{Chunks, ErrorCode, NodeId, Offset, Str, Timestamp, TopicPartition, Uuid};
-use replication::{ProduceGather, ProduceOutcome};
+use replication::{DelayedProduce, ProduceOutcome};
 use runtime::{Alarm, Inbox, Observation, Turn, inbox};
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
@@ -353,7 +353,7 @@ impl ProduceInProgress {
 
     /// Waits until the shards have acknowledged every batch or the timeout has passed, and stores the outcomes.
     async fn await_acknowledgements(&mut self, timeout: Duration, mut inbox: Inbox<ProduceReply>) {
-        let mut gather = ProduceGather::new(self.sent_indexes.len(), timeout);
+        let mut gather = DelayedProduce::new(self.sent_indexes.len(), timeout);
         let env = self.broker.env.clone();
         let mut alarm = Alarm::new(&env);
 

@@ -109,11 +109,17 @@ pub struct ImageChanged {
 /// an inbox.
 pub type Subscriber = Box<dyn FnMut(&ImageChanged) + Send>;
 
-/// Starts the publisher. Pass the returned callback to the quorum, and then give the quorum's handle to [`Leads::ask`].
-pub fn start(env: &Env, node: NodeId, cell: ImageCell, subscribers: Vec<Subscriber>) -> (ImageCallback, Leads) {
+/// Starts the publisher. Pass the returned callback to the quorum, and then give the quorum's handle to
+/// [`QuorumLeadership::set_quorum`].
+pub fn start(
+    env: &Env,
+    node: NodeId,
+    cell: ImageCell,
+    subscribers: Vec<Subscriber>,
+) -> (ImageCallback, QuorumLeadership) {
     // The inbox needs no bound: the quorum must not wait, and the sizes of its fetches limit how far it reads ahead.
     let (post, inbox) = inbox(usize::MAX);
-    let leads = Leads { node, quorum: Arc::default() };
+    let leads = QuorumLeadership { node, quorum: Arc::default() };
     cell.with(|cell| cell.publisher = Some(post.clone()));
 
     let publisher = Publisher {
@@ -141,14 +147,14 @@ pub fn start(env: &Env, node: NodeId, cell: ImageCell, subscribers: Vec<Subscrib
 /// Tells the publisher whether this node leads the quorum. The quorum starts after the publisher, so its handle is set
 /// later.
 #[derive(Clone, Debug)]
-pub struct Leads {
+pub struct QuorumLeadership {
     node: NodeId,
     quorum: Arc<Mutex<Option<quorum::Handle>>>,
 }
 
-impl Leads {
+impl QuorumLeadership {
     /// Sets the quorum whose status is consulted.
-    pub fn ask(&self, quorum: quorum::Handle) {
+    pub fn set_quorum(&self, quorum: quorum::Handle) {
         *lock(&self.quorum) = Some(quorum);
     }
 

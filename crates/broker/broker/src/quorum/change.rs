@@ -79,7 +79,7 @@ impl From<ChangeRefusal> for ChangeError {
             ChangeRefusal::ElectedAgain => {
                 Self::new(RequestTimedOut, "this voter has just resigned for its removal, and leads again: try later")
             }
-            ChangeRefusal::Behind => {
+            ChangeRefusal::NotCaughtUp => {
                 Self::new(RequestTimedOut, "no observer with this id and this directory id has caught up")
             }
             ChangeRefusal::NotLeader => Self::new(NotLeaderOrFollower, "this node does not lead the quorum"),

@@ -15,13 +15,13 @@ use std::sync::Arc;
 use instrument::inject;
 use protocol::{LeaderEpoch, Offset};
 
+use super::callbacks::{ControllerCallback, ControllerEvent, ImageCallback, ImageEvent};
 use super::committed::{CommittedBatch, State};
-use super::host::{HostCallback, HostEvent, ImageCallback, ImageEvent};
 use super::writer::StateWriter;
 
 pub struct Feed {
     /// `None` if this node is not a controller.
-    controller: Option<HostCallback>,
+    controller: Option<ControllerCallback>,
     image: ImageCallback,
     /// A snapshot that has to be delivered before any further batch.
     snapshot: Option<State>,
@@ -36,7 +36,7 @@ pub struct Feed {
 
 impl Feed {
     /// `snapshot` is the content of the newest snapshot on the disk.
-    pub fn new(controller: Option<HostCallback>, image: ImageCallback, snapshot: Option<State>) -> Self {
+    pub fn new(controller: Option<ControllerCallback>, image: ImageCallback, snapshot: Option<State>) -> Self {
         Self {
             controller,
             image,
@@ -69,14 +69,14 @@ impl Feed {
         self.image_end = end;
         if self.controller_end < end {
             self.controller_end = end;
-            self.notify_controller(HostEvent::Load(Arc::clone(&state)));
+            self.notify_controller(ControllerEvent::Load(Arc::clone(&state)));
         }
         (self.image)(ImageEvent::Load { state, high_watermark });
         true
     }
 
     /// Sends an event to the controller, if this node has one.
-    pub fn notify_controller(&mut self, event: HostEvent) {
+    pub fn notify_controller(&mut self, event: ControllerEvent) {
         if let Some(controller) = &mut self.controller {
             controller(event);
         }
@@ -87,19 +87,19 @@ impl Feed {
         self.high_watermark = offset;
         if self.active_epoch.is_some() {
             self.controller_end = offset;
-            self.notify_controller(HostEvent::Committed { offset });
+            self.notify_controller(ControllerEvent::Committed { offset });
         }
     }
 
     pub fn on_elected(&mut self, epoch: LeaderEpoch, start: Offset) {
         assert_eq!(start, self.controller_end, "the host has not replayed everything below its first record");
         self.active_epoch = Some(epoch);
-        self.notify_controller(HostEvent::Elected { epoch, start });
+        self.notify_controller(ControllerEvent::Elected { epoch, start });
     }
 
     pub fn on_leadership_lost(&mut self, epoch: LeaderEpoch) {
         assert_eq!(self.active_epoch.take(), Some(epoch), "the host lost an epoch that it did not lead");
-        self.notify_controller(HostEvent::Lost { epoch });
+        self.notify_controller(ControllerEvent::Lost { epoch });
     }
 
     /// The range that has to be read from the log next, if there is one. The end is exclusive.
@@ -136,7 +136,7 @@ impl Feed {
             let known_count = batches.partition_point(|batch| batch.base < self.controller_end);
             let new_batches = if known_count == 0 { Arc::clone(&batches) } else { batches[known_count..].into() };
             self.controller_end = self.image_end;
-            self.notify_controller(HostEvent::Replay(new_batches));
+            self.notify_controller(ControllerEvent::Replay(new_batches));
         }
         (self.image)(ImageEvent::Replay { batches, high_watermark: self.high_watermark });
     }
@@ -165,13 +165,15 @@ mod tests {
         let delivered = Arc::new(Mutex::new(Vec::new()));
         let controller = Arc::clone(&delivered);
         let image = Arc::clone(&delivered);
-        let controller: HostCallback = Box::new(move |event| {
+        let controller: ControllerCallback = Box::new(move |event| {
             let line = match event {
-                HostEvent::Load(state) => format!("load {}", state.snapshot.id.end),
-                HostEvent::Replay(batches) => format!("replay {}..{}", batches[0].base, batches.last().unwrap().last),
-                HostEvent::Elected { start, .. } => format!("elected {start}"),
-                HostEvent::Committed { offset } => format!("committed {offset}"),
-                HostEvent::Lost { .. } => "lost".to_owned(),
+                ControllerEvent::Load(state) => format!("load {}", state.snapshot.id.end),
+                ControllerEvent::Replay(batches) => {
+                    format!("replay {}..{}", batches[0].base, batches.last().unwrap().last)
+                }
+                ControllerEvent::Elected { start, .. } => format!("elected {start}"),
+                ControllerEvent::Committed { offset } => format!("committed {offset}"),
+                ControllerEvent::Lost { .. } => "lost".to_owned(),
                 other => format!("{other:?}"),
             };
             controller.lock().unwrap().push(line);

@@ -90,10 +90,10 @@ impl Handle {
     }
 
     /// Asks the quorum to append `records` (serialized metadata records) as one atomic batch in `epoch`. The controller
-    /// then gets [`HostEvent::Appended`] or [`HostEvent::Refused`] with the same `ticket`, in the order of its
-    /// proposals.
-    pub fn propose(&self, epoch: LeaderEpoch, ticket: ProposalId, records: Vec<Bytes>) {
-        self.post.post(Message::Propose { epoch, ticket, records });
+    /// then gets [`ControllerEvent::Appended`] or [`ControllerEvent::Refused`] with the same `proposal_id`, in the
+    /// order of its proposals.
+    pub fn propose(&self, epoch: LeaderEpoch, proposal_id: ProposalId, records: Vec<Bytes>) {
+        self.post.post(Message::Propose { epoch, proposal_id, records });
     }
 
     /// Like [`Self::propose`], for a single no-op record. If the voter change is accepted, the new voter set is written
@@ -101,11 +101,11 @@ impl Handle {
     pub(crate) fn propose_change(
         &self,
         epoch: LeaderEpoch,
-        ticket: ProposalId,
+        proposal_id: ProposalId,
         records: Vec<Bytes>,
         request: ChangeRequest,
     ) {
-        self.post.post(Message::ChangeVoters(Box::new(ChangeProposal { epoch, ticket, records, request })));
+        self.post.post(Message::ChangeVoters(Box::new(ChangeProposal { epoch, proposal_id, records, request })));
     }
 
     /// Checks whether a voter change would be accepted now, without making it.
@@ -117,7 +117,7 @@ impl Handle {
 
     /// Whether the voter set in the log already has this voter, with the same endpoints and supported versions.
     pub(crate) fn has_entry(&self, voter: &Entry) -> bool {
-        matches!(self.identity.voters.voters(), Voters::InLog(record) if record.voters.contains(voter))
+        matches!(self.identity.voters.voters(), Voters::Dynamic(record) if record.voters.contains(voter))
     }
 
     pub(crate) fn identity(&self) -> Arc<Identity> {

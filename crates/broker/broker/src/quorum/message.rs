@@ -25,7 +25,7 @@ pub fn respond(reply: oneshot::Sender<Replied>, response: Response, records: Chu
 /// is written at that offset. If the change is refused, the no-op record is written there instead.
 pub struct ChangeProposal {
     pub epoch: LeaderEpoch,
-    pub ticket: ProposalId,
+    pub proposal_id: ProposalId,
     pub records: Vec<Bytes>,
     pub request: ChangeRequest,
 }
@@ -33,7 +33,7 @@ pub struct ChangeProposal {
 /// A message to the quorum task.
 pub enum Message {
     /// The controller proposes a batch of records.
-    Propose { epoch: LeaderEpoch, ticket: ProposalId, records: Vec<Bytes> },
+    Propose { epoch: LeaderEpoch, proposal_id: ProposalId, records: Vec<Bytes> },
     /// Asks whether this voter change would be accepted now, without making it.
     CheckChange { change: VoterChange, reply: ChangeReply },
     /// The controller has reserved an offset for a voter change.

@@ -10,18 +10,18 @@ use raft::{Election, Quorum, Restored, RestoredLog, SnapshotId, VoterKey};
 use runtime::{Env, Inbox, Observation, Post, Task, inbox};
 use storage::{Descriptors, Log, LogConfig, LogDir, MetaProperties, OpenHow, Opening, QuorumStateFile, SnapshotFiles};
 
+use super::callbacks::{ControllerCallback, ImageCallback};
 use super::committed::State;
+use super::committed_offset::{CommittedOffsetFile, LOST_CHANGES_FILE};
 use super::driver::{Driver, SnapshotStore, Start};
 use super::election::election_of;
 use super::feed::Feed;
 use super::handle::{Ended, Handle, Status};
-use super::host::{HostCallback, ImageCallback};
+use super::log_scan::{UnsupportedMetadata, check_snapshot, read_first_crc, scan_log};
 use super::message::Message;
 use super::origin::Origin;
 use super::peers::Peers;
-use super::reach::{LOST_CHANGES_FILE, Reach};
-use super::survey::{Unknown, check_snapshot, read_first_crc, survey};
-use super::voters::{Electorate, History, Voters, initial};
+use super::voters::{SharedVoterSet, VoterSetHistory, Voters, initial};
 use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
 use crate::file_budget::FileBudget;
@@ -58,10 +58,10 @@ pub enum OpenError {
     Corrupt { path: String, position: u64, why: String },
     /// The log contains something that this version does not support.
     #[error("{dir}: {what}. {}", what.advice())]
-    Unknown {
+    Unsupported {
         /// The directory of the log.
         dir: String,
-        what: Unknown,
+        what: UnsupportedMetadata,
     },
     /// The file that `kafka-storage format` wrote is damaged, and the cluster has to begin with it.
     #[error(
@@ -101,13 +101,13 @@ pub struct Opened {
     restored: Restored,
     log: Log,
     file: QuorumStateFile,
-    reach: Option<Reach>,
+    committed_offset_file: Option<CommittedOffsetFile>,
     snapshot_store: SnapshotStore,
     /// The content of the newest snapshot.
     state: Option<State>,
     /// The bootstrap records from `kafka-storage format`, if they have yet to be written to the log.
     formatted: Option<Vec<MetadataRecord>>,
-    voters: History,
+    voters: VoterSetHistory,
     post: Post<Message>,
     inbox: Inbox<Message>,
     handle: Handle,
@@ -165,11 +165,16 @@ pub async fn open(
 
     let files = SnapshotFiles::new(log_dir.disk().clone(), &dir);
     let (snapshots, newest) = snapshots::open(&files).await.map_err(storage::OpenError::from)?;
-    let reach = if config.is_controller { Some(Reach::read(log_dir.disk().clone(), &dir).await) } else { None };
+    let committed_offset_file =
+        if config.is_controller { Some(CommittedOffsetFile::read(log_dir.disk().clone(), &dir).await) } else { None };
     // The log must reach its last known committed offset, unless a snapshot covers that offset: a crash may have
     // interrupted the replacement of the log by a leader's snapshot.
     let snapshot_end = newest.as_ref().map_or(Offset::ZERO, |whole| whole.state.snapshot.id.end);
-    opening.required_end = reach.as_ref().map(Reach::end).filter(|end| *end > snapshot_end).unwrap_or(Offset::ZERO);
+    opening.required_end = committed_offset_file
+        .as_ref()
+        .map(CommittedOffsetFile::end)
+        .filter(|end| *end > snapshot_end)
+        .unwrap_or(Offset::ZERO);
 
     let opened = Log::open_partition(log_dir.disk().clone(), &dir, log_config, &opening, completions).await;
     let (mut log, recovery) = opened.map_err(|error| match error {
@@ -182,7 +187,7 @@ pub async fn open(
 
     // The metadata log has its own file descriptors, so that it never waits for the logs of partitions.
     let budget = FileBudget::of(config);
-    log.limit_files(&Descriptors::new(budget.segments.div_ceil(8), budget.at_once));
+    log.limit_files(&Descriptors::new(budget.segments.div_ceil(8), budget.max_concurrent));
     for warning in recovery.warnings() {
         tracing::warn!(partition = %partition, "{warning}");
     }
@@ -199,9 +204,9 @@ pub async fn open(
     // The voter set starts as the configured one. Bootstrap voters, the newest snapshot and the log override it, in
     // this order.
     let directory = properties.directory_id.unwrap_or(Uuid::ZERO);
-    let mut voters = History::new(Voters::InFiles(config.voters.clone()));
-    if let Some(first) = snapshots::founders(&files).await.map_err(storage::OpenError::from)? {
-        voters.note(Offset::NONE, first);
+    let mut voters = VoterSetHistory::new(Voters::Static(config.voters.clone()));
+    if let Some(first) = snapshots::read_initial_voters(&files).await.map_err(storage::OpenError::from)? {
+        voters.add_voter_set(Offset::NONE, first);
     } else if end == Offset::ZERO
         && newest.is_none()
         && let Some(first) = initial(config, directory)
@@ -210,19 +215,21 @@ pub async fn open(
         if has_partitions && first.voters.len() == 1 {
             return Err(OpenError::Forgotten { dir });
         }
-        snapshots::write_founders(&files, first.clone(), env.now().wall).await.map_err(storage::OpenError::from)?;
-        voters.note(Offset::NONE, first);
+        snapshots::write_initial_voters(&files, first.clone(), env.now().wall)
+            .await
+            .map_err(storage::OpenError::from)?;
+        voters.add_voter_set(Offset::NONE, first);
     }
 
     let mut state = None;
     let mut has_metadata_version = false;
     let mut scan_from = start;
-    let unknown = |what| OpenError::Unknown { dir: dir.clone(), what };
+    let unsupported = |what| OpenError::Unsupported { dir: dir.clone(), what };
     if let Some(whole) = newest {
         let last = whole.state.snapshot.id.end.plus(-1);
-        has_metadata_version = check_snapshot(last, &whole.state.records).map_err(unknown)?;
+        has_metadata_version = check_snapshot(last, &whole.state.records).map_err(unsupported)?;
         if let Some(named) = whole.voters {
-            voters.note(last, named);
+            voters.add_voter_set(last, named);
         }
         scan_from = scan_from.max(last.plus(1));
         state = Some(whole.state);
@@ -234,7 +241,8 @@ pub async fn open(
         origin.first_batch = read_first_crc(&mut log, &mut inbox).await;
         origin.is_committed = true;
     }
-    has_metadata_version |= survey(&mut log, &mut inbox, scan_from, &mut voters, &mut origin).await.map_err(unknown)?;
+    has_metadata_version |=
+        scan_log(&mut log, &mut inbox, scan_from, &mut voters, &mut origin).await.map_err(unsupported)?;
     let formatted = if has_metadata_version || !config.is_controller { None } else { formatted(log_dir).await? };
 
     // A sole voter elects itself, so it must not start with the wrong directory or with lost metadata.
@@ -260,12 +268,12 @@ pub async fn open(
     let snapshot_store = SnapshotStore {
         files,
         delete_delay: Config::ms(config.numbers.log_segment_delete_delay_ms),
-        look_at: env.mono(),
+        next_retention_check_at: env.mono(),
     };
     let identity = Arc::new(Identity {
         cluster_id: Str::from(properties.cluster_id.as_str()),
         node: config.node_id,
-        voters: Electorate::new(voters.latest(), config, directory),
+        voters: SharedVoterSet::new(voters.latest(), config, directory),
         request_timeout: Config::ms(config.numbers.controller_quorum_request_timeout_ms),
         listener: Str::from(config.controller_listener_name.as_str()),
     });
@@ -287,7 +295,7 @@ pub async fn open(
         restored,
         log,
         file,
-        reach,
+        committed_offset_file,
         snapshot_store,
         state,
         formatted,
@@ -324,7 +332,7 @@ async fn formatted(log_dir: &LogDir) -> Result<Option<Vec<MetadataRecord>>, Open
     match check_snapshot(Offset::NONE, &values) {
         Ok(true) => Ok(Some(values.iter().map(|value| records::decode_record(Offset::NONE, value)).collect())),
         Ok(false) => Err(damaged("it has no level of metadata.version".to_owned())),
-        Err(what) => Err(OpenError::Unknown { dir: BOOTSTRAP_FILE.to_owned(), what }),
+        Err(what) => Err(OpenError::Unsupported { dir: BOOTSTRAP_FILE.to_owned(), what }),
     }
 }
 
@@ -341,11 +349,11 @@ impl Opened {
 
     /// Whether an operator has accepted that the log lacks its latest committed changes.
     pub fn has_lost_changes(&self) -> bool {
-        self.reach.as_ref().is_some_and(Reach::has_lost_changes)
+        self.committed_offset_file.as_ref().is_some_and(CommittedOffsetFile::has_lost_changes)
     }
 
     /// Starts the task. It ends when it is stopped, or after a fatal error.
-    pub fn run(self, host: Option<HostCallback>, image: ImageCallback) -> Task<Ended> {
+    pub fn run(self, host: Option<ControllerCallback>, image: ImageCallback) -> Task<Ended> {
         let env = self.env;
         let mut effects = Vec::new();
         let backoff = self.config.retry_backoff;
@@ -368,7 +376,7 @@ impl Opened {
             machine,
             log: self.log,
             file: self.file,
-            reach: self.reach,
+            committed_offset_file: self.committed_offset_file,
             history: self.voters,
             voters: self.identity.voters.clone(),
             peers,
@@ -378,7 +386,7 @@ impl Opened {
             origin: self.handle.origin,
             feed: Feed::new(host, image, self.state),
             snapshots: self.snapshot_store,
-            patience: fetch_timeout,
+            stalled_disk_timeout: fetch_timeout,
         });
         driver.report_voters();
         env.spawn("quorum", driver.run(effects))
@@ -390,7 +398,7 @@ fn votes_with_others(config: &Config) -> bool {
     config.is_controller && config.voters.len() != 1
 }
 
-fn raft_config(config: &Config, directory: Uuid, voters: &Electorate) -> raft::Config {
+fn raft_config(config: &Config, directory: Uuid, voters: &SharedVoterSet) -> raft::Config {
     let numbers = &config.numbers;
     raft::Config {
         directory,

@@ -139,7 +139,7 @@ mod tests {
         let change =
             Content::LeaderChange { leader: NodeId(1), voters: vec![NodeId(1), NodeId(2)], granting: vec![NodeId(1)] };
         let values = Content::Records(vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")]);
-        let static_voters = Voters::InFiles(Vec::new());
+        let static_voters = Voters::Static(Vec::new());
         let mut bytes = encode(&batch(10, change), &static_voters).bytes;
         bytes.append(encode(&batch(11, values), &static_voters).bytes);
         bytes

@@ -242,7 +242,7 @@ pub async fn open(files: &SnapshotFiles) -> Result<(Vec<Snapshot>, Option<Snapsh
 
 /// Reads the initial voter set of a dynamic quorum. `kafka-storage format` stores it in the bootstrap snapshot, which
 /// has no metadata records.
-pub async fn founders(files: &SnapshotFiles) -> Result<Option<VotersRecord>, DiskError> {
+pub async fn read_initial_voters(files: &SnapshotFiles) -> Result<Option<VotersRecord>, DiskError> {
     let Some((id, size)) = files.list().await?.into_iter().find(|(id, _)| *id == SnapshotId::NOTHING) else {
         return Ok(None);
     };
@@ -259,11 +259,15 @@ pub async fn founders(files: &SnapshotFiles) -> Result<Option<VotersRecord>, Dis
     }
 }
 
-/// Writes the bootstrap snapshot with the initial voter set, which [`founders`] reads.
-pub async fn write_founders(files: &SnapshotFiles, voters: VotersRecord, now: Timestamp) -> Result<(), DiskError> {
+/// Writes the bootstrap snapshot with the initial voter set, which [`read_initial_voters`] reads.
+pub async fn write_initial_voters(
+    files: &SnapshotFiles,
+    voters: VotersRecord,
+    now: Timestamp,
+) -> Result<(), DiskError> {
     let id = SnapshotId::NOTHING;
     let mut bytes = Chunks::new();
-    for batch in encode_batches(id, (now, Voters::InLog(voters).control_records()), now, std::iter::empty()) {
+    for batch in encode_batches(id, (now, Voters::Dynamic(voters).control_records()), now, std::iter::empty()) {
         bytes.append(batch.bytes);
     }
     files.write(id, 0, bytes).await?;

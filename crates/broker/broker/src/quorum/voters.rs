@@ -22,25 +22,25 @@ use runtime::{Address, lock};
 #[derive(Clone, PartialEq, Debug)]
 pub enum Voters {
     /// Static voters, from `controller.quorum.voters`.
-    InFiles(Vec<Voter>),
+    Static(Vec<Voter>),
     /// Dynamic voters, from the metadata log.
-    InLog(VotersRecord),
+    Dynamic(VotersRecord),
 }
 
 impl Voters {
     /// The level of the feature `kraft.version`.
     pub const fn kraft_version(&self) -> i16 {
         match self {
-            Self::InFiles(_) => 0,
-            Self::InLog(_) => 1,
+            Self::Static(_) => 0,
+            Self::Dynamic(_) => 1,
         }
     }
 
     /// The node id and directory id of each voter, sorted by node id. The state machine identifies voters by these.
     pub fn keys(&self) -> Vec<VoterKey> {
         let mut keys: Vec<_> = match self {
-            Self::InFiles(voters) => voters.iter().map(|voter| VoterKey::of(voter.id)).collect(),
-            Self::InLog(record) => record.voters.iter().map(key_of).collect(),
+            Self::Static(voters) => voters.iter().map(|voter| VoterKey::of(voter.id)).collect(),
+            Self::Dynamic(record) => record.voters.iter().map(key_of).collect(),
         };
         keys.stable_sort();
         keys.dedup_by_key(|key| key.id);
@@ -55,8 +55,8 @@ impl Voters {
     /// The address of a voter's endpoint with the name `listener`, or else of its first endpoint.
     fn address(&self, node: NodeId, listener: &str) -> Option<Address> {
         match self {
-            Self::InFiles(voters) => voters.iter().find(|it| it.id == node).map(|it| it.address.clone()),
-            Self::InLog(record) => {
+            Self::Static(voters) => voters.iter().find(|it| it.id == node).map(|it| it.address.clone()),
+            Self::Dynamic(record) => {
                 let endpoints = &record.voters.iter().find(|it| it.voter_id == node.0)?.endpoints;
                 let endpoint = endpoints.iter().find(|it| *it.name == *listener).or(endpoints.first())?;
                 Some(Address::new(&*endpoint.host, endpoint.port))
@@ -67,8 +67,8 @@ impl Voters {
     /// The control records that store this voter set in the log or in a snapshot. Static voters have none.
     pub fn control_records(&self) -> Vec<ControlRecord> {
         match self {
-            Self::InFiles(_) => Vec::new(),
-            Self::InLog(record) => {
+            Self::Static(_) => Vec::new(),
+            Self::Dynamic(record) => {
                 let version = KRaftVersionRecord { version: 0, kraft_version: 1, ..Default::default() };
                 vec![ControlRecord::KraftVersion(version), ControlRecord::KraftVoters(record.clone())]
             }
@@ -81,7 +81,7 @@ impl Voters {
     /// # Panics
     /// If the voters are already dynamic.
     pub fn to_record(&self, directories: &BTreeMap<NodeId, Uuid>, listener: &str) -> Result<VotersRecord, NodeId> {
-        let Self::InFiles(voters) = self else { panic!("the log names them already") };
+        let Self::Static(voters) = self else { panic!("the log names them already") };
         let to_entry = |voter: &Voter| {
             let directory = directories.get(&voter.id).copied().filter(|directory| !directory.is_zero());
             Ok(entry(
@@ -172,21 +172,21 @@ pub fn voters_in_batch(batch: &Batch) -> Result<Option<VotersRecord>, BatchError
 /// The voter sets in this node's log, by offset. Earlier sets are kept because a truncation can bring one back into
 /// effect, and because a snapshot needs the set as of its last offset.
 #[derive(Clone, Debug)]
-pub struct History {
+pub struct VoterSetHistory {
     /// The voters that apply until the log contains a voter set.
     first: Voters,
     /// Each voter set with the base offset of its batch. The offsets increase, and no set equals the one before it.
     voter_sets: Vec<(Offset, VotersRecord)>,
 }
 
-impl History {
+impl VoterSetHistory {
     pub const fn new(first: Voters) -> Self {
         Self { first, voter_sets: Vec::new() }
     }
 
     /// The voter set that is in effect.
     pub fn latest(&self) -> Voters {
-        self.voter_sets.last().map_or_else(|| self.first.clone(), |(_, voters)| Voters::InLog(voters.clone()))
+        self.voter_sets.last().map_or_else(|| self.first.clone(), |(_, voters)| Voters::Dynamic(voters.clone()))
     }
 
     /// The level of the feature `kraft.version`.
@@ -197,14 +197,14 @@ impl History {
     /// The voter set that was in effect when `last` was the last offset of the log.
     pub fn as_of(&self, last: Offset) -> Voters {
         let recorded = self.voter_sets.iter().rev().find(|(since, _)| *since <= last);
-        recorded.map_or_else(|| self.first.clone(), |(_, voters)| Voters::InLog(voters.clone()))
+        recorded.map_or_else(|| self.first.clone(), |(_, voters)| Voters::Dynamic(voters.clone()))
     }
 
     /// Adds the voter set of the batch at offset `base`, unless it equals the latest one.
-    pub fn note(&mut self, base: Offset, voters: VotersRecord) {
-        let voters = Voters::InLog(voters);
+    pub fn add_voter_set(&mut self, base: Offset, voters: VotersRecord) {
+        let voters = Voters::Dynamic(voters);
         if voters != self.latest()
-            && let Voters::InLog(voters) = voters
+            && let Voters::Dynamic(voters) = voters
         {
             self.voter_sets.push((base, voters));
         }
@@ -225,7 +225,7 @@ impl History {
         for batch in Batches::new(bytes).map_while(Result::ok) {
             // The batch was validated when it was fetched.
             if let Ok(Some(voters)) = voters_in_batch(&batch) {
-                self.note(batch.header.base_offset, voters);
+                self.add_voter_set(batch.header.base_offset, voters);
             }
         }
         self.voter_sets.len() != before
@@ -242,10 +242,10 @@ impl History {
 /// The current voter set and the controllers' addresses, as far as this node knows them. Clones share the state, so
 /// every task that sends requests to controllers sees the same addresses.
 #[derive(Clone, Debug)]
-pub struct Electorate(Arc<Mutex<ElectorateState>>);
+pub struct SharedVoterSet(Arc<Mutex<VoterSetState>>);
 
 #[derive(Debug)]
-struct ElectorateState {
+struct VoterSetState {
     voters: Voters,
     /// The name of the controller listener.
     listener: String,
@@ -260,14 +260,14 @@ struct ElectorateState {
     was_voter: bool,
 }
 
-impl Electorate {
+impl SharedVoterSet {
     /// Creates the state at startup. This node's own address is left out of the bootstrap servers.
     pub fn new(voters: Voters, config: &Config, directory: Uuid) -> Self {
         let own = config.controller_listener().map(|listener| &listener.address);
         let bootstrap = config.bootstrap_servers.iter().filter(|server| Some(*server) != own).cloned().collect();
         let listener = config.controller_listener_name.clone();
         let own = configured_entry(config, directory);
-        Self(Arc::new(Mutex::new(ElectorateState {
+        Self(Arc::new(Mutex::new(VoterSetState {
             voters,
             listener,
             bootstrap,
@@ -277,7 +277,7 @@ impl Electorate {
         })))
     }
 
-    fn with<R>(&self, f: impl FnOnce(&mut ElectorateState) -> R) -> R {
+    fn with<R>(&self, f: impl FnOnce(&mut VoterSetState) -> R) -> R {
         f(&mut lock(&self.0))
     }
 
@@ -300,7 +300,7 @@ impl Electorate {
     pub fn own_entry(&self) -> OwnEntry {
         self.with(|known| {
             let mut own = known.own.clone();
-            let Voters::InLog(record) = &known.voters else {
+            let Voters::Dynamic(record) = &known.voters else {
                 let Some(address) = known.voters.address(NodeId(own.voter_id), &known.listener) else {
                     return OwnEntry::Excluded;
                 };
@@ -335,9 +335,9 @@ impl Electorate {
 
     /// The voter set that this node writes when it becomes leader. Its own endpoints are first updated from its
     /// configuration, because they may have changed since the log recorded them.
-    pub fn restated(&self) -> Voters {
+    pub fn with_own_endpoints(&self) -> Voters {
         self.with(|known| {
-            if let Voters::InLog(record) = &mut known.voters
+            if let Voters::Dynamic(record) = &mut known.voters
                 && !known.own.endpoints.is_empty()
                 && let Some(own) = record.voters.iter_mut().find(|voter| voter.voter_id == known.own.voter_id)
             {
@@ -402,19 +402,19 @@ mod tests {
         let voters: Vec<_> =
             ids.iter().map(|id| Voter { id: NodeId(*id), address: Address::new(format!("c{id}"), 9093) }).collect();
         let directories = ids.iter().map(|id| (NodeId(*id), Uuid::from_halves(7, *id as u64))).collect();
-        Voters::InFiles(voters).to_record(&directories, "CONTROLLER").expect("all directories are known")
+        Voters::Static(voters).to_record(&directories, "CONTROLLER").expect("all directories are known")
     }
 
     #[test]
     fn truncating_the_log_restores_the_earlier_voters() {
-        let mut history = History::new(Voters::InFiles(Vec::new()));
-        history.note(Offset(3), record(&[1, 2, 3]));
-        history.note(Offset(9), record(&[1, 2, 3]));
-        history.note(Offset(20), record(&[1, 2]));
+        let mut history = VoterSetHistory::new(Voters::Static(Vec::new()));
+        history.add_voter_set(Offset(3), record(&[1, 2, 3]));
+        history.add_voter_set(Offset(9), record(&[1, 2, 3]));
+        history.add_voter_set(Offset(20), record(&[1, 2]));
         let ids = |voters: Voters| voters.keys().iter().map(|key| key.id.0).collect::<Vec<_>>();
         assert_eq!((ids(history.latest()), ids(history.as_of(Offset(19)))), (vec![1, 2], vec![1, 2, 3]));
         assert!(!history.truncate_to(Offset(21)) && history.truncate_to(Offset(20)));
-        assert_eq!(history.latest(), Voters::InLog(record(&[1, 2, 3])));
+        assert_eq!(history.latest(), Voters::Dynamic(record(&[1, 2, 3])));
         assert!(!history.truncate_to(Offset(9)), "the unchanged voter set at offset 9 was not recorded");
         assert!(history.truncate_to(Offset(3)));
         assert_eq!(history.latest().kraft_version(), 0);
@@ -424,6 +424,6 @@ mod tests {
     fn static_voters_cannot_become_dynamic_while_a_directory_id_is_unknown() {
         let voters = [1, 2].map(|id| Voter { id: NodeId(id), address: Address::new("c", 9093) }).to_vec();
         let directories = BTreeMap::from([(NodeId(1), Uuid::from_halves(7, 1)), (NodeId(2), Uuid::ZERO)]);
-        assert_eq!(Voters::InFiles(voters).to_record(&directories, "CONTROLLER"), Err(NodeId(2)));
+        assert_eq!(Voters::Static(voters).to_record(&directories, "CONTROLLER"), Err(NodeId(2)));
     }
 }

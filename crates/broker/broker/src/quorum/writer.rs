@@ -9,7 +9,7 @@ use storage::SnapshotFiles;
 
 use super::message::Message;
 use super::snapshots::write;
-use super::voters::History;
+use super::voters::VoterSetHistory;
 
 /// Writes one snapshot of the metadata image, and reports the outcome to the quorum task.
 #[derive(Debug)]
@@ -18,11 +18,11 @@ pub struct StateWriter {
     files: SnapshotFiles,
     pub(super) post: Post<Message>,
     /// The voter sets in the log. The snapshot gets the one that was in effect at its last offset.
-    voters: History,
+    voters: VoterSetHistory,
 }
 
 impl StateWriter {
-    pub(super) const fn new(env: Env, files: SnapshotFiles, post: Post<Message>, voters: History) -> Self {
+    pub(super) const fn new(env: Env, files: SnapshotFiles, post: Post<Message>, voters: VoterSetHistory) -> Self {
         Self { env, files, post, voters }
     }
 

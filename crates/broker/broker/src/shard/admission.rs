@@ -11,16 +11,16 @@ use collections::SortedMap;
 use protocol::{Monotonic, TopicIdPartition, TopicPartition, Uuid};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::allowance::Allowance;
 use super::directories::Directories;
+use super::file_limits::FileLimits;
 use super::message::owner;
 use super::opening::{Opening, RETRY_BACKOFF};
 use crate::quorum::METADATA_TOPIC;
-use crate::throttle::Throttle;
+use crate::warning_rate_limiter::WarningRateLimiter;
 
 /// The logs of one shard that wait to be opened, and the file descriptors reserved for all its logs.
 pub struct Admission {
-    allowance: Allowance,
+    file_limits: FileLimits,
     /// For each log directory, the logs found at startup that have been neither opened nor removed.
     stored: Vec<SortedMap<TopicPartition, StoredLog>>,
     /// The descriptor of each log, by [`Opening::opening`].
@@ -30,7 +30,7 @@ pub struct Admission {
     postponed: VecDeque<(TopicIdPartition, TopicPartition)>,
     /// When the next postponed log is tried.
     pub retry_at: Monotonic,
-    warning: Throttle,
+    warning: WarningRateLimiter,
 }
 
 struct StoredLog {
@@ -43,7 +43,7 @@ struct StoredLog {
 
 impl Admission {
     /// Reserves descriptors for the existing logs of the shard `index` of `count`.
-    pub fn new(allowance: Allowance, directories: &Directories, index: usize, count: usize) -> Self {
+    pub fn new(file_limits: FileLimits, directories: &Directories, index: usize, count: usize) -> Self {
         let is_own =
             |name: &TopicPartition| name.topic != METADATA_TOPIC && owner(&name.topic, name.partition, count) == index;
         let mut stored = Vec::new();
@@ -52,24 +52,25 @@ impl Admission {
             let is_clean = startup.clean.is_some();
             let mut logs = SortedMap::new();
             for found in startup.partitions.iter().filter(|found| is_own(&found.partition)) {
-                let log = StoredLog { topic_id: found.topic_id, is_clean, descriptor: allowance.reserve_descriptor() };
+                let log =
+                    StoredLog { topic_id: found.topic_id, is_clean, descriptor: file_limits.reserve_descriptor() };
                 logs.insert(found.partition.clone(), log);
             }
             if !is_clean {
-                allowance.unrecovered.fetch_add(logs.len(), Ordering::Relaxed);
+                file_limits.unrecovered.fetch_add(logs.len(), Ordering::Relaxed);
             }
             stored.push(logs);
         }
 
         Self {
-            allowance,
+            file_limits,
             stored,
             descriptors: SortedMap::new(),
             queue: VecDeque::new(),
             running: 0,
             postponed: VecDeque::new(),
             retry_at: Monotonic::NEVER,
-            warning: Throttle::default(),
+            warning: WarningRateLimiter::default(),
         }
     }
 
@@ -81,21 +82,21 @@ impl Admission {
     /// Forgets a log found at startup, once it has been opened or removed and so needs no recovery.
     pub fn forget_stored_log(&mut self, name: &TopicPartition, directory: usize) {
         if self.stored[directory].remove(name).is_some_and(|stored| !stored.is_clean) {
-            self.allowance.unrecovered.fetch_sub(1, Ordering::Relaxed);
+            self.file_limits.unrecovered.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
     /// Forgets the logs of a failed directory. It gets no clean shutdown marker, so they need not count as unrecovered.
     pub fn forget_directory(&mut self, directory: usize) {
         let unrecovered = std::mem::take(&mut self.stored[directory]).values().filter(|it| !it.is_clean).count();
-        self.allowance.unrecovered.fetch_sub(unrecovered, Ordering::Relaxed);
+        self.file_limits.unrecovered.fetch_sub(unrecovered, Ordering::Relaxed);
     }
 
     /// Queues a log to be opened. Returns `false` if no descriptor is available for it.
     pub fn admit(&mut self, opening: Opening) -> bool {
         let reserved =
             self.stored[opening.place.directory].get_mut(&opening.name).and_then(|stored| stored.descriptor.take());
-        let Some(descriptor) = reserved.or_else(|| self.allowance.reserve_descriptor()) else { return false };
+        let Some(descriptor) = reserved.or_else(|| self.file_limits.reserve_descriptor()) else { return false };
         self.descriptors.insert(opening.opening, descriptor);
         self.queue.push_back(opening);
         true
@@ -103,7 +104,7 @@ impl Admission {
 
     /// Takes the next log to open, if the concurrency limit allows it. [`Self::finish_opening`] must follow.
     pub fn next_opening(&mut self) -> Option<Opening> {
-        if self.running == self.allowance.at_once {
+        if self.running == self.file_limits.max_concurrent {
             return None;
         }
         let opening = self.queue.pop_front()?;

@@ -154,7 +154,7 @@ impl Shard {
                     self.cleaner.configure(image);
                 }
                 hosted.upkeep = rules::log_upkeep(image, &self.ctx.config, &topic);
-                hosted.unflushed(self.ctx.now.mono);
+                hosted.start_flush_timer(self.ctx.now.mono);
                 let config = rules::partition_config(image, &self.ctx.config, &topic);
                 hosted.run(&mut self.ctx, Event::Configured(config));
             }
@@ -308,17 +308,17 @@ impl Shard {
             _ if self.ctx.directories.is_offline(directory) => {
                 self.admission.release(opening);
                 self.take_offline(id, &name);
-                return self.again(waiting);
+                return self.retry_waiting_requests(waiting);
             }
             Ok(opened) => opened,
             Err(error) => {
                 self.admission.release(opening);
                 self.on_open_failed(id, name, directory, &error);
-                return self.again(waiting);
+                return self.retry_waiting_requests(waiting);
             }
         };
 
-        log.limit_files(&self.ctx.allowance.descriptors);
+        log.limit_files(&self.ctx.file_limits.descriptors);
         self.admission.forget_stored_log(&name, directory);
         self.placement.promotions.remove(&name);
         self.report_place(id, &name, directory);
@@ -337,7 +337,7 @@ impl Shard {
 
         // Restore the progress of compaction: from before a repair, or else from the cleaner's checkpoint.
         if let Some(reopening) = self.reopenings.remove(&id) {
-            hosted.cleaning.cleaned = reopening.cleaned;
+            hosted.cleaning.first_dirty_offset = reopening.first_dirty_offset;
             hosted.machine.note_dropped_below(reopening.dropped_below);
             hosted.resume_repair(&self.ctx);
         } else if !self.removed_names.contains(&hosted.name) {
@@ -460,9 +460,9 @@ impl Shard {
     /// Deletes an already renamed partition directory after `log.segment.delete.delay.ms`.
     pub fn delete_later(&self, directory: usize, dir: String) {
         let log_dir = self.ctx.directories.dir(directory).clone();
-        let allowance = self.ctx.allowance.clone();
-        let delay = allowance.delete_delay(directory, self.delete_delay());
-        let deletion = delete_after(self.ctx.env.clone(), log_dir, dir, delay, allowance);
+        let file_limits = self.ctx.file_limits.clone();
+        let delay = file_limits.delete_delay(directory, self.delete_delay());
+        let deletion = delete_after(self.ctx.env.clone(), log_dir, dir, delay, file_limits);
         self.ctx.env.spawn_detached("remove-deleted", deletion);
     }
 
@@ -529,26 +529,26 @@ impl Shard {
                 if self.placement.places.contains_key(&name) && !is_in_use() {
                     self.remove_log(name, false);
                 }
-                self.again(waiting);
+                self.retry_waiting_requests(waiting);
             }
             Slot::Opening { waiting, .. } => {
                 // The task that opens the log still uses the directory, which is removed when that task ends.
                 self.pending_removals.entry(name.clone()).or_default().tasks += 1;
                 self.removed_while_opening.insert(id, name);
-                self.again(waiting);
+                self.retry_waiting_requests(waiting);
             }
             Slot::Open(mut hosted, waiting) => {
-                self.unhost(&mut hosted, Event::Deleted);
+                self.shut_down_partition(&mut hosted, Event::Deleted);
                 self.ctx.past.has_removal = true;
                 drop(hosted);
                 self.remove_log_after_move(id, name);
-                self.again(waiting);
+                self.retry_waiting_requests(waiting);
             }
         }
     }
 
     /// Ends all work of a partition that has been taken out of its slot. `event` tells its state machine why.
-    pub fn unhost(&mut self, hosted: &mut HostedPartition, event: Event) {
+    pub fn shut_down_partition(&mut self, hosted: &mut HostedPartition, event: Event) {
         self.gone += hosted.traffic;
         hosted.run(&mut self.ctx, event);
         hosted.end_repair(&self.ctx);
@@ -606,7 +606,7 @@ impl Shard {
         self.pending_removals.entry(name.clone()).or_default().tasks += 1;
         let removal = Removal { name, id: self.random_id(), directory, dir, disposal, forgotten };
         let directories = Arc::clone(&self.ctx.directories);
-        removal.start(&self.ctx.env, directories, self.ctx.allowance.clone(), self.ctx.shard_sender.clone());
+        removal.start(&self.ctx.env, directories, self.ctx.file_limits.clone(), self.ctx.shard_sender.clone());
     }
 
     /// A random id that makes the name of a renamed directory unique.
@@ -632,7 +632,7 @@ impl Shard {
             if self.stopping.is_none() {
                 self.open(id, name.clone());
             }
-            self.again(waiting);
+            self.retry_waiting_requests(waiting);
         }
     }
 }

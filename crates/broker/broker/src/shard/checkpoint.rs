@@ -47,7 +47,8 @@ pub enum Report {
     /// New log start offsets. The writer responds to each with [`ShardMessage::StartStored`].
     Starts { starts: Vec<LogStart>, shard: ShardSender },
     /// The previous report lowered the first dirty offsets of these logs. The writer responds with
-    /// [`ShardMessage::CleanerCheckpointStored`] once that is durable. On a full disk, this waits until a later write succeeds.
+    /// [`ShardMessage::CleanerCheckpointStored`] once that is durable. On a full disk, this waits until a later write
+    /// succeeds.
     Lowered { logs: Vec<LogId>, shard: ShardSender },
     /// A log is about to be removed, and its entries must not apply to the next log of the same name. The writer
     /// responds once it has removed them from the files, or has failed to because the disk is full.

@@ -10,10 +10,10 @@ use replication::{Effects, SessionEntry, Token};
 use runtime::cause::{self, Cause};
 use runtime::{Env, Inbox, Post};
 
-use super::allowance::Allowance;
 use super::checkpoint::LogStart;
 use super::conditions::Past;
 use super::directories::Directories;
+use super::file_limits::FileLimits;
 use super::message::ShardSender;
 use super::partition::scan::Unfinished;
 use super::requests::RequestId;
@@ -88,7 +88,7 @@ pub struct Context {
     /// Replies from this shard's partitions to this shard's delayed fetches, which bypass the inbox.
     pub replies: VecDeque<QueuedReply>,
     pub directories: Arc<Directories>,
-    pub allowance: Allowance,
+    pub file_limits: FileLimits,
     pub now: Now,
     pub next_token: u64,
     /// A reusable buffer for the effects of one state machine step. It is empty between steps.

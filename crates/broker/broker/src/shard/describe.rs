@@ -10,7 +10,9 @@ use super::vitals::{PartitionVitals, ShardVitals};
 
 impl Shard {
     pub fn producers(&self, partition: TopicIdPartition) -> Result<Vec<ProducerState>, ErrorCode> {
-        let Some(Slot::Open(hosted, _)) = self.slots.get(&partition) else { return Err(self.absent(partition)) };
+        let Some(Slot::Open(hosted, _)) = self.slots.get(&partition) else {
+            return Err(self.unavailable_error(partition));
+        };
         let described = |(id, state): (i64, &log::ProducerState)| ProducerState {
             producer_id: id,
             producer_epoch: i32::from(state.epoch),

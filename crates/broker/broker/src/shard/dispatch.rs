@@ -60,7 +60,7 @@ impl Shard {
             Some(Slot::Failed) | None => {}
         }
 
-        let error = self.absent(part.partition);
+        let error = self.unavailable_error(part.partition);
         reply.post(ProduceReply {
             part: part.part,
             error: Some(error),
@@ -73,7 +73,7 @@ impl Shard {
     }
 
     /// The error for a partition that this shard does not serve.
-    pub fn absent(&self, partition: TopicIdPartition) -> ErrorCode {
+    pub fn unavailable_error(&self, partition: TopicIdPartition) -> ErrorCode {
         match self.slots.get(&partition) {
             Some(Slot::Failed) => ErrorCode::KafkaStorageError,
             _ => ErrorCode::NotLeaderOrFollower,
@@ -83,7 +83,7 @@ impl Shard {
     /// Reads as many partitions as the current slice allows, and queues the others in the backlog.
     pub fn fetch(&mut self, mut fetch: Fetch<ReplyTo>) {
         // A repeated read ends the watches that the first read has set.
-        if !fetch.arrives {
+        if !fetch.is_first_read {
             self.unwatch(fetch.request);
         }
 
@@ -136,7 +136,7 @@ impl Shard {
             Some(Slot::Failed) | None => {}
         }
 
-        let data = PartData { error: self.absent(part.partition), ..PartData::unread(part) };
+        let data = PartData { error: self.unavailable_error(part.partition), ..PartData::unread(part) };
         self.ctx.reply(&fetch.reply, FetchReply::Read(data));
         0
     }
@@ -167,9 +167,9 @@ impl Shard {
             match self.slots.get_mut(&partition) {
                 Some(Slot::Open(hosted, _)) if hosted.opening == opening && self.stopping.is_none() => {
                     hosted.scan(&mut self.ctx, scan);
-                    hosted.settle(&mut self.ctx);
+                    hosted.process_pending_events(&mut self.ctx);
                 }
-                _ => scan.respond(Err(self.absent(partition))),
+                _ => scan.respond(Err(self.unavailable_error(partition))),
             }
         }
     }
@@ -183,11 +183,11 @@ impl Shard {
             }
             Some(Slot::Open(hosted, _)) => {
                 hosted.list_offset(&mut self.ctx, &part, reply);
-                return hosted.settle(&mut self.ctx);
+                return hosted.process_pending_events(&mut self.ctx);
             }
             Some(Slot::Failed) | None => {}
         }
-        reply.post((part.part, Err(self.absent(part.partition))));
+        reply.post((part.part, Err(self.unavailable_error(part.partition))));
     }
 
     pub fn epoch_end(&mut self, part: &EpochEnd, reply: &Post<EpochEndReply>) {
@@ -195,7 +195,7 @@ impl Shard {
             Some(Slot::Open(hosted, _)) if self.stopping.is_none() => {
                 hosted.end_of_epoch(part.current_leader_epoch, part.leader_epoch)
             }
-            _ => Err(self.absent(part.partition)),
+            _ => Err(self.unavailable_error(part.partition)),
         };
         reply.post((part.part, found));
     }
@@ -205,7 +205,7 @@ impl Shard {
             Some(Slot::Open(hosted, _)) if self.stopping.is_none() => {
                 hosted.delete_records(&mut self.ctx, request, part, reply);
             }
-            _ => reply.post((part.part, Err((self.absent(part.partition), Offset::NONE)))),
+            _ => reply.post((part.part, Err((self.unavailable_error(part.partition), Offset::NONE)))),
         }
     }
 
@@ -219,7 +219,7 @@ impl Shard {
     }
 
     /// Retries requests that have waited for their partition.
-    pub fn again(&mut self, waiting: Vec<Waiting>) {
+    pub fn retry_waiting_requests(&mut self, waiting: Vec<Waiting>) {
         for waiting in waiting {
             match waiting {
                 Waiting::Produce { acks, part, reply } => self.produce_part(acks, part, &reply),

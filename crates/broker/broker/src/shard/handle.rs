@@ -10,17 +10,17 @@ use protocol::{NodeId, TopicIdPartition, Uuid};
 use runtime::{Env, Post, inbox};
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
-use super::allowance::Allowance;
 use super::checkpoint;
 use super::cleaning::cleaner::Cleaner;
 use super::context::Lifecycle;
 use super::directories::{Directories, Directory, FatalCallback, Storage};
+use super::file_limits::FileLimits;
 use super::gate::Gate;
 use super::message::{ShardMessage, ShardSender, owner};
 use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
 use super::requests::directories::DirectoryRequest;
-use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, ReplyTo};
+use super::requests::fetch::{DelayedFetch, Fetch, FetchTicket, ReplyTo};
 use super::requests::groups::{GroupReplyTo, GroupRequest};
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
@@ -70,7 +70,7 @@ struct Shared {
     look_ups: Semaphore,
     cleaner: Arc<Cleaner>,
     produce_order: Arc<ProduceOrder>,
-    allowance: Allowance,
+    file_limits: FileLimits,
 }
 
 impl std::fmt::Debug for Shards {
@@ -120,7 +120,7 @@ impl Shards {
         let slots = usize::try_from(config.numbers.max_incremental_fetch_session_cache_slots).unwrap_or(usize::MAX);
         let sessions = Sessions::of_shards(slots, env.rng("fetch-sessions"), Arc::clone(&senders));
         let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), senders.to_vec()));
-        let allowance = Allowance::new(FileBudget::of(&config), room, count, is_disk_full);
+        let file_limits = FileLimits::new(FileBudget::of(&config), room, count, is_disk_full);
         let [leader, follower] = ["leader", "follower"].map(|side| ReplicationThrottle::new(&config, side));
 
         // `Shard::new` reserves descriptors for existing logs, so all shards have theirs before any gets an image.
@@ -142,7 +142,7 @@ impl Shards {
                 follower_throttle: follower.clone(),
                 cleaner: Arc::clone(&cleaner),
                 transactions,
-                allowance: allowance.clone(),
+                file_limits: file_limits.clone(),
             });
             env.spawn_detached("shard", shard.run(inbox));
         }
@@ -159,7 +159,7 @@ impl Shards {
             look_ups,
             cleaner,
             produce_order: Arc::default(),
-            allowance,
+            file_limits,
         };
         Self { shared: Arc::new(shared), sessions }
     }
@@ -214,7 +214,7 @@ impl Shards {
     }
 
     /// Hands a fetch to the shard named in its ticket, which keeps it until it completes.
-    pub(crate) fn keep(&self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
+    pub(crate) fn delay_fetch(&self, ticket: FetchTicket, fetch: Box<dyn DelayedFetch>) {
         self.shared.senders[ticket.shard].post(ShardMessage::DelayFetch(ticket, fetch));
     }
 
@@ -262,7 +262,7 @@ impl Shards {
 
     /// Whether every log that needed recovery has been recovered. A broker opens its logs only after it has registered.
     pub fn has_recovered(&self) -> bool {
-        self.shared.allowance.has_recovered()
+        self.shared.file_limits.has_recovered()
     }
 
     /// Shuts down cleanly: the shards refuse requests, flush and close their logs, and write the checkpoints.

@@ -15,7 +15,7 @@ use super::requests::RequestId;
 use super::requests::deletions::{Deletion, DeletionReply};
 use super::requests::describe::ProducersReply;
 use super::requests::directories::DirectoryRequest;
-use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
+use super::requests::fetch::{DelayedFetch, Fetch, FetchReply, FetchTicket, ReplyTo};
 use super::requests::groups::{GroupReplyTo, GroupRequest};
 use super::requests::markers::{Mark, Marked};
 use super::requests::moves::Move;
@@ -41,7 +41,7 @@ pub enum ShardMessage {
     /// The part of a Produce request for this shard's partitions.
     Produce(Produce),
     /// A Fetch request that this shard is to delay until its response is due.
-    DelayFetch(FetchTicket, Box<dyn KeptFetch>),
+    DelayFetch(FetchTicket, Box<dyn DelayedFetch>),
     /// The connection of a delayed Fetch has closed.
     AbandonFetch(FetchTicket),
     /// A read of this shard's partitions, for a Fetch that another shard delays or for a share-partition.

@@ -13,9 +13,9 @@
 //! | `directories`, `found`, `placement` | the log directories, their failures, and which one has a replica |
 //! | `gate`, `missing` | replicas whose log is gone at startup: before and after a controller has recorded that |
 //! | `moves`, `mover` | moves of replicas between log directories |
-//! | `admission`, `stopping`, `allowance` | when logs open and close: a few at a time, within the limit of open files |
+//! | `admission`, `stopping`, `file_limits` | opening and closing logs, a few at a time and within the file limit |
 //! | `dispatch`, `describe` | the routing of requests to partitions |
-//! | `keeping` | delayed fetches |
+//! | `delayed_fetches` | delayed fetches |
 //! | `backlog` | the remaining partitions of requests that are too large to serve at once |
 //! | `tails` | the memory limit for the cached newest batches of all logs |
 //! | `throttles` | replication quotas |
@@ -34,7 +34,6 @@
 //! disk.
 
 mod admission;
-mod allowance;
 mod assignment;
 mod backlog;
 mod checkpoint;
@@ -43,14 +42,15 @@ mod conditions;
 mod context;
 mod coordinator;
 mod copying;
+mod delayed_fetches;
 mod describe;
 mod directories;
 mod dispatch;
+mod file_limits;
 mod found;
 mod gate;
 mod handle;
 mod hold;
-mod keeping;
 mod message;
 mod missing;
 mod mover;

@@ -16,8 +16,13 @@ impl Shard {
     pub fn directory_request(&mut self, request: DirectoryRequest) {
         match request {
             DirectoryRequest::Describe(reply) => reply.post(self.placed_logs()),
-            DirectoryRequest::Move { wishes, reply } => {
-                reply.post(wishes.into_iter().map(|wish| (wish, self.request_move(wish.partition, wish.to))).collect());
+            DirectoryRequest::Move { assignments, reply } => {
+                reply.post(
+                    assignments
+                        .into_iter()
+                        .map(|assignment| (assignment, self.request_move(assignment.partition, assignment.to)))
+                        .collect(),
+                );
             }
             DirectoryRequest::Step(id, MoveStep::CaughtUp(reply)) => {
                 if let Some(ReplicaMove { stage: stage @ MoveStage::Copying, .. }) = self.placement.moves.get_mut(&id) {
@@ -162,7 +167,7 @@ impl Shard {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {
             hosted.is_switching = false;
             hosted.store_start();
-            hosted.settle(&mut self.ctx);
+            hosted.process_pending_events(&mut self.ctx);
             let offsets = vec![hosted.offsets_to_checkpoint(true)];
             self.checkpoints[hosted.place.directory]
                 .post(Report::LogOffsets { offsets, shard: self.ctx.shard_sender.clone() });

@@ -10,8 +10,8 @@ use runtime::{Env, Observation};
 use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow, Redundancy};
 use tokio::sync::oneshot;
 
-use super::allowance::Allowance;
 use super::directories::{Directories, Place, Storage};
+use super::file_limits::FileLimits;
 use super::message::{Opened, ShardMessage, ShardSender};
 
 /// The delay before a retry when the disk is full or no file descriptor is available.
@@ -157,13 +157,13 @@ pub struct Removal {
 
 impl Removal {
     /// Removes the directory in a task of its own, which sends [`ShardMessage::Removed`] to the shard.
-    pub fn start(self, env: &Env, directories: Arc<Directories>, allowance: Allowance, shard_sender: ShardSender) {
+    pub fn start(self, env: &Env, directories: Arc<Directories>, file_limits: FileLimits, shard_sender: ShardSender) {
         let Self { name, id, directory, dir: from, disposal, forgotten } = self;
         let task_env = env.clone();
         env.spawn_detached("remove-log", async move {
             let dir = directories.dir(directory).clone();
             let _ = forgotten.await;
-            let permit = allowance.removals.acquire().await;
+            let permit = file_limits.removals.acquire().await;
             let renamed = if directories.is_offline(directory) {
                 Ok(None)
             } else {
@@ -182,21 +182,21 @@ impl Removal {
 
             let delay = match disposal {
                 Disposal::Stray => return,
-                Disposal::After(delay) => allowance.delete_delay(directory, delay),
+                Disposal::After(delay) => file_limits.delete_delay(directory, delay),
                 Disposal::Now => Duration::ZERO,
             };
             if let Ok(Some(renamed)) = renamed {
-                delete_after(task_env, dir, renamed, delay, allowance).await;
+                delete_after(task_env, dir, renamed, delay, file_limits).await;
             }
         });
     }
 }
 
 /// Deletes a renamed directory after `delay`, during which an operator can rescue a topic that was deleted by mistake.
-pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration, allowance: Allowance) {
+pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration, file_limits: FileLimits) {
     inject!(deleted_directory_stays, return);
     env.sleep(delay).await;
-    let _permit = allowance.removals.acquire().await;
+    let _permit = file_limits.removals.acquire().await;
     if let Err(error) = log_dir.remove(&dir).await {
         tracing::warn!(%dir, %error, "failed to delete an obsolete partition directory");
     }

@@ -256,10 +256,10 @@ impl Shard {
         }
         match self.slots.insert(id, Slot::Failed) {
             Some(Slot::Open(mut hosted, waiting)) => {
-                self.unhost(&mut hosted, Event::LogFailed);
-                self.again(waiting);
+                self.shut_down_partition(&mut hosted, Event::LogFailed);
+                self.retry_waiting_requests(waiting);
             }
-            Some(Slot::Opening { waiting, .. }) => self.again(waiting),
+            Some(Slot::Opening { waiting, .. }) => self.retry_waiting_requests(waiting),
             Some(Slot::Failed) | None => {}
         }
         self.cancel_move(id);

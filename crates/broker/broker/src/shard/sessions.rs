@@ -11,7 +11,7 @@ use instrument::inject;
 use protocol::{BrokerEpoch, Monotonic, Offset, Str, Uuid};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
-use replication::{Begun, Held, SessionCache, SessionEntry, SessionId, SessionRequest};
+use replication::{FetchContext, SessionCache, SessionEntry, SessionHandle, SessionId, SessionRequest};
 use runtime::{Post, lock};
 
 use super::message::ShardSender;
@@ -46,16 +46,16 @@ struct Parked {
 }
 
 impl Inner {
-    fn park(&mut self, held: Held, to: Option<ReplyTo>) {
-        let ranks = self.cache.ranks(held.id);
-        self.parked.insert(held.id, Parked { next_epoch: held.next_epoch, to, ranks });
+    fn park(&mut self, handle: SessionHandle, to: Option<ReplyTo>) {
+        let ranks = self.cache.ranks(handle.id);
+        self.parked.insert(handle.id, Parked { next_epoch: handle.next_epoch, to, ranks });
     }
 
     /// Whether the partition was removed from its session. The partition is not told, so it still reports its next
     /// change.
     fn is_forgotten(&self, place: SessionEntry) -> bool {
         if self.cache.len(place.session) > 0 {
-            return self.cache.last_asked(place).is_none();
+            return self.cache.last_fetch(place).is_none();
         }
         let ranks = self.parked.get(&place.session).and_then(|parked| parked.ranks.as_ref());
         let mut is_forgotten = ranks.is_some_and(|ranks| !ranks.contains(&place.rank));
@@ -85,7 +85,7 @@ impl Sessions {
     }
 
     /// See [`SessionCache::begin`].
-    pub fn begin(&self, now: Monotonic, request: &mut SessionRequest<SessionKey>) -> Begun {
+    pub fn begin(&self, now: Monotonic, request: &mut SessionRequest<SessionKey>) -> FetchContext {
         self.with(|inner| inner.cache.begin(now, request, || inner.random.next_u32()))
     }
 
@@ -95,20 +95,20 @@ impl Sessions {
     }
 
     /// Registers a waiting fetch. `reply` receives a message when one of its partitions has something to read.
-    pub fn park(&self, held: Held, reply: Post<FetchReply>) {
-        self.with(|inner| inner.park(held, Some(ReplyTo::Inbox(reply))));
+    pub fn park(&self, handle: SessionHandle, reply: Post<FetchReply>) {
+        self.with(|inner| inner.park(handle, Some(ReplyTo::Inbox(reply))));
     }
 
     /// Registers a fetch before it reads its session, so that it misses no later change.
-    pub(crate) fn announce(&self, held: Held) {
-        self.with(|inner| inner.park(held, None));
+    pub(crate) fn announce(&self, handle: SessionHandle) {
+        self.with(|inner| inner.park(handle, None));
     }
 
     /// Records that an announced fetch has reached its shard. Returns whether a change has woken it in the meantime.
-    pub(crate) fn arrive(&self, held: Held, ticket: FetchTicket) -> bool {
+    pub(crate) fn arrive(&self, handle: SessionHandle, ticket: FetchTicket) -> bool {
         self.with(|inner| {
-            let Some(parked) = inner.parked.get_mut(&held.id) else { return true };
-            if parked.next_epoch == held.next_epoch {
+            let Some(parked) = inner.parked.get_mut(&handle.id) else { return true };
+            if parked.next_epoch == handle.next_epoch {
                 parked.to = Some(ReplyTo::Keeper(ticket));
             }
             false
@@ -116,10 +116,10 @@ impl Sessions {
     }
 
     /// Removes a fetch that no longer waits.
-    pub fn unpark(&self, held: Held) {
+    pub fn unpark(&self, handle: SessionHandle) {
         self.with(|inner| {
-            if inner.parked.get(&held.id).is_some_and(|parked| parked.next_epoch == held.next_epoch) {
-                inner.parked.remove(&held.id);
+            if inner.parked.get(&handle.id).is_some_and(|parked| parked.next_epoch == handle.next_epoch) {
+                inner.parked.remove(&handle.id);
             }
         });
     }
@@ -149,9 +149,9 @@ impl Sessions {
         self.with(|inner| inner.cache.len(place.session) > 0 && inner.is_forgotten(place))
     }
 
-    /// See [`SessionCache::last_asked`].
-    pub fn last_asked(&self, place: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
-        self.with(|inner| inner.cache.last_asked(place))
+    /// See [`SessionCache::last_fetch`].
+    pub fn last_fetch(&self, place: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
+        self.with(|inner| inner.cache.last_fetch(place))
     }
 }
 
@@ -165,16 +165,16 @@ mod tests {
     #[test]
     fn a_change_wakes_a_fetch_before_and_after_it_has_reached_its_shard() {
         let sessions = Sessions::new(8, ChaCha8Rng::seed_from_u64(1));
-        let held = Held { id: 5, next_epoch: 1 };
+        let handle = SessionHandle { id: 5, next_epoch: 1 };
         let place = SessionEntry { session: 5, rank: 0 };
         let ticket = FetchTicket { deadline: Monotonic(9), request: RequestId(1), shard: 0 };
-        sessions.announce(held);
+        sessions.announce(handle);
         assert!(sessions.mark(place, true).is_none());
-        assert!(sessions.arrive(held, ticket));
+        assert!(sessions.arrive(handle, ticket));
 
-        sessions.announce(held);
+        sessions.announce(handle);
         assert!(sessions.mark(place, false).is_none());
-        assert!(!sessions.arrive(held, ticket));
+        assert!(!sessions.arrive(handle, ticket));
         assert!(matches!(sessions.mark(place, true), Some(ReplyTo::Keeper(woken)) if woken == ticket));
     }
 }

@@ -17,7 +17,6 @@ use tokio::sync::oneshot;
 use transport::client::Channel;
 
 use super::admission::Admission;
-use super::allowance::Allowance;
 use super::backlog::{Backlog, Slice};
 use super::checkpoint::Report;
 use super::cleaning::cleaner::Cleaner;
@@ -25,12 +24,13 @@ use super::conditions::Past;
 use super::context::{Context, Lifecycle};
 use super::copying::source::{Source, SourceResponse};
 use super::directories::{Directories, FatalCallback, Place};
+use super::file_limits::FileLimits;
 use super::message::ShardSender;
 use super::mover::Cancel;
 use super::partition::state::HostedPartition;
 use super::repair::state::{Reopening, ScrubState};
 use super::requests::RequestId;
-use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, Reads, ReplyTo};
+use super::requests::fetch::{DelayedFetch, Fetch, FetchTicket, Reads, ReplyTo};
 use super::requests::offsets::{ListOffset, OffsetReply};
 use super::requests::produce::{ProducePart, ProduceReply};
 use super::sessions::Sessions;
@@ -57,7 +57,7 @@ pub struct Start {
     pub follower_throttle: ReplicationThrottle,
     pub cleaner: Arc<Cleaner>,
     pub transactions: bool,
-    pub allowance: Allowance,
+    pub file_limits: FileLimits,
 }
 
 pub struct Shard {
@@ -92,8 +92,8 @@ pub struct Shard {
     /// The watches of each waiting fetch.
     pub watching: SortedMap<RequestId, SmallVec<(TopicIdPartition, Token), 2>>,
     /// The delayed fetches, ordered by deadline.
-    pub kept: SortedMap<FetchTicket, Box<dyn KeptFetch>>,
-    /// Invariant: no later than the earliest pending deadline in `kept`.
+    pub delayed_fetches: SortedMap<FetchTicket, Box<dyn DelayedFetch>>,
+    /// Invariant: no later than the earliest pending deadline in `delayed_fetches`.
     pub next_fetch_deadline: Monotonic,
     /// A reusable buffer for the reads that a delayed fetch asks for. It is empty between steps.
     pub reads: Reads,
@@ -214,7 +214,7 @@ impl Shard {
                 shards: start.shards,
                 replies: VecDeque::new(),
                 directories: Arc::clone(&start.directories),
-                allowance: start.allowance.clone(),
+                file_limits: start.file_limits.clone(),
                 now,
                 next_token: 0,
                 effects: Vec::new(),
@@ -248,9 +248,9 @@ impl Shard {
             recovered_topic_ids: SortedSet::new(),
             reopenings: SortedMap::new(),
             openings: 0,
-            admission: Admission::new(start.allowance, &start.directories, start.index, start.count),
+            admission: Admission::new(start.file_limits, &start.directories, start.index, start.count),
             timers: SortedSet::new(),
-            kept: SortedMap::new(),
+            delayed_fetches: SortedMap::new(),
             next_fetch_deadline: Monotonic::NEVER,
             reads: Reads::new(),
             watching: SortedMap::new(),

@@ -23,7 +23,7 @@ impl Shard {
             match slot {
                 Slot::Open(hosted, parts) => {
                     hosted.following = None;
-                    hosted.dismiss_coordinator(&mut self.ctx);
+                    hosted.unload_coordinator(&mut self.ctx);
                     queue.push_back(*id);
                     waiting.append(parts);
                 }
@@ -42,7 +42,7 @@ impl Shard {
         for id in Vec::from_iter(self.placement.moves.keys().copied()) {
             self.cancel_move(id);
         }
-        self.again(waiting);
+        self.retry_waiting_requests(waiting);
     }
 
     /// Forgets the logs that have closed, and starts to close the next ones.
@@ -69,7 +69,8 @@ impl Shard {
                 !hosted.closed
             });
 
-            let count_to_start = (self.ctx.allowance.at_once - stopping.closing.len()).min(stopping.queue.len());
+            let count_to_start =
+                (self.ctx.file_limits.max_concurrent - stopping.closing.len()).min(stopping.queue.len());
             if count_to_start == 0 {
                 return;
             }

@@ -102,8 +102,8 @@ impl Shard {
     fn handle_message(&mut self, message: ShardMessage) {
         match message {
             ShardMessage::Produce(produce) => self.produce(produce),
-            ShardMessage::DelayFetch(ticket, fetch) => self.keep(ticket, fetch),
-            ShardMessage::AbandonFetch(ticket) => drop(self.kept.remove(&ticket)),
+            ShardMessage::DelayFetch(ticket, fetch) => self.delay_fetch(ticket, fetch),
+            ShardMessage::AbandonFetch(ticket) => drop(self.delayed_fetches.remove(&ticket)),
             ShardMessage::ReadPartitions(fetch) => self.fetch(fetch),
             ShardMessage::FetchReply(ticket, reply) => self.step_fetch(ticket, FetchEvent::Reply(*reply)),
             ShardMessage::Unwatch(request) => {
@@ -157,12 +157,12 @@ impl Shard {
                     self.mark(*part, &reply);
                 }
             }
-            ShardMessage::Marked(marked) => self.marked(marked),
+            ShardMessage::Marked(marked) => self.handle_markers_response(marked),
             ShardMessage::MoveGroups(again) => self.ctx.moves.push(again),
             ShardMessage::GroupMoved { partition, group } => self.group_moved(partition, group),
             ShardMessage::Verified(answer) => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&answer.partition) {
-                    hosted.verified(&mut self.ctx, &answer);
+                    hosted.handle_verification_response(&mut self.ctx, &answer);
                 }
             }
             ShardMessage::Image(changed) => self.image_changed(&changed),
@@ -179,27 +179,29 @@ impl Shard {
                     hosted.enter_log(&self.ctx);
                     hosted.log.on_completion(token, result);
                     self.ctx.env.work_at(WorkPlace::OutsideLog);
-                    hosted.settle(&mut self.ctx);
+                    hosted.process_pending_events(&mut self.ctx);
                 }
             }
             ShardMessage::Altered { partition, leader_epoch, partition_epoch, answer } => {
                 self.notify(partition, Event::Altered { leader_epoch, partition_epoch, answer });
             }
-            ShardMessage::Fetched { source, generation, result } => self.fetched(source, generation, result),
+            ShardMessage::Fetched { source, generation, result } => {
+                self.handle_fetch_response(source, generation, result)
+            }
             ShardMessage::Ranged { source, generation, partition, leader_epoch, which, result } => {
-                self.ranged(source, generation, (partition, leader_epoch), which, result);
+                self.handle_list_offsets_response(source, generation, (partition, leader_epoch), which, result);
             }
             ShardMessage::StartStored { of: (partition, opening), start, done } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
                     && hosted.opening == opening
                 {
-                    hosted.start_stored(&mut self.ctx, start, done);
+                    hosted.handle_log_start_checkpointed(&mut self.ctx, start, done);
                 }
             }
             ShardMessage::Checkpointed(directory, points) => self.checkpointed(directory, points),
             ShardMessage::CleanerCheckpointStored(logs) => {
                 for log in logs {
-                    self.lowered_stored(log);
+                    self.handle_dirty_offset_checkpointed(log);
                 }
             }
             ShardMessage::DirectoryFailed(directory) => self.directory_failed(directory),
@@ -318,7 +320,7 @@ impl Shard {
             self.ctx.touched.drain(..touched);
             self.index_watches();
             if !unblocked.is_empty() {
-                self.again(unblocked);
+                self.retry_waiting_requests(unblocked);
             }
         }
 
@@ -328,10 +330,10 @@ impl Shard {
             }
         }
 
-        self.act();
+        self.send_fetcher_requests();
         if !(self.ctx.markers.is_empty() && self.ctx.verifications.is_empty() && self.ctx.moves.is_empty()) {
             self.send_markers();
-            self.call_coordinators();
+            self.send_verification_requests();
             self.move_groups();
         }
         if !(lowered.is_empty() && self.ctx.starts.is_empty()) {

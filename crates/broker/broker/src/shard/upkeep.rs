@@ -44,7 +44,7 @@ impl Shard {
         }
         for slot in self.slots.values_mut() {
             if let Slot::Open(hosted, _) = slot {
-                hosted.retain(&mut self.ctx);
+                hosted.apply_retention(&mut self.ctx);
             }
         }
     }
@@ -110,7 +110,7 @@ impl Shard {
                 && !hosted.is_switching
             {
                 hosted.log.recovery_point_checkpointed(point);
-                hosted.settle(&mut self.ctx);
+                hosted.process_pending_events(&mut self.ctx);
             }
         }
     }
@@ -140,7 +140,7 @@ impl HostedPartition {
             partition: self.id,
             name: self.name.clone(),
             high_watermark: self.view.high_watermark,
-            cleaned: self.cleaning.cleaned,
+            cleaned: self.cleaning.first_dirty_offset,
             checksums: recovery_points.then(|| self.log.index_checksums()),
             recovery_point: recovery_points.then(|| {
                 // Recovery treats a log start offset as corrupt if the leader epoch checkpoint does not have it yet.

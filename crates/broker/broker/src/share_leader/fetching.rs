@@ -113,8 +113,8 @@ impl LeaderTask {
             parts: vec![FetchPart { part: 0, partition, from, log_start_offset: Offset::NONE, max_bytes, place: None }],
             max_bytes,
             min_bytes: params.min_bytes.max(1),
-            near: Arc::default(),
-            arrives: true,
+            same_rack_brokers: Arc::default(),
+            is_first_read: true,
             may_wait: true,
             reply: ReplyTo::SharePartition(ReplyCallback(Arc::new(callback))),
         };

@@ -6,7 +6,7 @@ use protocol::{Chunks, ErrorCode, Monotonic, Offset, Str, TopicIdPartition};
 use tokio::sync::oneshot;
 use transport::server::{ConnectionId, RequestContext, Reservation};
 
-use crate::authorizer::Rights;
+use crate::authorizer::Permissions;
 use crate::shard::requests::RequestId;
 use crate::shard::requests::fetch::FetchReply;
 
@@ -31,7 +31,7 @@ pub struct Request {
     pub member: Member,
     /// The share session epoch.
     pub epoch: i32,
-    pub rights: Rights,
+    pub permissions: Permissions,
     pub listed: ListedPartitions,
     /// `None` for a ShareAcknowledge request.
     pub fetch: Option<FetchParams>,

@@ -11,7 +11,7 @@ use security::acl::{Operation, Resource};
 
 use super::message::{FetchParams, LoadId, Message, PartitionEvent, Request, RequestResult, Responder};
 use super::state::{LeaderTask, PendingFetch, PendingRequest, WorkItem};
-use crate::authorizer::Rights;
+use crate::authorizer::Permissions;
 
 const FETCH_WAIT_TIMER: Timer =
     Timer::of(TimerKind::Repeat, "fetch.max.wait.ms", "a ShareFetch to reach its maximum wait time");
@@ -118,7 +118,7 @@ impl LeaderTask {
             Err(error) => return drop(responder.send(Err(error))),
         };
 
-        let Request { member, epoch, rights, listed, fetch } = request;
+        let Request { member, epoch, permissions, listed, fetch } = request;
         self.end_member_fetch(&member);
         self.last_id += 1;
         let token = self.last_id;
@@ -133,7 +133,7 @@ impl LeaderTask {
         for (partition, acknowledgements) in listed {
             let is_pending = match acknowledgements {
                 Ok(none) if none.is_empty() && fetch.is_some() => Ok(false),
-                Ok(acknowledgements) => self.acknowledge(token, &member, &rights, partition, &acknowledgements),
+                Ok(acknowledgements) => self.acknowledge(token, &member, &permissions, partition, &acknowledgements),
                 Err(error) => Err(error),
             };
             if is_pending != Ok(true) {
@@ -144,7 +144,7 @@ impl LeaderTask {
         if epoch == CLOSING_EPOCH {
             self.handle_session_end(&member);
         } else if let Some(params) = fetch.filter(|params| params.demand.records > 0 && params.max_bytes > 0) {
-            self.begin_fetch(token, member, &rights, params, partitions);
+            self.begin_fetch(token, member, &permissions, params, partitions);
         }
         self.work_queue.push_back(WorkItem::Request(token));
     }
@@ -170,9 +170,9 @@ impl LeaderTask {
     }
 
     /// Checks that a partition exists and that the sender has Read on its topic.
-    fn check_readable(&self, rights: &Rights, partition: TopicIdPartition) -> Result<(), ErrorCode> {
+    fn check_readable(&self, permissions: &Permissions, partition: TopicIdPartition) -> Result<(), ErrorCode> {
         let topic = self.image.topic(partition.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
-        rights.authorize(Operation::Read, Resource::Topic, &topic.name)?;
+        permissions.authorize(Operation::Read, Resource::Topic, &topic.name)?;
         if topic.partitions.contains_key(&partition.partition) {
             Ok(())
         } else {
@@ -186,11 +186,11 @@ impl LeaderTask {
         &mut self,
         token: Token,
         member: &Member,
-        rights: &Rights,
+        permissions: &Permissions,
         partition: TopicIdPartition,
         acknowledgements: &Acknowledgements,
     ) -> Result<bool, ErrorCode> {
-        self.check_readable(rights, partition)?;
+        self.check_readable(permissions, partition)?;
         if acknowledgements.is_empty() {
             return Ok(false);
         }
@@ -209,13 +209,14 @@ impl LeaderTask {
         &mut self,
         token: Token,
         member: Member,
-        rights: &Rights,
+        permissions: &Permissions,
         params: FetchParams,
         partitions: Vec<TopicIdPartition>,
     ) {
         let mut to_read = VecDeque::new();
         for partition in partitions {
-            match self.check_readable(rights, partition).and_then(|()| self.find_or_load(&member.group, partition)) {
+            match self.check_readable(permissions, partition).and_then(|()| self.find_or_load(&member.group, partition))
+            {
                 Ok(id) => to_read.push_back(id),
                 Err(error) => {
                     let pending = self.requests.get_mut(&token).expect("the request has just begun");

@@ -23,11 +23,11 @@ use super::subscribers::{
     warn_of_unreplicated_internal_topics,
 };
 use crate::access::{ClientQuotas, stores};
-use crate::door::Checks;
 use crate::file_budget::FileBudget;
-use crate::handlers::configs::names_idle_values;
+use crate::handlers::configs::warn_of_unapplied_configs;
 use crate::image::{self, ImageCell};
-use crate::service::Common;
+use crate::listener_service::Checks;
+use crate::service::SharedServiceState;
 use crate::shard::{Directory, Shards};
 use crate::vitals::Watcher;
 use crate::{controller, controller_link, quorum};
@@ -114,7 +114,7 @@ impl Broker {
         // registration, so its image is held back.
         let cell = if config.is_broker { ImageCell::held_back() } else { ImageCell::new() };
         let client_quotas = ClientQuotas::new(&env, &config, cell.clone());
-        let common = Common {
+        let common = SharedServiceState {
             checks: Checks {
                 config: Arc::clone(&config),
                 image: cell.clone(),
@@ -141,7 +141,7 @@ impl Broker {
         // Collect the subscribers of the metadata image, and start the task that publishes it.
         let mut subscribers = vec![
             warn_of_unimplemented_features(node, Arc::clone(&release)),
-            names_idle_values(node),
+            warn_of_unapplied_configs(node),
             builder.quotas.subscriber(),
         ];
         subscribers.extend([client_quotas.subscriber(), stores::subscriber(node, Arc::clone(&security))]);
@@ -169,7 +169,7 @@ impl Broker {
             ));
         }
         let (image_callback, leads) = image::start(&env, node, cell, subscribers);
-        leads.ask(quorum.clone());
+        leads.set_quorum(quorum.clone());
 
         // Start the controller, and then the quorum, which feeds both the controller and the image.
         let mut controller_callback = None;
@@ -178,7 +178,7 @@ impl Broker {
             let mut bootstrap_records =
                 opened.take_formatted().unwrap_or_else(|| release.known_levels(config.levels_of_new()));
             bootstrap_records.extend(security.first_users(&env).into_iter().map(Into::into));
-            let found = controller::Found {
+            let found = controller::ControllerStartup {
                 incarnation: broker.as_ref().map(|(link, _)| link.incarnation()),
                 is_alone: common.votes_alone() && config.bootstrap_servers.len() <= 1,
                 formatted: Some(bootstrap_records),

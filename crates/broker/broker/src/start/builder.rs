@@ -13,12 +13,12 @@ use super::error::StartError;
 use super::identity::Identity;
 use super::listeners::{ConnectionQuotas, PendingListener};
 use super::reserve::Reserves;
-use crate::door::Door;
 use crate::guard::Role;
 use crate::handlers::HandlerContext;
 use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::image::ImageCell;
-use crate::service::{BrokerService, Common, ControllerService};
+use crate::listener_service::ListenerService;
+use crate::service::{BrokerService, ControllerService, SharedServiceState};
 use crate::shard::{Directory, Settings, Shards};
 use crate::share_leader::ShareLeader;
 use crate::{controller, controller_link, quorum};
@@ -78,10 +78,10 @@ impl Builder<'_> {
     /// Starts the controller. Returns its callback for the quorum, and its listeners, which are not open yet.
     pub fn start_controller(
         &self,
-        common: &Common,
+        common: &SharedServiceState,
         quorum: quorum::Handle,
-        found: controller::Found,
-    ) -> Result<(quorum::HostCallback, Vec<PendingListener>), StartError> {
+        found: controller::ControllerStartup,
+    ) -> Result<(quorum::ControllerCallback, Vec<PendingListener>), StartError> {
         let (controller, host) = controller::start_with(self.env, self.config, common.cluster_id.clone(), found);
         controller.attach(quorum.clone());
         controller.skip_no_op_records_while(self.reserves.disk_full_flag(&self.config.layout().for_metadata));
@@ -96,7 +96,7 @@ impl Builder<'_> {
         };
         let handlers = Box::new(ControllerService { common: common.clone(), controller: rpc, quorum });
         let service: Arc<dyn Service> =
-            Arc::new(Door { checks: common.checks.clone(), role: Role::Controller, handlers });
+            Arc::new(ListenerService { checks: common.checks.clone(), role: Role::Controller, handlers });
 
         let apis = &common.release.controller_apis;
         let listeners = self.config.listeners.iter().filter(|it| self.config.is_for_controllers(&it.name));
@@ -108,7 +108,7 @@ impl Builder<'_> {
     /// Creates the broker's request handlers. Returns its listeners, which are not open yet.
     pub fn create_broker_listeners(
         &self,
-        common: &Common,
+        common: &SharedServiceState,
         image: ImageCell,
         lifecycle: controller_link::Handle,
         shards: Shards,
@@ -121,7 +121,8 @@ impl Builder<'_> {
         let share_groups = Coordinators::new(&broker);
         let handlers =
             Box::new(BrokerService { common: common.clone(), share_leader, broker, share_groups, link: lifecycle });
-        let service: Arc<dyn Service> = Arc::new(Door { checks: common.checks.clone(), role: Role::Broker, handlers });
+        let service: Arc<dyn Service> =
+            Arc::new(ListenerService { checks: common.checks.clone(), role: Role::Broker, handlers });
 
         let apis = &common.release.broker_apis;
         let pending_listener =

@@ -35,7 +35,7 @@ use tokio::sync::oneshot;
 use crate::exit_cause::ExitCause::DiskFull;
 use crate::quorum::{METADATA_TOPIC, RoomIsComing};
 use crate::shard::{Directory, OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
-use crate::throttle::Throttle;
+use crate::warning_rate_limiter::WarningRateLimiter;
 
 /// The number of files in a complete reserve.
 const RESERVE_FILE_COUNT: usize = 32;
@@ -165,7 +165,7 @@ impl Reserve {
             file_bytes,
             file_numbers: Vec::new(),
             restore_at: Monotonic::NEVER,
-            warning: Throttle::default(),
+            warning: WarningRateLimiter::default(),
         };
         let stale = task.find_files().await;
         if file_bytes == 0 {
@@ -340,7 +340,7 @@ struct ReserveTask {
     file_numbers: Vec<usize>,
     /// When to try next to create the missing files.
     restore_at: Monotonic,
-    warning: Throttle,
+    warning: WarningRateLimiter,
 }
 
 impl ReserveTask {

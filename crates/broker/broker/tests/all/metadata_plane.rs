@@ -93,7 +93,7 @@ async fn start(env: Env, id: i32) -> Node {
         })
     };
     let (committed, leads) = image::start(&env, config.node_id, image.clone(), vec![subscriber]);
-    leads.ask(quorum.clone());
+    leads.set_quorum(quorum.clone());
     controller.attach(quorum.clone());
     drop(opened.run(Some(host), committed));
     let start = controller_link::Start {

@@ -185,7 +185,7 @@ impl Quorum {
         out: &mut Effects,
     ) {
         let error = self.on_leader_announcement(now, request.epoch, request.leader, out);
-        let error = error.or_else(|| (!self.is_me(request.addressee)).then_some(ErrorCode::InvalidVoterKey));
+        let error = error.or_else(|| (!self.is_me(request.voter_key)).then_some(ErrorCode::InvalidVoterKey));
         out.push(Effect::Reply { to: from, response: Response::Begin(self.header(error)) });
     }
 

@@ -96,12 +96,12 @@ impl Quorum {
         let epoch = self.election.epoch;
         let leader = self.config.node;
         let others: Vec<_> = self.config.others().collect();
-        for addressee in others {
-            let ready = self.peers.is_ready(addressee.id, now.mono);
-            let replica = self.leader().voters.get_mut(&addressee.id).expect("every other voter is known");
+        for voter_key in others {
+            let ready = self.peers.is_ready(voter_key.id, now.mono);
+            let replica = self.leader().voters.get_mut(&voter_key.id).expect("every other voter is known");
             if replica.begin_epoch_deadline <= now.mono && ready {
                 replica.begin_epoch_deadline = next_begin_epoch_deadline;
-                self.peers.send(addressee.id, Request::Begin(BeginRequest { epoch, leader, addressee }), out);
+                self.peers.send(voter_key.id, Request::Begin(BeginRequest { epoch, leader, voter_key }), out);
             }
         }
     }
@@ -130,12 +130,12 @@ impl Quorum {
         &mut self,
         now: Now,
         epoch: LeaderEpoch,
-        ticket: ProposalId,
+        proposal_id: ProposalId,
         records: Vec<Bytes>,
         out: &mut Effects,
     ) {
         if self.active_controller_epoch != Some(epoch) || self.shutdown_deadline.is_some() {
-            out.push(Effect::Refused { ticket });
+            out.push(Effect::Refused { proposal_id });
             return;
         }
         assert!(!records.is_empty(), "a proposal without records");
@@ -149,7 +149,7 @@ impl Quorum {
         leader.linger_deadline.get_or_insert(linger);
         leader.pending.push(Batch { base, last, epoch, timestamp: now.wall, content: Content::Records(records) });
 
-        out.push(Effect::Proposed { ticket, last });
+        out.push(Effect::Proposed { proposal_id, last });
     }
 
     /// Appends the pending batches to the log if they have waited long enough or are large enough.

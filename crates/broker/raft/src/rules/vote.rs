@@ -16,17 +16,17 @@ impl Quorum {
         let retries_rejections = pre_vote && self.optimizes_elections;
         let is_done = |node| if retries_rejections { tally.granted.contains(&node) } else { tally.has_responded(node) };
         let others: Vec<_> = self.config.others().filter(|voter| !is_done(voter.id)).collect();
-        for addressee in others {
-            if self.peers.is_ready(addressee.id, now.mono) {
+        for voter_key in others {
+            if self.peers.is_ready(voter_key.id, now.mono) {
                 let request = VoteRequest {
                     epoch: self.election.epoch,
                     candidate: self.config.key(),
-                    addressee,
+                    voter_key,
                     last_epoch: self.log.last_epoch(),
                     last_offset: self.log.end(),
                     pre_vote,
                 };
-                self.peers.send(addressee.id, Request::Vote(request), out);
+                self.peers.send(voter_key.id, Request::Vote(request), out);
             }
         }
     }
@@ -84,7 +84,7 @@ impl Quorum {
         if epoch > self.election.epoch {
             self.become_unattached(now, epoch, None, out);
         }
-        if !self.is_me(request.addressee) {
+        if !self.is_me(request.voter_key) {
             return Err(ErrorCode::InvalidVoterKey);
         }
 

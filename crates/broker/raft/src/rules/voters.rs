@@ -43,7 +43,7 @@ impl Quorum {
 
         match change {
             VoterChange::Add(key) if self.config.voter(key.id).is_some() => Err(ChangeRefusal::Duplicate),
-            VoterChange::Add(key) if !leader.has_caught_up(key) => Err(ChangeRefusal::Behind),
+            VoterChange::Add(key) if !leader.has_caught_up(key) => Err(ChangeRefusal::NotCaughtUp),
             VoterChange::Remove(key) | VoterChange::Update(key) if !self.config.voters.contains(&key) => {
                 Err(ChangeRefusal::NotFound)
             }
@@ -61,7 +61,7 @@ impl Quorum {
         &mut self,
         now: Now,
         epoch: LeaderEpoch,
-        ticket: ProposalId,
+        proposal_id: ProposalId,
         change: VoterChange,
         out: &mut Effects,
     ) -> Result<VotersBatch, ChangeRefusal> {
@@ -106,7 +106,7 @@ impl Quorum {
         leader.fetched_voters.clear();
         leader.check_quorum_deadline = check_quorum_deadline;
 
-        out.push(Effect::Proposed { ticket, last: offset });
+        out.push(Effect::Proposed { proposal_id, last: offset });
         Ok(VotersBatch { generation: self.log.generation(), offset, epoch, voters: self.config.voters.clone() })
     }
 

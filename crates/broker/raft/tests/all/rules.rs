@@ -48,8 +48,8 @@ fn leader_counts_only_its_flushed_records_towards_the_high_watermark() {
 
     node.step(Event::Replayed { end: offset(1), bytes: 1 });
     assert!(matches!(node.out[0], Effect::Elected { start: Offset(1), .. }));
-    node.step(Event::Propose { epoch: epoch(1), ticket: 9, records: vec![Bytes::from_static(b"x"); 2] });
-    assert_eq!(node.out[0], Effect::Proposed { ticket: 9, last: offset(2) });
+    node.step(Event::Propose { epoch: epoch(1), proposal_id: 9, records: vec![Bytes::from_static(b"x"); 2] });
+    assert_eq!(node.out[0], Effect::Proposed { proposal_id: 9, last: offset(2) });
     node.advance_ms(25);
     assert!(node.out.iter().any(|effect| matches!(effect, Effect::Append { .. })));
 
@@ -112,8 +112,8 @@ fn restarted_leader_resigns_and_moves_to_the_next_epoch() {
     let ends = node.sent_requests().iter().filter(|(_, _, request)| matches!(request, Request::End(_))).count();
     assert_eq!(ends, 2, "both other voters are told");
     assert!(!node.request_vote(2, 3, (2, 99), false).granted);
-    node.step(Event::Propose { epoch: epoch(3), ticket: 1, records: vec![Bytes::new()] });
-    assert_eq!(node.out, [Effect::Refused { ticket: 1 }]);
+    node.step(Event::Propose { epoch: epoch(3), proposal_id: 1, records: vec![Bytes::new()] });
+    assert_eq!(node.out, [Effect::Refused { proposal_id: 1 }]);
     node.advance_ms(2_000);
     assert_eq!((node.role(), node.quorum.view().epoch), (RoleName::Prospective, epoch(4)));
 }
@@ -306,19 +306,19 @@ fn leader_returns_the_diverging_epoch_to_a_replica_whose_log_diverges() {
 
 #[test]
 fn proposal_is_accepted_only_from_the_active_controller_of_the_current_epoch() {
-    let propose = |epoch| Event::Propose { epoch: LeaderEpoch(epoch), ticket: 4, records: vec![Bytes::new()] };
+    let propose = |epoch| Event::Propose { epoch: LeaderEpoch(epoch), proposal_id: 4, records: vec![Bytes::new()] };
     let mut node = Node::leader();
     node.fetch(2, 1, 1);
-    assert_eq!(node.step(propose(1))[0], Effect::Refused { ticket: 4 }, "the controller is not active yet");
+    assert_eq!(node.step(propose(1))[0], Effect::Refused { proposal_id: 4 }, "the controller is not active yet");
     node.step(Event::Replayed { end: offset(1), bytes: 1 });
-    assert_eq!(node.step(propose(0))[0], Effect::Refused { ticket: 4 });
-    assert_eq!(node.step(propose(1))[0], Effect::Proposed { ticket: 4, last: offset(1) });
-    assert_eq!(Node::follower(20, 20).step(propose(3))[0], Effect::Refused { ticket: 4 });
+    assert_eq!(node.step(propose(0))[0], Effect::Refused { proposal_id: 4 });
+    assert_eq!(node.step(propose(1))[0], Effect::Proposed { proposal_id: 4, last: offset(1) });
+    assert_eq!(Node::follower(20, 20).step(propose(3))[0], Effect::Refused { proposal_id: 4 });
 }
 
 #[test]
 fn proposals_linger_until_ten_batches_have_accumulated() {
-    let propose = || Event::Propose { epoch: epoch(1), ticket: 4, records: vec![Bytes::from_static(b"x")] };
+    let propose = || Event::Propose { epoch: epoch(1), proposal_id: 4, records: vec![Bytes::from_static(b"x")] };
     let mut node = Node::leader();
     node.fetch(2, 1, 1);
     node.step(Event::Replayed { end: offset(1), bytes: 1 });
@@ -366,7 +366,7 @@ fn follower_skips_batches_with_a_higher_epoch_than_its_fetch() {
 #[test]
 fn second_leader_in_the_same_epoch_is_a_fatal_error() {
     let mut node = Node::follower(20, 20);
-    let begin = BeginRequest { epoch: epoch(3), leader: NodeId(3), addressee: VoterKey::of(NodeId(1)) };
+    let begin = BeginRequest { epoch: epoch(3), leader: NodeId(3), voter_key: VoterKey::of(NodeId(1)) };
     node.call(Request::Begin(begin));
     assert!(node.out.iter().any(|effect| matches!(effect, Effect::Fatal { .. })));
 }
@@ -493,7 +493,7 @@ fn node_without_known_voters_discovers_the_leader_through_bootstrap_servers() {
 
 #[test]
 fn input_that_contradicts_the_nodes_state_is_a_fatal_error() {
-    let begin = BeginRequest { epoch: epoch(4), leader: NodeId(1), addressee: VoterKey::of(NodeId(1)) };
+    let begin = BeginRequest { epoch: epoch(4), leader: NodeId(1), voter_key: VoterKey::of(NodeId(1)) };
     let Response::Fetch(mut invalid) = fetch_response(3, 2, None, None, Records::None) else {
         unreachable!("it is one")
     };
@@ -535,7 +535,7 @@ fn fetch_with_an_impossible_epoch_and_vote_for_another_voter_key_are_rejected() 
     let request = VoteRequest {
         epoch: epoch(4),
         candidate: VoterKey::of(NodeId(2)),
-        addressee: VoterKey::of(NodeId(3)),
+        voter_key: VoterKey::of(NodeId(3)),
         last_epoch: epoch(3),
         last_offset: offset(99),
         pre_vote: false,

@@ -40,7 +40,7 @@ fn caught_up_observer_can_be_added_and_counts_towards_the_majority_immediately()
     assert_eq!(change(&mut node, add(2)), Err(ChangeRefusal::Duplicate));
     assert_eq!(change(&mut node, remove(4)), Err(ChangeRefusal::NotFound));
     node.fetch(4, 0, 0);
-    assert_eq!(change(&mut node, add(4)), Err(ChangeRefusal::Behind));
+    assert_eq!(change(&mut node, add(4)), Err(ChangeRefusal::NotCaughtUp));
     node.fetch(4, 3, 1);
     assert_eq!(change(&mut node, add(4)), Ok(offset(3)));
     node.fetch(2, 4, 1);

@@ -203,7 +203,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                     }
                 });
             }
-            FetcherEvent::Rest { partition } => self.rest_until(partition, now.mono + self.config.backoff),
+            FetcherEvent::Rest { partition } => self.delay_until(partition, now.mono + self.config.backoff),
             FetcherEvent::Mistrusted { partition } => {
                 self.update_partition(partition, |fetch_state| fetch_state.status = Status::Failed);
             }
@@ -214,7 +214,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     }
 
     /// Leaves a partition out of all Fetch requests until the given time.
-    pub fn rest_until(&mut self, partition: K, until: Monotonic) {
+    pub fn delay_until(&mut self, partition: K, until: Monotonic) {
         self.update_partition(partition, |fetch_state| {
             if fetch_state.status == Status::Fetching {
                 fetch_state.status = Status::DelayedUntil(until);
@@ -222,10 +222,10 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         });
     }
 
-    /// Like [`Self::rest_until`], for a delay that is caused by replication throttling.
+    /// Like [`Self::delay_until`], for a delay that is caused by replication throttling.
     pub fn throttle(&mut self, partition: K, now: Monotonic, until: Monotonic) {
         self.throttled = Some(now..until);
-        self.rest_until(partition, until);
+        self.delay_until(partition, until);
     }
 
     /// Ends the delay of a partition early. A [`FetcherEvent::Tick`] must follow.

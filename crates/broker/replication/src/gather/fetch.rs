@@ -1,5 +1,5 @@
-//! [`FetchGather`] delays a Fetch request until its partitions have `min_bytes` to read or its maximum wait time has
-//! passed, like Kafka's `DelayedFetch`.
+//! [`DelayedFetchState`] delays a Fetch request until its partitions have `min_bytes` to read or its maximum wait time
+//! has passed, like Kafka's `DelayedFetch`.
 //!
 //! 1. Every partition is read once. The response is sent immediately if there are enough bytes, an error or a diverging
 //!    epoch, or if the request does not wait.
@@ -30,9 +30,9 @@ pub struct PartRead {
     pub readable: usize,
 }
 
-/// An input to a [`FetchGather`].
+/// An input to a [`DelayedFetchState`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FetchGatherEvent {
+pub enum DelayedFetchEvent {
     /// A partition was read.
     Read {
         /// The index of the partition in the request.
@@ -54,7 +54,7 @@ pub enum FetchGatherEvent {
 
 /// The action that the driver must take for a Fetch request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FetchGatherEffect {
+pub enum DelayedFetchEffect {
     /// Read all partitions again, this time without watching them.
     ReadAnew,
     /// Respond with the results of the last reads.
@@ -63,7 +63,7 @@ pub enum FetchGatherEffect {
 
 /// Waits for the partitions of one fetch request.
 #[derive(Clone, Debug)]
-pub struct FetchGather {
+pub struct DelayedFetchState {
     min_bytes: usize,
     deadline: Monotonic,
     phase: Phase,
@@ -94,10 +94,10 @@ enum Phase {
     Answered,
 }
 
-impl FetchGather {
+impl DelayedFetchState {
     /// Creates the state for a request that waits until its `parts` partitions have `min_bytes`, or until `deadline`.
     /// For a request that must not wait, pass a deadline that has passed. A request without partitions to read waits
-    /// for [`FetchGatherEvent::Changed`].
+    /// for [`DelayedFetchEvent::Changed`].
     pub fn new(parts: usize, min_bytes: usize, deadline: Monotonic) -> Self {
         Self {
             min_bytes,
@@ -111,9 +111,9 @@ impl FetchGather {
         }
     }
 
-    pub fn step(&mut self, now: Now, event: FetchGatherEvent) -> Option<FetchGatherEffect> {
+    pub fn step(&mut self, now: Now, event: DelayedFetchEvent) -> Option<DelayedFetchEffect> {
         match event {
-            FetchGatherEvent::Read { part, read } => {
+            DelayedFetchEvent::Read { part, read } => {
                 let part = &mut self.parts[part];
                 if !std::mem::replace(&mut part.read, true) {
                     self.unread_count -= 1;
@@ -122,17 +122,17 @@ impl FetchGather {
                 part.readable = part.readable.max(read.readable);
                 self.must_complete |= read.end == FetchEnd::AtOnce;
             }
-            FetchGatherEvent::Moved { part, readable } => {
+            DelayedFetchEvent::Moved { part, readable } => {
                 let part = &mut self.parts[part];
                 self.has_changed |= part.read && readable > part.readable;
                 self.readable = self.readable - part.readable + readable;
                 part.readable = readable;
             }
-            FetchGatherEvent::Changed => {
+            DelayedFetchEvent::Changed => {
                 self.must_complete = true;
                 self.has_changed = true;
             }
-            FetchGatherEvent::Tick => {}
+            DelayedFetchEvent::Tick => {}
         }
 
         let can_complete = self.must_complete || self.has_min_bytes() || now.mono >= self.deadline;
@@ -154,14 +154,14 @@ impl FetchGather {
                     part.read = false;
                 }
                 self.unread_count = self.parts.len();
-                Some(FetchGatherEffect::ReadAnew)
+                Some(DelayedFetchEffect::ReadAnew)
             }
             Phase::LastReads if self.unread_count == 0 => self.respond(),
             _ => None,
         }
     }
 
-    /// Replaces the set of partitions after [`FetchGatherEffect::ReadAnew`]. `parts` is the number of partitions that
+    /// Replaces the set of partitions after [`DelayedFetchEffect::ReadAnew`]. `parts` is the number of partitions that
     /// the driver reads this time, which must be at least one.
     pub fn read_others(&mut self, parts: usize) {
         assert_eq!(self.phase, Phase::LastReads, "other partitions before the last reads");
@@ -171,7 +171,7 @@ impl FetchGather {
         self.readable = 0;
     }
 
-    /// The time at which the driver must send [`FetchGatherEvent::Tick`], or `None` if the request is not waiting.
+    /// The time at which the driver must send [`DelayedFetchEvent::Tick`], or `None` if the request is not waiting.
     pub fn deadline(&self) -> Option<Monotonic> {
         (self.phase == Phase::Delayed).then_some(self.deadline)
     }
@@ -180,20 +180,20 @@ impl FetchGather {
         self.readable >= self.min_bytes
     }
 
-    fn respond(&mut self) -> Option<FetchGatherEffect> {
+    fn respond(&mut self) -> Option<DelayedFetchEffect> {
         self.phase = Phase::Answered;
-        Some(FetchGatherEffect::Answer)
+        Some(DelayedFetchEffect::Answer)
     }
 }
 
 /// Divides a Fetch response's `max_bytes` among its partitions (KIP-74).
 #[derive(Clone, Copy, Debug)]
-pub struct ResponseRoom {
+pub struct ResponseBudget {
     remaining_bytes: usize,
     has_records: bool,
 }
 
-impl ResponseRoom {
+impl ResponseBudget {
     /// Starts a response that may contain `max_bytes` of records.
     pub const fn new(max_bytes: usize) -> Self {
         Self { remaining_bytes: max_bytes, has_records: false }
@@ -204,7 +204,7 @@ impl ResponseRoom {
     /// A partition gets at most its own `limit` and the space that is left. To guarantee progress, the first partition
     /// with data gets its whole first batch even if that exceeds the limits. A later partition gets nothing if its
     /// first batch does not fit. After the first batch, the data may be cut off at any byte.
-    pub fn give(&mut self, bytes: usize, first_batch: usize, limit: usize) -> usize {
+    pub fn allocate(&mut self, bytes: usize, first_batch: usize, limit: usize) -> usize {
         let fits = bytes.min(limit).min(self.remaining_bytes);
         let given = match (bytes, self.has_records) {
             (0, _) => 0,
@@ -219,11 +219,11 @@ impl ResponseRoom {
     }
 }
 
-/// [`ResponseRoom::give`] for all partitions, in the order of the request. `parts` are (bytes read, size of the first
-/// batch, the partition's limit).
+/// [`ResponseBudget::allocate`] for all partitions, in the order of the request. `parts` are (bytes read, size of the
+/// first batch, the partition's limit).
 pub fn share_out(max_bytes: usize, parts: impl IntoIterator<Item = (usize, usize, usize)>) -> Vec<usize> {
-    let mut room = ResponseRoom::new(max_bytes);
-    parts.into_iter().map(|(bytes, first_batch, limit)| room.give(bytes, first_batch, limit)).collect()
+    let mut budget = ResponseBudget::new(max_bytes);
+    parts.into_iter().map(|(bytes, first_batch, limit)| budget.allocate(bytes, first_batch, limit)).collect()
 }
 
 #[cfg(test)]
@@ -237,12 +237,12 @@ mod tests {
         Now { mono: Monotonic(ms * 1_000_000), wall: Timestamp(0) }
     }
 
-    fn read(part: usize, readable: usize) -> FetchGatherEvent {
-        FetchGatherEvent::Read { part, read: PartRead { end: FetchEnd::Waits, readable } }
+    fn read(part: usize, readable: usize) -> DelayedFetchEvent {
+        DelayedFetchEvent::Read { part, read: PartRead { end: FetchEnd::Waits, readable } }
     }
 
-    fn delayed_fetch(parts: usize, min_bytes: usize) -> FetchGather {
-        let mut gather = FetchGather::new(parts, min_bytes, at_ms(500).mono);
+    fn delayed_fetch(parts: usize, min_bytes: usize) -> DelayedFetchState {
+        let mut gather = DelayedFetchState::new(parts, min_bytes, at_ms(500).mono);
         for part in 0..parts {
             assert_eq!(gather.step(at_ms(0), read(part, 0)), None);
         }
@@ -251,52 +251,52 @@ mod tests {
 
     #[test]
     fn fetch_is_answered_without_a_second_read_if_the_first_has_min_bytes() {
-        let mut gather = FetchGather::new(2, 10, at_ms(500).mono);
+        let mut gather = DelayedFetchState::new(2, 10, at_ms(500).mono);
         assert_eq!(gather.step(at_ms(0), read(1, 6)), None);
-        assert_eq!(gather.step(at_ms(0), read(0, 4)), Some(FetchGatherEffect::Answer));
+        assert_eq!(gather.step(at_ms(0), read(0, 4)), Some(DelayedFetchEffect::Answer));
     }
 
     #[test]
     fn fetch_with_min_bytes_zero_is_answered_immediately() {
-        let mut gather = FetchGather::new(1, 0, at_ms(500).mono);
-        assert_eq!(gather.step(at_ms(0), read(0, 0)), Some(FetchGatherEffect::Answer));
+        let mut gather = DelayedFetchState::new(1, 0, at_ms(500).mono);
+        assert_eq!(gather.step(at_ms(0), read(0, 0)), Some(DelayedFetchEffect::Answer));
     }
 
     #[test]
     fn delayed_fetch_completes_when_its_partitions_together_have_min_bytes() {
         let mut gather = delayed_fetch(2, 10);
         assert_eq!(gather.deadline(), Some(at_ms(500).mono));
-        assert_eq!(gather.step(at_ms(1), FetchGatherEvent::Moved { part: 0, readable: 4 }), None);
+        assert_eq!(gather.step(at_ms(1), DelayedFetchEvent::Moved { part: 0, readable: 4 }), None);
         assert_eq!(
-            gather.step(at_ms(2), FetchGatherEvent::Moved { part: 1, readable: 6 }),
-            Some(FetchGatherEffect::ReadAnew)
+            gather.step(at_ms(2), DelayedFetchEvent::Moved { part: 1, readable: 6 }),
+            Some(DelayedFetchEffect::ReadAnew)
         );
         assert_eq!(gather.step(at_ms(3), read(0, 4)), None);
-        assert_eq!(gather.step(at_ms(3), read(1, 6)), Some(FetchGatherEffect::Answer));
+        assert_eq!(gather.step(at_ms(3), read(1, 6)), Some(DelayedFetchEffect::Answer));
     }
 
     #[test]
     fn data_that_arrives_during_the_first_reads_causes_a_second_read() {
-        let mut gather = FetchGather::new(2, 1, at_ms(500).mono);
+        let mut gather = DelayedFetchState::new(2, 1, at_ms(500).mono);
         assert_eq!(gather.step(at_ms(0), read(0, 0)), None);
-        assert_eq!(gather.step(at_ms(1), FetchGatherEvent::Moved { part: 0, readable: 9 }), None);
-        assert_eq!(gather.step(at_ms(2), read(1, 0)), Some(FetchGatherEffect::ReadAnew));
+        assert_eq!(gather.step(at_ms(1), DelayedFetchEvent::Moved { part: 0, readable: 9 }), None);
+        assert_eq!(gather.step(at_ms(2), read(1, 0)), Some(DelayedFetchEffect::ReadAnew));
     }
 
     #[test]
     fn fetch_completes_on_a_partition_error_a_timeout_or_a_partition_change() {
-        let mut gather = FetchGather::new(2, 1, at_ms(500).mono);
+        let mut gather = DelayedFetchState::new(2, 1, at_ms(500).mono);
         assert_eq!(gather.step(at_ms(0), read(0, 0)), None);
-        let error = FetchGatherEvent::Read { part: 1, read: PartRead { end: FetchEnd::AtOnce, readable: 0 } };
-        assert_eq!(gather.step(at_ms(0), error), Some(FetchGatherEffect::Answer));
+        let error = DelayedFetchEvent::Read { part: 1, read: PartRead { end: FetchEnd::AtOnce, readable: 0 } };
+        assert_eq!(gather.step(at_ms(0), error), Some(DelayedFetchEffect::Answer));
 
         let mut gather = delayed_fetch(1, 1);
-        assert_eq!(gather.step(at_ms(499), FetchGatherEvent::Tick), None);
-        assert_eq!(gather.step(at_ms(500), FetchGatherEvent::Tick), Some(FetchGatherEffect::ReadAnew));
-        assert_eq!(gather.step(at_ms(500), read(0, 0)), Some(FetchGatherEffect::Answer));
+        assert_eq!(gather.step(at_ms(499), DelayedFetchEvent::Tick), None);
+        assert_eq!(gather.step(at_ms(500), DelayedFetchEvent::Tick), Some(DelayedFetchEffect::ReadAnew));
+        assert_eq!(gather.step(at_ms(500), read(0, 0)), Some(DelayedFetchEffect::Answer));
 
         let mut gather = delayed_fetch(1, 1);
-        assert_eq!(gather.step(at_ms(1), FetchGatherEvent::Changed), Some(FetchGatherEffect::ReadAnew));
+        assert_eq!(gather.step(at_ms(1), DelayedFetchEvent::Changed), Some(DelayedFetchEffect::ReadAnew));
     }
 
     #[test]

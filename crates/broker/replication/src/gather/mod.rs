@@ -4,5 +4,7 @@
 mod fetch;
 mod produce;
 
-pub use fetch::{FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, ResponseRoom, share_out};
-pub use produce::{ProduceGather, ProduceOutcome};
+pub use fetch::{
+    DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState, FetchEnd, PartRead, ResponseBudget, share_out,
+};
+pub use produce::{DelayedProduce, ProduceOutcome};

@@ -1,5 +1,5 @@
-//! [`ProduceGather`] delays a Produce request until each of its partitions has a result or the request times out, like
-//! Kafka's `DelayedProduce`.
+//! [`DelayedProduce`] delays a Produce request until each of its partitions has a result or the request times out, like
+//! Kafka's class of that name.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub struct ProduceOutcome {
 
 /// Waits for the partitions of one produce request.
 #[derive(Clone, Debug)]
-pub struct ProduceGather {
+pub struct DelayedProduce {
     timeout: Duration,
     deadline: Option<Monotonic>,
     parts: SmallVec<AppendState, 1>,
@@ -43,7 +43,7 @@ enum AppendState {
     Done(ProduceOutcome),
 }
 
-impl ProduceGather {
+impl DelayedProduce {
     /// Creates the state for a request with `parts` partitions. As in Kafka, the timeout starts only when every
     /// partition has appended or rejected its batch, because there is no offset to report before that.
     pub fn new(parts: usize, timeout: Duration) -> Self {
@@ -95,7 +95,7 @@ impl ProduceGather {
         }
     }
 
-    /// The time at which the driver must call [`ProduceGather::tick`].
+    /// The time at which the driver must call [`DelayedProduce::tick`].
     pub const fn deadline(&self) -> Option<Monotonic> {
         self.deadline
     }
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn request_completes_only_when_every_partition_has_an_outcome() {
-        let mut gather = ProduceGather::new(2, Duration::from_millis(100));
+        let mut gather = DelayedProduce::new(2, Duration::from_millis(100));
         gather.finished(at_ms(0), 1, outcome(ErrorCode::NotLeaderOrFollower, -1));
         assert_eq!(gather.deadline(), None, "the clock does not run before the last append");
         gather.appended(at_ms(5), 0, Offset(7), Offset::ZERO);
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn timed_out_partition_reports_request_timed_out_with_its_base_offset() {
-        let mut gather = ProduceGather::new(2, Duration::from_millis(100));
+        let mut gather = DelayedProduce::new(2, Duration::from_millis(100));
         gather.appended(at_ms(0), 0, Offset(7), Offset::ZERO);
         gather.appended(at_ms(50), 1, Offset(9), Offset::ZERO);
         gather.finished(at_ms(60), 1, outcome(ErrorCode::None, 9));
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn request_completes_immediately_if_all_partitions_fail() {
-        let mut gather = ProduceGather::new(1, Duration::from_millis(100));
+        let mut gather = DelayedProduce::new(1, Duration::from_millis(100));
         gather.finished(at_ms(0), 0, outcome(ErrorCode::NotEnoughReplicas, -1));
         assert!(gather.is_done());
         assert_eq!(gather.deadline(), None);

@@ -23,7 +23,7 @@ pub struct AlterPartition {
 
 /// The reason why a waiting request is completed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fired {
+pub enum Completion {
     /// Success. The batch is in the leader's log (acks 0 and 1) or on every in-sync replica (acks -1), or the offset
     /// that the request was waiting for has been reached.
     Reached,
@@ -77,7 +77,7 @@ pub enum Effect {
     /// replaces an earlier one that was not sent.
     AlterPartition(AlterPartition),
     /// Complete the request that was waiting with this token. The token can then be reused.
-    Fire { token: Token, why: Fired },
+    Fire { token: Token, why: Completion },
     /// The leader's fetch response is invalid, for example because its offsets do not increase. Stop fetching the
     /// partition until the leader epoch changes.
     Mistrust { why: &'static str },

@@ -8,7 +8,7 @@ use collections::SortedMap;
 use instrument::{Timer, TimerKind, inject};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, PartitionEpoch};
 
-use super::effect::{AlterPartition, Effect, Effects, Fired};
+use super::effect::{AlterPartition, Completion, Effect, Effects};
 use super::event::{AlterResponse, FollowerFetch, Token, WatchKind};
 use super::replica::{PendingAppend, Replica};
 
@@ -230,7 +230,7 @@ impl Leader {
             replica.duplicates.push(append);
         } else if acks == -1 && next <= replica.high_watermark {
             instrument::sometimes!("produce_repeats_committed");
-            out.push(Effect::Fire { token, why: Fired::Reached });
+            out.push(Effect::Fire { token, why: Completion::Reached });
         } else {
             replica.acknowledge(append, out);
             // As in Kafka, a duplicate batch also recomputes the high watermark. A replica outside the ISR that was
@@ -581,7 +581,10 @@ impl Leader {
             instrument::sometimes!("produce_too_few_after_append");
         }
         for token in replica.watches.take_reached(WatchKind::Replicated, offset) {
-            out.push(Effect::Fire { token, why: if has_min_isr { Fired::Reached } else { Fired::NotEnoughReplicas } });
+            out.push(Effect::Fire {
+                token,
+                why: if has_min_isr { Completion::Reached } else { Completion::NotEnoughReplicas },
+            });
         }
         replica.complete_watches(WatchKind::HighWatermark, offset, out);
     }

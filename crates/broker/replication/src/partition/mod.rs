@@ -34,7 +34,7 @@ use instrument::inject;
 use log::Undecided;
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, PartitionEpoch};
 
-pub use effect::{AlterPartition, Effect, Effects, FetchPosition, Fired, Role, View};
+pub use effect::{AlterPartition, Completion, Effect, Effects, FetchPosition, Role, View};
 pub use event::{
     AlterResponse, BatchFacts, BrokerState, Brokers, Diverging, Event, Fetched, FollowerFetch, LogFacts,
     PartitionConfig, PartitionState, Token, WatchKind,
@@ -153,8 +153,8 @@ impl Partition {
                     leader.complete_deletions(replica, out);
                 }
             }
-            Event::LogFailed => self.go_offline(Fired::Storage, out),
-            Event::Deleted => self.go_offline(Fired::Deleted, out),
+            Event::LogFailed => self.go_offline(Completion::Storage, out),
+            Event::Deleted => self.go_offline(Completion::Deleted, out),
 
             Event::FollowerFetch(fetch) => {
                 if let RoleState::Leader(leader) = &mut self.role {
@@ -365,7 +365,7 @@ impl Partition {
                     leader.apply_state_in_same_epoch(replica, now, is_new_partition_epoch, out);
                 }
                 role => {
-                    replica.wake_waiting_fetches(Fired::Changed, out);
+                    replica.wake_waiting_fetches(Completion::Changed, out);
                     let previous_leadership = match std::mem::replace(role, RoleState::Offline) {
                         RoleState::Leader(leader) => Some(leader),
                         _ => None,
@@ -377,8 +377,8 @@ impl Partition {
             match &self.role {
                 RoleState::Follower(_) if !is_new_leader_epoch => {}
                 _ => {
-                    replica.fail_waiting_writes(Fired::NotLeader, out);
-                    replica.wake_waiting_fetches(Fired::Changed, out);
+                    replica.fail_waiting_writes(Completion::NotLeader, out);
+                    replica.wake_waiting_fetches(Completion::Changed, out);
                     self.role = RoleState::Follower(Follower::new(replica, out));
                 }
             }
@@ -430,7 +430,7 @@ impl Partition {
         let duplicates: Vec<_> = replica.duplicates.extract_if(.., |duplicate| duplicate.next > from).collect();
         for append in failed.into_iter().chain(duplicates) {
             if append.token != Token::NONE {
-                out.push(Effect::Fire { token: append.token, why: Fired::Storage });
+                out.push(Effect::Fire { token: append.token, why: Completion::Storage });
             }
         }
 
@@ -479,17 +479,17 @@ impl Partition {
             WatchKind::HighWatermark | WatchKind::Replicated => replica.high_watermark,
             WatchKind::LastStable => replica.last_stable_offset,
             // Only DeleteRecords waits for the low watermark, and it adds its watch itself.
-            WatchKind::LowWatermark => return out.push(Effect::Fire { token, why: Fired::Changed }),
+            WatchKind::LowWatermark => return out.push(Effect::Fire { token, why: Completion::Changed }),
         };
 
         match &self.role {
-            RoleState::Offline => out.push(Effect::Fire { token, why: Fired::Changed }),
-            _ if offset <= reached => out.push(Effect::Fire { token, why: Fired::Reached }),
+            RoleState::Offline => out.push(Effect::Fire { token, why: Completion::Changed }),
+            _ if offset <= reached => out.push(Effect::Fire { token, why: Completion::Reached }),
             _ => replica.watches.add(token, kind, offset),
         }
     }
 
-    fn go_offline(&mut self, why: Fired, out: &mut Effects) {
+    fn go_offline(&mut self, why: Completion, out: &mut Effects) {
         self.role = RoleState::Offline;
         self.replica.fail_waiting_writes(why, out);
         self.replica.wake_waiting_fetches(why, out);

@@ -8,7 +8,7 @@ use instrument::inject;
 use log::{LeaderEpochCache, Undecided};
 use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch};
 
-use super::effect::{Effect, Effects, Fired};
+use super::effect::{Completion, Effect, Effects};
 use super::event::{Brokers, PartitionConfig, Token, WatchKind};
 use super::watch::Watches;
 
@@ -83,7 +83,7 @@ impl Replica {
     pub(super) fn complete_watches(&mut self, kind: WatchKind, reached: Offset, out: &mut Effects) {
         inject!(follower_wakes_no_reader if self.leader != self.id, return);
         for token in self.watches.take_reached(kind, reached) {
-            out.push(Effect::Fire { token, why: Fired::Reached });
+            out.push(Effect::Fire { token, why: Completion::Reached });
         }
     }
 
@@ -96,12 +96,12 @@ impl Replica {
         if append.acks == -1 {
             self.watches.add(append.token, WatchKind::Replicated, append.next);
         } else {
-            out.push(Effect::Fire { token: append.token, why: Fired::Reached });
+            out.push(Effect::Fire { token: append.token, why: Completion::Reached });
         }
     }
 
     /// Fails all waiting Produce and DeleteRecords requests.
-    pub(super) fn fail_waiting_writes(&mut self, why: Fired, out: &mut Effects) {
+    pub(super) fn fail_waiting_writes(&mut self, why: Completion, out: &mut Effects) {
         // The writes themselves continue, so the appends stay in the queue without their requests.
         for append in &mut self.appends {
             let token = std::mem::replace(&mut append.token, Token::NONE);
@@ -114,10 +114,10 @@ impl Replica {
         }
 
         for token in self.watches.take_kind(WatchKind::Replicated) {
-            if why == Fired::NotLeader {
+            if why == Completion::NotLeader {
                 instrument::sometimes!("produce_lost_leadership");
                 inject!(replicate_result_by_term, {
-                    out.push(Effect::Fire { token, why: Fired::Reached });
+                    out.push(Effect::Fire { token, why: Completion::Reached });
                     continue;
                 });
             }
@@ -130,7 +130,7 @@ impl Replica {
     }
 
     /// Wakes all waiting fetches.
-    pub(super) fn wake_waiting_fetches(&mut self, why: Fired, out: &mut Effects) {
+    pub(super) fn wake_waiting_fetches(&mut self, why: Completion, out: &mut Effects) {
         for kind in [WatchKind::HighWatermark, WatchKind::LastStable, WatchKind::LogEnd] {
             for token in self.watches.take_kind(kind) {
                 out.push(Effect::Fire { token, why });
@@ -159,7 +159,7 @@ impl Replica {
             // Wake the fetches that wait beyond the new end. They read again and get OFFSET_OUT_OF_RANGE.
             for kind in [WatchKind::HighWatermark, WatchKind::LastStable, WatchKind::LogEnd] {
                 for token in self.watches.take_above(kind, to) {
-                    out.push(Effect::Fire { token, why: Fired::Changed });
+                    out.push(Effect::Fire { token, why: Completion::Changed });
                 }
             }
         }
@@ -178,7 +178,7 @@ impl Replica {
         self.epochs.clear();
 
         out.push(Effect::Restart { at });
-        self.wake_waiting_fetches(Fired::Changed, out);
+        self.wake_waiting_fetches(Completion::Changed, out);
         inject!(hw_kept_at_restart, return);
         self.high_watermark = at;
     }

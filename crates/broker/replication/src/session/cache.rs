@@ -8,7 +8,7 @@ use protocol::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 
 use super::held::{ReportedOffsets, Session};
 use super::request::{
-    Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionResponse, SessionEntry, SessionId, SessionRequest, next_epoch,
+    FINAL_EPOCH, INITIAL_EPOCH, PartitionResponse, PartitionToRead, SessionEntry, SessionId, SessionRequest, next_epoch,
 };
 use super::shard::Shard;
 
@@ -33,20 +33,20 @@ pub struct SessionCache<K> {
 
 /// How a Fetch request relates to a session; the result of [`SessionCache::begin`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Begun {
+pub enum FetchContext {
     /// A full Fetch without a session. Read the partitions that it lists, and respond with session id 0.
     Sessionless,
     /// A full Fetch that has created a session. All of its partitions are read, and the response contains them all.
-    Full(Held),
+    Full(SessionHandle),
     /// An incremental Fetch in an existing session.
-    Incremental(Held),
+    Incremental(SessionHandle),
     /// The Fetch fails with this top-level error and session id 0.
     Refused(ErrorCode),
 }
 
 /// The session of a Fetch that is being processed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Held {
+pub struct SessionHandle {
     pub id: SessionId,
     /// The epoch that the session's next Fetch must have. If that Fetch arrives before the current one is answered, the
     /// current response is obsolete.
@@ -62,30 +62,35 @@ impl<K: Clone + Ord> SessionCache<K> {
     /// Creates, updates or closes the session of a Fetch that has just arrived. The session epoch advances whether or
     /// not the response reaches the client.
     ///
-    /// The partition lists are moved out of `request`, unless the result is [`Begun::Sessionless`]. `random` supplies
-    /// the random numbers for a new session id.
-    pub fn begin(&mut self, now: Monotonic, request: &mut SessionRequest<K>, mut random: impl FnMut() -> u32) -> Begun {
+    /// The partition lists are moved out of `request`, unless the result is [`FetchContext::Sessionless`]. `random`
+    /// supplies the random numbers for a new session id.
+    pub fn begin(
+        &mut self,
+        now: Monotonic,
+        request: &mut SessionRequest<K>,
+        mut random: impl FnMut() -> u32,
+    ) -> FetchContext {
         // A full Fetch always closes the session that it names.
         if matches!(request.epoch, INITIAL_EPOCH | FINAL_EPOCH) {
             self.close(request.id);
             return if request.epoch == INITIAL_EPOCH {
                 self.create_session(now, request, &mut random)
             } else {
-                Begun::Sessionless
+                FetchContext::Sessionless
             };
         }
 
         // An incremental Fetch must match its session.
         let Some(session) = self.session_mut(request.id) else {
             instrument::sometimes!("fetch_session_not_found");
-            return Begun::Refused(ErrorCode::FetchSessionIdNotFound);
+            return FetchContext::Refused(ErrorCode::FetchSessionIdNotFound);
         };
         if session.epoch != request.epoch {
             instrument::sometimes!("fetch_session_epoch_refused");
-            return Begun::Refused(ErrorCode::InvalidFetchSessionEpoch);
+            return FetchContext::Refused(ErrorCode::InvalidFetchSessionEpoch);
         }
         if session.uses_topic_ids != request.uses_topic_ids {
-            return Begun::Refused(ErrorCode::FetchSessionTopicIdError);
+            return FetchContext::Refused(ErrorCode::FetchSessionTopicIdError);
         }
 
         // Apply the changes. A session without partitions is closed.
@@ -93,12 +98,12 @@ impl<K: Clone + Ord> SessionCache<K> {
         session.update(std::mem::take(&mut request.listed), std::mem::take(&mut request.forgotten));
         if session.len() == 0 {
             self.close(request.id);
-            return Begun::Sessionless;
+            return FetchContext::Sessionless;
         }
 
         session.epoch = next_epoch(session.epoch);
         session.broker_epoch = request.broker_epoch;
-        let held = Held { id: request.id, next_epoch: session.epoch };
+        let handle = SessionHandle { id: request.id, next_epoch: session.epoch };
         let size = session.len();
         let is_follower = session.is_follower;
         self.shard_mut(request.id).touch(request.id, now);
@@ -108,9 +113,9 @@ impl<K: Clone + Ord> SessionCache<K> {
             && (size > max_partitions_per_session() || !self.make_room_for_partitions(now, is_follower, 0))
         {
             self.close(request.id);
-            return Begun::Refused(ErrorCode::FetchSessionIdNotFound);
+            return FetchContext::Refused(ErrorCode::FetchSessionIdNotFound);
         }
-        Begun::Incremental(held)
+        FetchContext::Incremental(handle)
     }
 
     /// Evicts idle sessions until `additional` partitions fit into the cache. Returns whether they fit.
@@ -130,7 +135,7 @@ impl<K: Clone + Ord> SessionCache<K> {
         now: Monotonic,
         request: &mut SessionRequest<K>,
         random: &mut impl FnMut() -> u32,
-    ) -> Begun {
+    ) -> FetchContext {
         let index = (self.creation_count % SHARD_COUNT as u64) as usize;
         self.creation_count += 1;
 
@@ -140,7 +145,7 @@ impl<K: Clone + Ord> SessionCache<K> {
         let shard = &mut self.shards[index];
         if !has_room || !shard.make_room(now, request.is_follower, size) {
             instrument::sometimes!("fetch_session_refused");
-            return Begun::Sessionless;
+            return FetchContext::Sessionless;
         }
 
         // Draw an unused id from the shard's range. The id 0 means "no session".
@@ -154,9 +159,9 @@ impl<K: Clone + Ord> SessionCache<K> {
 
         let request = SessionRequest { listed: std::mem::take(&mut request.listed), forgotten: Vec::new(), ..*request };
         let session = Session::new(now, request);
-        let held = Held { id, next_epoch: session.epoch };
+        let handle = SessionHandle { id, next_epoch: session.epoch };
         shard.insert(id, session);
-        Begun::Full(held)
+        FetchContext::Full(handle)
     }
 
     /// Closes the session with this id, if there is one.
@@ -174,23 +179,23 @@ impl<K: Clone + Ord> SessionCache<K> {
     }
 
     /// The partitions that the Fetch must read, in order.
-    pub fn due(&self, id: SessionId) -> Vec<Due<K>> {
+    pub fn due(&self, id: SessionId) -> Vec<PartitionToRead<K>> {
         self.list(id, false)
     }
 
     /// All partitions of the session in response order, including the quiet ones.
-    pub fn all(&self, id: SessionId) -> Vec<Due<K>> {
+    pub fn all(&self, id: SessionId) -> Vec<PartitionToRead<K>> {
         self.list(id, true)
     }
 
     /// Calls `each` for every partition that is [`due`](Self::due), or for all partitions if `all` is set.
-    pub fn visit(&self, id: SessionId, all: bool, each: impl FnMut(Due<K>)) {
+    pub fn visit(&self, id: SessionId, all: bool, each: impl FnMut(PartitionToRead<K>)) {
         if let Some(session) = self.session(id) {
             session.visit(all, each);
         }
     }
 
-    fn list(&self, id: SessionId, all: bool) -> Vec<Due<K>> {
+    fn list(&self, id: SessionId, all: bool) -> Vec<PartitionToRead<K>> {
         let mut list = Vec::new();
         self.visit(id, all, |due| list.push(due));
         list
@@ -230,7 +235,7 @@ impl<K: Clone + Ord> SessionCache<K> {
 
     /// The time and the broker epoch of the last Fetch that covered this partition, or `None` if the session no longer
     /// has the entry.
-    pub fn last_asked(&self, entry: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
+    pub fn last_fetch(&self, entry: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
         let session = self.session(entry.session)?;
         session.has_rank(entry.rank).then_some((session.last_used, session.broker_epoch))
     }
@@ -239,9 +244,9 @@ impl<K: Clone + Ord> SessionCache<K> {
     ///
     /// # Errors
     /// INVALID_FETCH_SESSION_EPOCH if the client has sent the next Fetch.
-    pub fn check(&self, held: Held) -> Result<(), ErrorCode> {
-        match self.session(held.id) {
-            Some(session) if session.epoch != held.next_epoch => Err(ErrorCode::InvalidFetchSessionEpoch),
+    pub fn check(&self, handle: SessionHandle) -> Result<(), ErrorCode> {
+        match self.session(handle.id) {
+            Some(session) if session.epoch != handle.next_epoch => Err(ErrorCode::InvalidFetchSessionEpoch),
             // If the session was evicted in the meantime, this response is still valid. The next Fetch gets an error.
             _ => Ok(()),
         }
@@ -249,7 +254,7 @@ impl<K: Clone + Ord> SessionCache<K> {
 
     /// Returns whether the response to an incremental Fetch must include the partition, and records the offsets that
     /// the client will then know.
-    pub fn tell(&mut self, entry: SessionEntry, reported: PartitionResponse) -> bool {
+    pub fn record_response(&mut self, entry: SessionEntry, reported: PartitionResponse) -> bool {
         match self.session_mut(entry.session) {
             Some(session) => session.record_response(entry.rank, reported),
             None => true,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use collections::{SortedMap, SortedSet};
 use protocol::{BrokerEpoch, Monotonic, Offset};
 
-use super::request::{Due, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionRequest, next_epoch};
+use super::request::{INITIAL_EPOCH, PartitionFetch, PartitionResponse, PartitionToRead, SessionRequest, next_epoch};
 
 /// One cached fetch session.
 #[derive(Clone, Debug)]
@@ -72,11 +72,11 @@ impl<K> Entry<K> {
         self.watched.is_some_and(|watched| watched.may_skip && watched.offsets == self.reported)
     }
 
-    fn due(&self, rank: u64) -> Due<K>
+    fn due(&self, rank: u64) -> PartitionToRead<K>
     where
         K: Clone,
     {
-        Due { key: self.key.clone(), rank, asked: self.asked }
+        PartitionToRead { key: self.key.clone(), rank, asked: self.asked }
     }
 }
 
@@ -170,7 +170,7 @@ impl<K: Clone + Ord> Session<K> {
     }
 
     /// Calls `each` in response order for the partitions that are due, or for all partitions if `all` is set.
-    pub(super) fn visit(&self, all: bool, mut each: impl FnMut(Due<K>)) {
+    pub(super) fn visit(&self, all: bool, mut each: impl FnMut(PartitionToRead<K>)) {
         if all {
             for (rank, entry) in self.entries.iter() {
                 each(entry.due(*rank));

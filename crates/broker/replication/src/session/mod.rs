@@ -23,8 +23,8 @@ mod shard;
 #[cfg(test)]
 mod tests;
 
-pub use cache::{Begun, Held, SessionCache};
+pub use cache::{FetchContext, SessionCache, SessionHandle};
 pub use request::{
-    Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionEntry, SessionId, SessionRequest,
-    next_epoch,
+    FINAL_EPOCH, INITIAL_EPOCH, PartitionFetch, PartitionResponse, PartitionToRead, SessionEntry, SessionId,
+    SessionRequest, next_epoch,
 };

@@ -57,7 +57,7 @@ pub struct SessionEntry {
 
 /// A cached partition that the next Fetch must read, with the fields that the client last sent for it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Due<K> {
+pub struct PartitionToRead<K> {
     pub key: K,
     pub rank: u64,
     pub asked: PartitionFetch,

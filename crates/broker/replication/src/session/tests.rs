@@ -48,18 +48,18 @@ impl Leader {
         Self { cache: SessionCache::new(slots), last_random: 0 }
     }
 
-    fn begin(&mut self, now: Monotonic, mut request: SessionRequest<u32>) -> Begun {
-        let begun = self.cache.begin(now, &mut request, || {
+    fn begin(&mut self, now: Monotonic, mut request: SessionRequest<u32>) -> FetchContext {
+        let fetch_context = self.cache.begin(now, &mut request, || {
             self.last_random += 7;
             self.last_random
         });
         self.cache.check_invariants();
-        begun
+        fetch_context
     }
 
     fn open(&mut self, now: Monotonic, listed: &[u32]) -> i32 {
         match self.begin(now, request(0, 0, listed)) {
-            Begun::Full(held) => held.id,
+            FetchContext::Full(handle) => handle.id,
             other => panic!("no session: {other:?}"),
         }
     }
@@ -77,14 +77,26 @@ fn partition_response(high_watermark: i64) -> PartitionResponse {
 #[test]
 fn fetch_with_an_unknown_session_a_wrong_epoch_or_mixed_topic_ids_is_rejected() {
     let mut leader = Leader::new(1000);
-    assert_eq!(leader.begin(at_seconds(0), request(5, 1, &[])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
+    assert_eq!(
+        leader.begin(at_seconds(0), request(5, 1, &[])),
+        FetchContext::Refused(ErrorCode::FetchSessionIdNotFound)
+    );
     let id = leader.open(at_seconds(0), &[1, 2]);
-    assert_eq!(leader.begin(at_seconds(0), request(id, 2, &[])), Begun::Refused(ErrorCode::InvalidFetchSessionEpoch));
-    assert_eq!(leader.begin(at_seconds(0), request(id, 1, &[])), Begun::Incremental(Held { id, next_epoch: 2 }));
-    assert_eq!(leader.begin(at_seconds(0), request(id, 1, &[])), Begun::Refused(ErrorCode::InvalidFetchSessionEpoch));
+    assert_eq!(
+        leader.begin(at_seconds(0), request(id, 2, &[])),
+        FetchContext::Refused(ErrorCode::InvalidFetchSessionEpoch)
+    );
+    assert_eq!(
+        leader.begin(at_seconds(0), request(id, 1, &[])),
+        FetchContext::Incremental(SessionHandle { id, next_epoch: 2 })
+    );
+    assert_eq!(
+        leader.begin(at_seconds(0), request(id, 1, &[])),
+        FetchContext::Refused(ErrorCode::InvalidFetchSessionEpoch)
+    );
     let mut by_name = request(id, 2, &[]);
     by_name.uses_topic_ids = false;
-    assert_eq!(leader.begin(at_seconds(0), by_name), Begun::Refused(ErrorCode::FetchSessionTopicIdError));
+    assert_eq!(leader.begin(at_seconds(0), by_name), FetchContext::Refused(ErrorCode::FetchSessionTopicIdError));
 }
 
 #[test]
@@ -96,10 +108,10 @@ fn session_epoch_wraps_around_to_one() {
 fn full_fetch_closes_the_session_that_it_names() {
     let mut leader = Leader::new(1000);
     let id = leader.open(at_seconds(0), &[1]);
-    assert_eq!(leader.begin(at_seconds(0), request(id, -1, &[1])), Begun::Sessionless);
+    assert_eq!(leader.begin(at_seconds(0), request(id, -1, &[1])), FetchContext::Sessionless);
     assert_eq!(leader.cache.sessions(), 0);
     let id = leader.open(at_seconds(0), &[1]);
-    assert!(matches!(leader.begin(at_seconds(0), request(id, 0, &[1])), Begun::Full(held) if held.id != id));
+    assert!(matches!(leader.begin(at_seconds(0), request(id, 0, &[1])), FetchContext::Full(handle) if handle.id != id));
     assert_eq!(leader.cache.sessions(), 1);
 }
 
@@ -108,18 +120,21 @@ fn session_is_closed_when_its_last_partition_is_removed() {
     let mut leader = Leader::new(1000);
     let id = leader.open(at_seconds(0), &[1]);
     let forgets = SessionRequest { forgotten: vec![1], ..request(id, 1, &[]) };
-    assert_eq!(leader.begin(at_seconds(0), forgets), Begun::Sessionless);
-    assert_eq!(leader.begin(at_seconds(0), request(id, 2, &[])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
+    assert_eq!(leader.begin(at_seconds(0), forgets), FetchContext::Sessionless);
+    assert_eq!(
+        leader.begin(at_seconds(0), request(id, 2, &[])),
+        FetchContext::Refused(ErrorCode::FetchSessionIdNotFound)
+    );
 }
 
 #[test]
 fn delayed_response_becomes_invalid_when_the_next_fetch_of_the_session_arrives() {
     let mut leader = Leader::new(1000);
     let id = leader.open(at_seconds(0), &[1]);
-    let held = Held { id, next_epoch: 1 };
-    assert_eq!(leader.cache.check(held), Ok(()));
+    let handle = SessionHandle { id, next_epoch: 1 };
+    assert_eq!(leader.cache.check(handle), Ok(()));
     leader.begin(at_seconds(0), request(id, 1, &[]));
-    assert_eq!(leader.cache.check(held), Err(ErrorCode::InvalidFetchSessionEpoch));
+    assert_eq!(leader.cache.check(handle), Err(ErrorCode::InvalidFetchSessionEpoch));
 }
 
 #[test]
@@ -128,10 +143,14 @@ fn log_start_offset_is_sent_again_to_a_follower_that_truncated_to_it_without_app
         let mut leader = Leader::new(1000);
         let session = leader.open(at_seconds(0), &[1]);
         let response = PartitionResponse { log_start_offset: Offset(5), ..partition_response(6) };
-        assert!(leader.cache.tell(SessionEntry { session, rank: 0 }, response));
+        assert!(leader.cache.record_response(SessionEntry { session, rank: 0 }, response));
         let listed = vec![(1, PartitionFetch { log_start_offset: Offset(start), ..partition_fetch(offset) })];
         leader.begin(at_seconds(0), SessionRequest { listed, ..request(session, 1, &[]) });
-        assert_eq!(leader.cache.tell(SessionEntry { session, rank: 1 }, response), is_included, "{offset} {start}");
+        assert_eq!(
+            leader.cache.record_response(SessionEntry { session, rank: 1 }, response),
+            is_included,
+            "{offset} {start}"
+        );
     }
 }
 
@@ -143,10 +162,10 @@ fn log_start_offset_is_sent_again_to_a_follower_that_truncated_above_it_without_
         let response = PartitionResponse { log_start_offset: Offset(5), ..partition_response(6) };
         leader
             .begin(at_seconds(0), SessionRequest { listed: vec![(1, partition_fetch(7))], ..request(session, 1, &[]) });
-        assert!(leader.cache.tell(SessionEntry { session, rank: 1 }, response));
+        assert!(leader.cache.record_response(SessionEntry { session, rank: 1 }, response));
         let listed = vec![(1, PartitionFetch { log_start_offset: Offset(start), ..partition_fetch(6) })];
         leader.begin(at_seconds(0), SessionRequest { listed, ..request(session, 2, &[]) });
-        assert_eq!(leader.cache.tell(SessionEntry { session, rank: 2 }, response), is_included, "{start}");
+        assert_eq!(leader.cache.record_response(SessionEntry { session, rank: 2 }, response), is_included, "{start}");
     }
 }
 
@@ -171,7 +190,7 @@ fn incremental_response_includes_a_partition_only_for_changed_offsets_data_or_an
         (partition_response(6), true),
         (data, true),
     ] {
-        assert_eq!(leader.cache.tell(entry, partition_response), is_included, "{partition_response:?}");
+        assert_eq!(leader.cache.record_response(entry, partition_response), is_included, "{partition_response:?}");
     }
 }
 
@@ -184,7 +203,7 @@ fn skipped_partition_is_read_again_once_it_changes_or_is_listed_in_a_request() {
 
     leader.cache.watched(entry, Offset(5), Offset::ZERO, true);
     assert_eq!(due(&leader), [1, 2], "the client does not know the offsets yet");
-    leader.cache.tell(entry, partition_response(5));
+    leader.cache.record_response(entry, partition_response(5));
     assert_eq!(due(&leader), [2]);
 
     leader.cache.mark(entry);
@@ -204,7 +223,7 @@ fn skipped_partition_is_read_again_when_the_isolation_level_changes() {
     let mut leader = Leader::new(1000);
     let id = leader.open(at_seconds(0), &[1]);
     let entry = SessionEntry { session: id, rank: 0 };
-    leader.cache.tell(entry, partition_response(5));
+    leader.cache.record_response(entry, partition_response(5));
 
     for (read_committed, due) in [(false, 0), (true, 1), (true, 0), (false, 1)] {
         leader.cache.watched(entry, Offset(5), Offset::ZERO, true);
@@ -218,8 +237,11 @@ fn skipped_partition_is_read_again_when_the_isolation_level_changes() {
 fn partition_that_returned_data_moves_to_the_end_even_if_it_is_not_listed_again() {
     let mut leader = Leader::new(1000);
     let session = leader.open(at_seconds(0), &[1, 2, 3]);
-    leader.cache.tell(SessionEntry { session, rank: 0 }, PartitionResponse { has_data: true, ..partition_response(5) });
-    leader.cache.tell(SessionEntry { session, rank: 1 }, partition_response(5));
+    leader.cache.record_response(
+        SessionEntry { session, rank: 0 },
+        PartitionResponse { has_data: true, ..partition_response(5) },
+    );
+    leader.cache.record_response(SessionEntry { session, rank: 1 }, partition_response(5));
 
     leader.begin(at_seconds(1), request(session, 1, &[]));
     assert_eq!(leader.cache.due(session).iter().map(|due| due.key).collect::<Vec<_>>(), [2, 3, 1]);
@@ -234,17 +256,24 @@ fn full_cache_evicts_sessions_by_kafkas_rules() {
         leader.open(at_seconds(0), &[1, 2]);
     }
     let follower = |listed: &[u32]| SessionRequest { is_follower: true, ..request(0, 0, listed) };
-    assert_eq!(leader.begin(at_seconds(1), request(0, 0, &[1, 2, 3])), Begun::Sessionless, "too young to be evicted");
-    assert!(matches!(leader.begin(at_seconds(1), follower(&[1])), Begun::Full(_)), "a follower evicts any consumer");
+    assert_eq!(
+        leader.begin(at_seconds(1), request(0, 0, &[1, 2, 3])),
+        FetchContext::Sessionless,
+        "too young to be evicted"
+    );
+    assert!(
+        matches!(leader.begin(at_seconds(1), follower(&[1])), FetchContext::Full(_)),
+        "a follower evicts any consumer"
+    );
     assert_eq!(leader.cache.sessions(), 8);
 
     // The next new session goes to shard 2. The session there is old enough, but it is in use and just as large.
     let third = leader.cache.all_sessions()[2];
-    assert!(matches!(leader.begin(at_seconds(121), request(third, 1, &[])), Begun::Incremental(_)));
-    assert_eq!(leader.begin(at_seconds(122), request(0, 0, &[1, 2])), Begun::Sessionless);
+    assert!(matches!(leader.begin(at_seconds(121), request(third, 1, &[])), FetchContext::Incremental(_)));
+    assert_eq!(leader.begin(at_seconds(122), request(0, 0, &[1, 2])), FetchContext::Sessionless);
 
     // In shard 3, the session has been idle for more than two minutes.
-    assert!(matches!(leader.begin(at_seconds(122), request(0, 0, &[1])), Begun::Full(_)));
+    assert!(matches!(leader.begin(at_seconds(122), request(0, 0, &[1])), FetchContext::Full(_)));
 
     // Skip the other shards to get back to shard 2, where a larger session evicts the old one.
     for _ in 4..8 {
@@ -254,7 +283,7 @@ fn full_cache_evicts_sessions_by_kafkas_rules() {
     leader.cache.skip_turn();
     leader.cache.skip_turn();
     assert!(
-        matches!(leader.begin(at_seconds(123), request(0, 0, &[1, 2, 3])), Begun::Full(_)),
+        matches!(leader.begin(at_seconds(123), request(0, 0, &[1, 2, 3])), FetchContext::Full(_)),
         "a larger session evicts an old one"
     );
 }
@@ -466,24 +495,26 @@ impl LeaderAndFollower {
         };
         let listed = request.listed.clone();
         let last_random = &mut self.leader.last_random;
-        let begun = self.leader.cache.begin(at_seconds(self.now), &mut request, || {
+        let fetch_context = self.leader.cache.begin(at_seconds(self.now), &mut request, || {
             *last_random += 7;
             *last_random
         });
 
-        let (due, held) = match begun {
-            Begun::Refused(error) => return (FetcherEvent::Refused(error), Vec::new()),
-            Begun::Sessionless => {
-                let due = listed.into_iter().map(|(key, asked)| Due { key, rank: 0, asked });
+        let (due, handle) = match fetch_context {
+            FetchContext::Refused(error) => return (FetcherEvent::Refused(error), Vec::new()),
+            FetchContext::Sessionless => {
+                let due = listed.into_iter().map(|(key, asked)| PartitionToRead { key, rank: 0, asked });
                 (due.collect(), None)
             }
-            Begun::Full(held) | Begun::Incremental(held) => (self.leader.cache.due(held.id), Some(held)),
+            FetchContext::Full(handle) | FetchContext::Incremental(handle) => {
+                (self.leader.cache.due(handle.id), Some(handle))
+            }
         };
 
-        if let Some(held) = held {
+        if let Some(handle) = handle {
             // Check that both sides have the same partitions and positions in the session.
             let has: SortedMap<_, _> =
-                self.leader.cache.all(held.id).into_iter().map(|due| (due.key, due.asked)).collect();
+                self.leader.cache.all(handle.id).into_iter().map(|due| (due.key, due.asked)).collect();
             for (key, asked) in &has {
                 let position = self.fetcher.asked(*key).expect("the follower knows of it");
                 assert_eq!((asked.offset, asked.current_leader_epoch), (position.offset, position.leader_epoch));
@@ -495,7 +526,7 @@ impl LeaderAndFollower {
         self.read = due.len();
         let mut answers = Vec::new();
         let mut high_watermarks = Vec::new();
-        for Due { key, rank, asked } in due {
+        for PartitionToRead { key, rank, asked } in due {
             let on_leader = &mut self.leader_partitions[key as usize];
             let current = asked.current_leader_epoch == LeaderEpoch(on_leader.epoch);
             let has_data = current && asked.offset < Offset(on_leader.end);
@@ -505,26 +536,26 @@ impl LeaderAndFollower {
                 (true, false) => FetchOutcome::Empty,
             };
             let high_watermark = Offset(on_leader.high_watermark);
-            let Some(held) = held else {
+            let Some(handle) = handle else {
                 answers.push((key, response));
                 high_watermarks.push((key, high_watermark.0));
                 continue;
             };
-            let entry = SessionEntry { session: held.id, rank };
+            let entry = SessionEntry { session: handle.id, rank };
             if response == FetchOutcome::Empty {
                 self.leader.cache.watched(entry, high_watermark, Offset::ZERO, true);
                 on_leader.watched.push(entry);
             }
             let reported =
                 PartitionResponse { is_error: !current, has_data, high_watermark, log_start_offset: Offset::ZERO };
-            if self.leader.cache.tell(entry, reported) || matches!(begun, Begun::Full(_)) {
+            if self.leader.cache.record_response(entry, reported) || matches!(fetch_context, FetchContext::Full(_)) {
                 answers.push((key, response));
                 if current {
                     high_watermarks.push((key, high_watermark.0));
                 }
             }
         }
-        (FetcherEvent::Answered { session: held.map_or(0, |held| held.id), answers }, high_watermarks)
+        (FetcherEvent::Answered { session: handle.map_or(0, |handle| handle.id), answers }, high_watermarks)
     }
 }
 
@@ -565,17 +596,23 @@ proptest! {
 fn cache_limits_the_partitions_per_session_and_in_total() {
     let mut leader = Leader::new(1000);
     let many: Vec<u32> = (0..50_001).collect();
-    assert_eq!(leader.begin(at_seconds(0), request(0, 0, &many)), Begun::Sessionless);
+    assert_eq!(leader.begin(at_seconds(0), request(0, 0, &many)), FetchContext::Sessionless);
     let small = leader.open(at_seconds(0), &[1]);
     leader.open(at_seconds(0), &many[1..]);
     leader.open(at_seconds(0), &many[2..]);
-    assert_eq!(leader.begin(at_seconds(1), request(0, 0, &[1])), Begun::Sessionless);
-    assert!(matches!(leader.begin(at_seconds(1), request(small, 1, &[1])), Begun::Incremental(_)), "it does not grow");
-    assert_eq!(leader.begin(at_seconds(1), request(small, 2, &[2])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
-    let follower = SessionRequest { is_follower: true, ..request(0, 0, &[1, 2]) };
-    assert!(matches!(leader.begin(at_seconds(1), follower), Begun::Full(_)));
+    assert_eq!(leader.begin(at_seconds(1), request(0, 0, &[1])), FetchContext::Sessionless);
     assert!(
-        matches!(leader.begin(at_seconds(121), request(0, 0, &[1])), Begun::Full(_)),
+        matches!(leader.begin(at_seconds(1), request(small, 1, &[1])), FetchContext::Incremental(_)),
+        "it does not grow"
+    );
+    assert_eq!(
+        leader.begin(at_seconds(1), request(small, 2, &[2])),
+        FetchContext::Refused(ErrorCode::FetchSessionIdNotFound)
+    );
+    let follower = SessionRequest { is_follower: true, ..request(0, 0, &[1, 2]) };
+    assert!(matches!(leader.begin(at_seconds(1), follower), FetchContext::Full(_)));
+    assert!(
+        matches!(leader.begin(at_seconds(121), request(0, 0, &[1])), FetchContext::Full(_)),
         "an idle session is evicted to make room"
     );
 }
@@ -583,7 +620,7 @@ fn cache_limits_the_partitions_per_session_and_in_total() {
 #[test]
 fn session_id_zero_is_never_assigned() {
     let mut draws = [0, 5].into_iter();
-    let begun =
+    let fetch_context =
         SessionCache::new(100).begin(at_seconds(0), &mut request(0, 0, &[1]), || draws.next().expect("two suffice"));
-    assert!(matches!(begun, Begun::Full(held) if held.id == 5), "{begun:?}");
+    assert!(matches!(fetch_context, FetchContext::Full(handle) if handle.id == 5), "{fetch_context:?}");
 }

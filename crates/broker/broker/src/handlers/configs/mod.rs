@@ -40,7 +40,7 @@ fn is_applied_dynamically(name: &str) -> bool {
 
 /// Returns a metadata subscriber that logs a warning whenever a property is set for this broker that a running broker
 /// does not apply. The parser of the configuration file warns in the same way.
-pub(crate) fn names_idle_values(node: NodeId) -> Subscriber {
+pub(crate) fn warn_of_unapplied_configs(node: NodeId) -> Subscriber {
     let resources = [ConfigResource::cluster(), ConfigResource::broker(node)];
     Box::new(move |changed| {
         for change in changed.delta.changes.iter().map(|it| &it.change) {

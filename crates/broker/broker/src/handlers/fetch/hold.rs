@@ -1,7 +1,7 @@
 //! Guards for the state that a Fetch request holds in other parts of the broker. Dropping a guard releases that state,
 //! so nothing leaks however the request ends.
 
-use replication::Held;
+use replication::SessionHandle;
 use smallvec::SmallVec;
 
 use crate::handlers::HandlerContext;
@@ -70,12 +70,12 @@ impl Drop for Watches {
 }
 
 /// Withdraws a request from its keeper shard when dropped, for example because the client has disconnected.
-pub(super) struct KeptFetchGuard {
+pub(super) struct DelayedFetchGuard {
     shards: Shards,
     ticket: Option<FetchTicket>,
 }
 
-impl KeptFetchGuard {
+impl DelayedFetchGuard {
     pub(super) const fn new(shards: Shards, ticket: FetchTicket) -> Self {
         Self { shards, ticket: Some(ticket) }
     }
@@ -86,7 +86,7 @@ impl KeptFetchGuard {
     }
 }
 
-impl Drop for KeptFetchGuard {
+impl Drop for DelayedFetchGuard {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket {
             self.shards.abandon(ticket);
@@ -97,7 +97,7 @@ impl Drop for KeptFetchGuard {
 /// A request's use of its fetch session. When dropped, the request stops waiting for the session.
 pub(super) struct SessionGuard {
     pub sessions: Sessions,
-    pub held: Held,
+    pub handle: SessionHandle,
     /// Whether this request opened the session. The client learns the session ID only from the response, so a new
     /// session is closed again if no response is sent.
     pub is_new: bool,
@@ -105,21 +105,21 @@ pub(super) struct SessionGuard {
 }
 
 impl SessionGuard {
-    pub(super) fn new(sessions: &Sessions, held: Held, is_new: bool) -> Self {
-        Self { sessions: sessions.clone(), held, is_new, responded: false }
+    pub(super) fn new(sessions: &Sessions, handle: SessionHandle, is_new: bool) -> Self {
+        Self { sessions: sessions.clone(), handle, is_new, responded: false }
     }
 
     /// The number of partitions in the session.
     pub(super) fn len(&self) -> usize {
-        self.sessions.cache(|cache| cache.len(self.held.id))
+        self.sessions.cache(|cache| cache.len(self.handle.id))
     }
 }
 
 impl Drop for SessionGuard {
     fn drop(&mut self) {
-        self.sessions.unpark(self.held);
+        self.sessions.unpark(self.handle);
         if self.is_new && !self.responded {
-            self.sessions.cache(|cache| cache.close(self.held.id));
+            self.sessions.cache(|cache| cache.close(self.handle.id));
         }
     }
 }

@@ -11,7 +11,7 @@ use security::quota::Key;
 use transport::server::{Feedback, RequestContext, RequestFrame};
 
 use crate::access::{ClientQuotas, Quota, mute_connection};
-use crate::authorizer::{Decision, Rights};
+use crate::authorizer::{Decision, Permissions};
 use crate::shard::SessionKey;
 
 /// The approximate size of the response's fields other than records. It is charged once for the response, and once for
@@ -21,7 +21,7 @@ const OVERHEAD_BYTES: usize = 40;
 /// The ACLs and quotas that apply to one Fetch request. Most requests have neither, and do not allocate this.
 pub(super) struct Limits {
     /// The sender's permissions, against which a consumer's topics are checked.
-    pub rights: Rights,
+    pub permissions: Permissions,
     /// Whether the sender claims to be a follower but lacks ClusterAction.
     pub is_unauthorized_follower: bool,
     /// The sender's `consumer_byte_rate` quota.
@@ -38,20 +38,20 @@ impl Limits {
         context: &RequestContext,
         frame: &RequestFrame,
         is_follower: bool,
-        rights: &Rights,
+        permissions: &Permissions,
         quotas: Option<&Arc<ClientQuotas>>,
     ) -> Option<Box<Self>> {
         let quotas = quotas.filter(|quotas| quotas.any_configured());
         let is_unlimited = if is_follower {
             inject!(fetch_trusts_replica_id, return None);
-            rights.authorize_on_cluster(Operation::ClusterAction).is_ok()
+            permissions.authorize_on_cluster(Operation::ClusterAction).is_ok()
         } else {
-            quotas.is_none() && !rights.are_restricted()
+            quotas.is_none() && !permissions.are_restricted()
         };
 
         (!is_unlimited).then(|| {
             Box::new(Self {
-                rights: rights.clone(),
+                permissions: permissions.clone(),
                 is_unauthorized_follower: is_follower,
                 byte_quota: quotas.and_then(|quotas| quotas.find_quota(Key::Fetch, context)),
                 request_throttle_time: quotas.map_or(Duration::ZERO, |quotas| quotas.record_request_time(context)),
@@ -71,7 +71,7 @@ impl Limits {
             return Err(Resource::Topic.refusal());
         }
         let name = if by_id { &image.topic(key.topic_id).ok_or(ErrorCode::UnknownTopicId)?.name } else { &key.topic };
-        self.rights.authorize(Operation::Read, Resource::Topic, name)
+        self.permissions.authorize(Operation::Read, Resource::Topic, name)
     }
 
     /// Charges a response to the quota and returns the throttle time. `records` has the record bytes of each partition.

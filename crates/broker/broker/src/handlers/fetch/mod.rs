@@ -4,7 +4,7 @@
 //!
 //! 1. This file selects the partitions to read. Without a fetch session, these are all partitions that the request
 //!    lists. With a session (KIP-227), they are usually only the partitions that have changed.
-//! 2. `kept` hands the request to one shard, which collects the reads of all shards and waits for `MinBytes` or
+//! 2. `delayed` hands the request to one shard, which collects the reads of all shards and waits for `MinBytes` or
 //!    `MaxWaitMs`. To be woken by new records, the request either places a watch on each partition or waits for its
 //!    session to report a change.
 //! 3. `reply` builds the response on the connection's task.
@@ -13,8 +13,8 @@
 //! (KIP-392).
 
 mod crowded;
+mod delayed;
 mod hold;
-mod kept;
 mod limits;
 mod reply;
 
@@ -28,7 +28,7 @@ use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicIdPartition, Uuid};
 use replication::{
-    Begun, FINAL_EPOCH, FetchFrom, INITIAL_EPOCH, PartitionFetch, SessionEntry, SessionId, SessionRequest,
+    FINAL_EPOCH, FetchContext, FetchFrom, INITIAL_EPOCH, PartitionFetch, SessionEntry, SessionId, SessionRequest,
 };
 use security::acl::Operation;
 use smallvec::SmallVec;
@@ -38,7 +38,7 @@ use super::lookup::find_partition;
 use super::scatter::ShardRequests;
 use super::{HandlerContext, READ_COMMITTED, decode_request};
 use crate::access::ClientQuotas;
-use crate::authorizer::Rights;
+use crate::authorizer::Permissions;
 use crate::shard::SessionKey;
 use crate::shard::requests::fetch::{DEBUGGING_REPLICA, FetchPart, PartData};
 use hold::{SessionGuard, Watches};
@@ -52,15 +52,15 @@ const MAX_TOPIC_NAME_BYTES: usize = 249;
 pub(super) const MAX_WAIT_WHEN_MEMORY_IS_SCARCE: Duration = Duration::from_millis(100);
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
-    call_with_rights(broker, context, frame, &Rights::ALL, None)
+    call_with_permissions(broker, context, frame, &Permissions::ALL, None)
 }
 
 /// Starts a Fetch request under ACLs and quotas. A consumer needs Read on each topic, and a follower ClusterAction.
-pub(crate) fn call_with_rights(
+pub(crate) fn call_with_permissions(
     broker: &HandlerContext,
     context: &RequestContext,
     frame: &RequestFrame,
-    rights: &Rights,
+    permissions: &Permissions,
     quotas: Option<&Arc<ClientQuotas>>,
 ) -> ServiceResponse {
     let Some(mut request) = decode_request::<FetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
@@ -69,9 +69,10 @@ pub(crate) fn call_with_rights(
     // A broker that repairs its log fetches with the debugging replica ID. Like a follower, it needs only
     // ClusterAction.
     let is_repair = replica_id(context, &request) == DEBUGGING_REPLICA
-        && rights.are_restricted()
-        && rights.authorize_on_cluster(Operation::ClusterAction).is_ok();
-    fetching.limits = Limits::for_request(context, frame, is_repair || !fetching.replica.is_none(), rights, quotas);
+        && permissions.are_restricted()
+        && permissions.authorize_on_cluster(Operation::ClusterAction).is_ok();
+    fetching.limits =
+        Limits::for_request(context, frame, is_repair || !fetching.replica.is_none(), permissions, quotas);
     if let Some(limits) = &fetching.limits {
         fetching.max_bytes = fetching.max_bytes.min(limits.max_bytes());
         fetching.min_bytes = fetching.min_bytes.min(fetching.max_bytes);
@@ -233,24 +234,24 @@ impl FetchInProgress {
             session.epoch = if session.epoch == INITIAL_EPOCH { FINAL_EPOCH } else { session.epoch };
         }
 
-        let begun = sessions.begin(self.context.arrival, &mut session);
-        match begun {
-            Begun::Refused(error) => return Err(error),
-            Begun::Sessionless => self.add_listed_partitions(session.listed.into()),
-            Begun::Full(held) | Begun::Incremental(held) => {
-                let is_new = matches!(begun, Begun::Full(_));
-                self.session = Some(SessionGuard::new(sessions, held, is_new));
+        let fetch_context = sessions.begin(self.context.arrival, &mut session);
+        match fetch_context {
+            FetchContext::Refused(error) => return Err(error),
+            FetchContext::Sessionless => self.add_listed_partitions(session.listed.into()),
+            FetchContext::Full(handle) | FetchContext::Incremental(handle) => {
+                let is_new = matches!(fetch_context, FetchContext::Full(_));
+                self.session = Some(SessionGuard::new(sessions, handle, is_new));
 
                 // Register as waiting before looking at the session, so that no change in between is missed.
                 if self.session_to_wait_for().is_some() {
-                    sessions.announce(held);
+                    sessions.announce(handle);
                 }
                 self.add_session_partitions();
 
                 if !is_new && self.replica.is_none() && self.session_memory.is_excessive() {
                     // Memory is exhausted. Without its session the consumer must list all partitions again, and that
                     // larger request waits until there is memory for it.
-                    self.broker.shards.sessions().cache(|cache| cache.close(held.id));
+                    self.broker.shards.sessions().cache(|cache| cache.close(handle.id));
                     return Err(ErrorCode::FetchSessionIdNotFound);
                 }
             }
@@ -273,14 +274,14 @@ impl FetchInProgress {
     /// Selects the partitions of the session that have to be read.
     fn add_session_partitions(&mut self) {
         let Some(guard) = &self.session else { return };
-        let id = guard.held.id;
+        let id = guard.handle.id;
 
         // Unchanged partitions are normally skipped. They are read as well in three cases:
         // - `MinBytes` is above 1, so the request needs a watch on each partition.
         // - The version is below 11, so only the leader may respond. An earlier request of the session may have had a
         //   newer version, and have found nothing new on this broker as a follower.
         // - ACLs apply, and a permission may have been revoked since the previous request.
-        let is_restricted = self.limits.as_ref().is_some_and(|limits| limits.rights.are_restricted());
+        let is_restricted = self.limits.as_ref().is_some_and(|limits| limits.permissions.are_restricted());
         let reads_all = self.min_bytes > 1 || self.context.api_version <= 10 || is_restricted;
         let mut due = SmallVec::<_, 2>::new();
         guard.sessions.cache(|cache| {

@@ -7,7 +7,7 @@ use protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
-use replication::{PartitionResponse, ResponseRoom, SessionCache};
+use replication::{PartitionResponse, ResponseBudget, SessionCache};
 use transport::server::{Reply, RequestContext};
 
 use super::{FetchInProgress, FetchedPartition, error_response};
@@ -21,11 +21,11 @@ impl FetchInProgress {
             return self.context.reply(&empty);
         }
 
-        let response = match self.session.as_ref().map(|guard| (guard.sessions.clone(), guard.held)) {
+        let response = match self.session.as_ref().map(|guard| (guard.sessions.clone(), guard.handle)) {
             None => self.build_response(None),
-            Some((sessions, held)) => sessions.cache(|cache| match cache.check(held) {
+            Some((sessions, handle)) => sessions.cache(|cache| match cache.check(handle) {
                 Ok(()) => self.build_response(Some(cache)),
-                Err(error) => error_response(error, held.id),
+                Err(error) => error_response(error, handle.id),
             }),
         };
         self.context.reply(&response)
@@ -36,11 +36,11 @@ impl FetchInProgress {
     /// The empty response does not update the fetch session, so the next request gets the same data. A session that
     /// this request opened is discarded.
     fn throttled_response(&self) -> Option<FetchResponse> {
-        let mut room = ResponseRoom::new(self.max_bytes);
-        let records = self.partitions.iter().map(|part| part.claim_room(&mut room));
+        let mut budget = ResponseBudget::new(self.max_bytes);
+        let records = self.partitions.iter().map(|part| part.claim_budget(&mut budget));
         let throttle_time = self.limits.as_ref()?.charge_response(&self.broker.env, &self.context, records);
 
-        let session_id = self.session.as_ref().filter(|guard| !guard.is_new).map_or(0, |guard| guard.held.id);
+        let session_id = self.session.as_ref().filter(|guard| !guard.is_new).map_or(0, |guard| guard.handle.id);
         (!throttle_time.is_zero()).then(|| FetchResponse {
             throttle_time_ms: throttle_time.as_millis() as i32,
             session_id,
@@ -51,25 +51,25 @@ impl FetchInProgress {
     /// Builds the response. A request with a session needs the `cache`, which stays locked for all its partitions.
     fn build_response(&mut self, mut cache: Option<&mut SessionCache<SessionKey>>) -> FetchResponse {
         let is_incremental = self.session.as_ref().is_some_and(|guard| !guard.is_new);
-        let mut room = ResponseRoom::new(self.max_bytes);
+        let mut budget = ResponseBudget::new(self.max_bytes);
         let version = self.context.api_version;
         let mut response = FetchResponse::default();
         if let Some(guard) = &mut self.session {
             guard.responded = true;
-            response.session_id = guard.held.id;
+            response.session_id = guard.handle.id;
         }
 
         let mut endpoints = SortedMap::new();
         let mut remaining = self.partitions.len();
         for part in &mut self.partitions {
             remaining -= 1;
-            let granted_bytes = part.claim_room(&mut room);
+            let granted_bytes = part.claim_budget(&mut budget);
             let mut result = part.build_partition_data(granted_bytes, version);
 
             // The session records what the client is told about every partition, but only an incremental response omits
             // the unchanged ones.
             if let (Some(cache), Some(place)) = (&mut cache, part.place)
-                && !cache.tell(place, summarize_for_session(&result))
+                && !cache.record_response(place, summarize_for_session(&result))
                 && is_incremental
             {
                 continue;
@@ -104,9 +104,9 @@ impl FetchInProgress {
 
 impl FetchedPartition {
     /// Claims room in the response for this partition's records, and returns how many bytes fit.
-    fn claim_room(&self, room: &mut ResponseRoom) -> usize {
+    fn claim_budget(&self, budget: &mut ResponseBudget) -> usize {
         let records = self.read.as_ref().map(|read| &read.records).filter(|records| !records.is_empty());
-        records.map_or(0, |records| room.give(records.len(), first_batch_size(records), self.max_bytes))
+        records.map_or(0, |records| budget.allocate(records.len(), first_batch_size(records), self.max_bytes))
     }
 
     /// Adds the current leader and its address if the client asked the wrong broker or used an old epoch (KIP-951).

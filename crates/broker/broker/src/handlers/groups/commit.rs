@@ -9,7 +9,7 @@ use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use protocol::{ErrorCode, Str, Uuid};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::{ask, caller, many};
+use super::{caller, many, submit_to_group};
 use crate::handlers::HandlerContext;
 
 /// The first version that identifies topics by ID.
@@ -17,13 +17,13 @@ const TOPIC_ID_MIN_VERSION: i16 = 10;
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, mut request: OffsetCommitRequest) -> ServiceResponse {
     let image = broker.image.load();
-    let refused = take_unknown(&image, &mut request, context.api_version >= TOPIC_ID_MIN_VERSION);
+    let refused = remove_unknown_partitions(&image, &mut request, context.api_version >= TOPIC_ID_MIN_VERSION);
     if request.topics.is_empty() {
         return context.respond(&OffsetCommitResponse { topics: refused, ..Default::default() });
     }
 
     let group = request.group_id.clone();
-    let pending = ask(broker, &image, &group, Request::Commit(caller(context), request));
+    let pending = submit_to_group(broker, &image, &group, Request::Commit(caller(context), request));
     pending.then(context, move |context, response| {
         let Response::Commit(mut response) = response else { return Reply::Close };
         if !refused.is_empty() {
@@ -36,7 +36,11 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, mut request: Offs
 
 /// Removes unknown topics and partitions from the request, and returns their error responses. Fills in both the name
 /// and the ID of each remaining topic.
-pub fn take_unknown(image: &Image, request: &mut OffsetCommitRequest, by_id: bool) -> Vec<OffsetCommitResponseTopic> {
+pub fn remove_unknown_partitions(
+    image: &Image,
+    request: &mut OffsetCommitRequest,
+    by_id: bool,
+) -> Vec<OffsetCommitResponseTopic> {
     let mut refused = Vec::new();
     request.topics.retain_mut(|topic| {
         let known = if by_id { image.topic(topic.topic_id) } else { image.topic_named(&topic.name) };

@@ -9,8 +9,8 @@ use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDelete
 use protocol::{ErrorCode, Str};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::ask;
-use super::many::{ask_in_chunks, merge};
+use super::many::{merge, submit_in_chunks};
+use super::submit_to_group;
 use crate::handlers::HandlerContext;
 use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::handlers::share_groups::offsets::delete_groups;
@@ -25,8 +25,8 @@ pub(crate) fn delete_groups_of_any_type(
 ) -> ServiceResponse {
     let mut seen: SortedSet<Str> = SortedSet::new();
     let names: Vec<Str> = request.groups_names.into_iter().filter(|name| seen.insert(name.clone())).collect();
-    let pending = ask_in_chunks(broker, names.clone(), |broker, image, name| {
-        ask(broker, image, &name.clone(), Request::Delete(name))
+    let pending = submit_in_chunks(broker, names.clone(), |broker, image, name| {
+        submit_to_group(broker, image, &name.clone(), Request::Delete(name))
     });
 
     let context = context.clone();
@@ -61,7 +61,7 @@ pub fn offsets(broker: &HandlerContext, context: &RequestContext, mut request: O
     let image = broker.image.load();
     let refused = remove_unknown_partitions(&image, &mut request);
     let group = request.group_id.clone();
-    ask(broker, &image, &group, Request::DeleteOffsets(request)).then(context, move |context, response| {
+    submit_to_group(broker, &image, &group, Request::DeleteOffsets(request)).then(context, move |context, response| {
         let Response::DeleteOffsets(mut response) = response else { return Reply::Close };
         if response.error_code == 0 {
             let known = std::mem::replace(&mut response.topics, refused);

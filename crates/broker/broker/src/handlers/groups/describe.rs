@@ -8,8 +8,8 @@ use protocol::messages::{
 use protocol::{ErrorCode, Str, TopicIdPartition};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::many::{ask_in_chunks, without_excess_repeats};
-use super::{GROUP_OPERATIONS, ask, ask_partition};
+use super::many::{submit_in_chunks, without_excess_repeats};
+use super::{GROUP_OPERATIONS, submit_to_group, submit_to_partition};
 use crate::handlers::HandlerContext;
 use crate::shard::OFFSETS_TOPIC;
 
@@ -51,7 +51,7 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListGro
     let pending: Vec<_> = led_partitions
         .map(|(partition, _)| {
             let partition = TopicIdPartition { topic_id: topic.id, partition: *partition };
-            ask_partition(broker, partition, Request::List { states: states.clone(), types: types.clone() })
+            submit_to_partition(broker, partition, Request::List { states: states.clone(), types: types.clone() })
         })
         .collect();
 
@@ -76,8 +76,8 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListGro
 
 pub fn describe(broker: &HandlerContext, context: &RequestContext, request: DescribeGroupsRequest) -> ServiceResponse {
     let include_operations = request.include_authorized_operations;
-    let pending = ask_in_chunks(broker, without_excess_repeats(request.groups), |broker, image, group| {
-        ask(broker, image, &group.clone(), Request::Describe(group))
+    let pending = submit_in_chunks(broker, without_excess_repeats(request.groups), |broker, image, group| {
+        submit_to_group(broker, image, &group.clone(), Request::Describe(group))
     });
 
     let context = context.clone();
@@ -109,8 +109,8 @@ pub fn describe_consumers(
     request: ConsumerGroupDescribeRequest,
 ) -> ServiceResponse {
     let include_operations = request.include_authorized_operations;
-    let pending = ask_in_chunks(broker, without_excess_repeats(request.group_ids), |broker, image, group| {
-        ask(broker, image, &group.clone(), Request::DescribeConsumers(group))
+    let pending = submit_in_chunks(broker, without_excess_repeats(request.group_ids), |broker, image, group| {
+        submit_to_group(broker, image, &group.clone(), Request::DescribeConsumers(group))
     });
 
     let context = context.clone();

@@ -13,8 +13,8 @@ use protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
 use protocol::{ErrorCode, Str, Uuid};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::ask;
-use super::many::{RepeatLimiter, ask_in_chunks};
+use super::many::{RepeatLimiter, submit_in_chunks};
+use super::submit_to_group;
 use crate::handlers::HandlerContext;
 
 /// The first version with a list of groups.
@@ -49,8 +49,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: OffsetFe
     });
     let parts: Vec<PendingGroup> = parts.collect();
 
-    let pending = ask_in_chunks(broker, groups, move |broker, image, group| {
-        ask(broker, image, &group.group_id.clone(), Request::FetchOffsets { group, require_stable })
+    let pending = submit_in_chunks(broker, groups, move |broker, image, group| {
+        submit_to_group(broker, image, &group.group_id.clone(), Request::FetchOffsets { group, require_stable })
     });
     let context = context.clone();
     ServiceResponse::later(async move {

@@ -14,15 +14,15 @@ const MAX_REQUESTS_PER_CHUNK: usize = 256;
 /// response can be as large as a whole group.
 const MAX_REPEATS: usize = 8;
 
-/// Calls `ask` for each part, one chunk at a time, and returns the responses in the order of the parts. Returns `None`
-/// if a shard has stopped.
+/// Calls `submit` for each part, one chunk at a time, and returns the responses in the order of the parts. Returns
+/// `None` if a shard has stopped.
 ///
 /// The first chunk is sent before this function returns, so a request of ordinary size keeps its order among the
 /// requests of its connection.
-pub fn ask_in_chunks<T, R, F>(
+pub fn submit_in_chunks<T, R, F>(
     broker: &HandlerContext,
     parts: Vec<T>,
-    ask: F,
+    submit: F,
 ) -> impl Future<Output = Option<Vec<R>>> + use<T, R, F>
 where
     R: Send + 'static,
@@ -36,7 +36,7 @@ where
         parts
             .by_ref()
             .take(Scale::TurnItems.limit(MAX_REQUESTS_PER_CHUNK))
-            .map(|part| ask(&broker, &image, part))
+            .map(|part| submit(&broker, &image, part))
             .collect()
     };
 

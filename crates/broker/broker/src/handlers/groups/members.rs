@@ -10,7 +10,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, Str};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::{ask, ask_with_principal, caller};
+use super::{caller, submit_to_group, submit_with_principal};
 use crate::handlers::HandlerContext;
 
 /// The first JoinGroup version whose response may have a null protocol name.
@@ -22,7 +22,7 @@ const BATCHED_LEAVE_MIN_VERSION: i16 = 3;
 
 pub fn join(broker: &HandlerContext, context: &RequestContext, request: JoinGroupRequest) -> ServiceResponse {
     let group = request.group_id.clone();
-    let pending = ask(broker, &broker.image.load(), &group, Request::Join(caller(context), request));
+    let pending = submit_to_group(broker, &broker.image.load(), &group, Request::Join(caller(context), request));
     pending.then(context, |context, response| {
         let Response::Join(mut response) = response else { return Reply::Close };
         if context.api_version < NULLABLE_PROTOCOL_MIN_VERSION {
@@ -45,13 +45,12 @@ pub fn sync(broker: &HandlerContext, context: &RequestContext, request: SyncGrou
     }
 
     let group = request.group_id.clone();
-    ask(broker, &broker.image.load(), &group, Request::Sync(request)).then(
-        context,
-        |context, response| match response {
+    submit_to_group(broker, &broker.image.load(), &group, Request::Sync(request)).then(context, |context, response| {
+        match response {
             Response::Sync(response) => context.reply(&response),
             _ => Reply::Close,
-        },
-    )
+        }
+    })
 }
 
 pub fn heartbeat(broker: &HandlerContext, context: &RequestContext, request: HeartbeatRequest) -> ServiceResponse {
@@ -61,7 +60,7 @@ pub fn heartbeat(broker: &HandlerContext, context: &RequestContext, request: Hea
     }
 
     let group = request.group_id.clone();
-    let pending = ask(broker, &broker.image.load(), &group, Request::Heartbeat(request));
+    let pending = submit_to_group(broker, &broker.image.load(), &group, Request::Heartbeat(request));
     pending.then(context, |context, response| match response {
         Response::Heartbeat(response) => context.reply(&response),
         _ => Reply::Close,
@@ -81,7 +80,7 @@ pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGr
     }
 
     let name = group.clone();
-    let pending = ask(broker, &broker.image.load(), &name, Request::Leave { group, members });
+    let pending = submit_to_group(broker, &broker.image.load(), &name, Request::Leave { group, members });
     pending.then(context, |context, response| {
         let Response::Leave(result) = response else { return Reply::Close };
         let (error, members): (i16, Vec<MemberResponse>) = match result {
@@ -105,7 +104,7 @@ pub(crate) fn consumer_heartbeat_with_principal(
 ) -> ServiceResponse {
     let group = request.group_id.clone();
     let request = Request::ConsumerHeartbeat(caller(context), request);
-    let pending = ask_with_principal(broker, &broker.image.load(), &group, request, principal);
+    let pending = submit_with_principal(broker, &broker.image.load(), &group, request, principal);
     pending.then(context, |context, response| match response {
         Response::ConsumerHeartbeat(response) => context.reply(&response),
         _ => Reply::Close,

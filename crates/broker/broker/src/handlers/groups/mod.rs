@@ -39,18 +39,18 @@ pub fn partition(image: &Image, group: &str) -> Option<TopicIdPartition> {
 /// The future response to a request that was passed to a coordinator.
 pub enum Submitted<R = Response> {
     /// A shard will send the response.
-    Soon(oneshot::Receiver<R>),
+    Pending(oneshot::Receiver<R>),
     /// The request was refused without reaching a coordinator.
-    Now(Box<R>),
+    Ready(Box<R>),
 }
 
 /// Passes a request to the coordinator of a group.
-pub fn ask(broker: &HandlerContext, image: &Image, group: &str, request: Request) -> Submitted {
-    ask_with_principal(broker, image, group, request, None)
+pub fn submit_to_group(broker: &HandlerContext, image: &Image, group: &str, request: Request) -> Submitted {
+    submit_with_principal(broker, image, group, request, None)
 }
 
-/// Like [`ask`], for a request whose response depends on the ACLs of `principal`.
-fn ask_with_principal(
+/// Like [`submit_to_group`], for a request whose response depends on the ACLs of `principal`.
+fn submit_with_principal(
     broker: &HandlerContext,
     image: &Image,
     group: &str,
@@ -59,12 +59,12 @@ fn ask_with_principal(
 ) -> Submitted {
     match partition(image, group) {
         Some(partition) => submit(broker, partition, GroupRequest::Common { request: Box::new(request), principal }),
-        None => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
+        None => Submitted::Ready(Box::new(request.refused(ErrorCode::NotCoordinator))),
     }
 }
 
 /// Passes a request to the coordinator of one partition of `__consumer_offsets`.
-pub fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted {
+pub fn submit_to_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted {
     submit(broker, partition, Box::new(request).into())
 }
 
@@ -72,15 +72,15 @@ fn submit(broker: &HandlerContext, partition: TopicIdPartition, request: GroupRe
     let (reply, response) = oneshot::channel();
     let shard = broker.shards.owner(OFFSETS_TOPIC, partition.partition);
     broker.shards.coordinate(shard, partition, request, reply.into());
-    Submitted::Soon(response)
+    Submitted::Pending(response)
 }
 
 impl<R: Send + 'static> Submitted<R> {
     /// Waits for the response. `None` means that the shard has stopped, which only happens when the process exits.
     pub async fn response(self) -> Option<R> {
         match self {
-            Self::Now(response) => Some(*response),
-            Self::Soon(response) => response.await.ok(),
+            Self::Ready(response) => Some(*response),
+            Self::Pending(response) => response.await.ok(),
         }
     }
 

@@ -19,7 +19,7 @@ use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::fetch::{MAX_WAIT_WHEN_MEMORY_IS_SCARCE, non_negative_size};
 use super::{HandlerContext, decode_request};
 use crate::access::{ClientQuotas, Quota, mute_connection};
-use crate::authorizer::Rights;
+use crate::authorizer::Permissions;
 use crate::share_leader::{Connection, FetchParams, ListedPartitions, Request, ShareLeader};
 
 /// The maximum length of a member ID, which is that of a UUID with hyphens.
@@ -58,11 +58,11 @@ pub(crate) fn handle_fetch(
     leader: &ShareLeader,
     context: &RequestContext,
     frame: &RequestFrame,
-    rights: &Rights,
+    permissions: &Permissions,
     quotas: &Arc<ClientQuotas>,
 ) -> ServiceResponse {
     let Some(request) = decode_request::<ShareFetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
-    let member = match authorize_member(broker, rights, request.group_id.as_ref(), request.member_id.as_ref()) {
+    let member = match authorize_member(broker, permissions, request.group_id.as_ref(), request.member_id.as_ref()) {
         Ok(member) if has_valid_params(&request) => member,
         Ok(_) => return context.respond(&reply::fetch::error_response(ErrorCode::InvalidRequest)),
         Err(error) => return context.respond(&reply::fetch::error_response(error)),
@@ -81,8 +81,13 @@ pub(crate) fn handle_fetch(
 
     let group = member.group.clone();
     let epoch = request.share_session_epoch;
-    let request =
-        Request { member, epoch, rights: rights.clone(), listed: listed_partitions!(request), fetch: Some(params) };
+    let request = Request {
+        member,
+        epoch,
+        permissions: permissions.clone(),
+        listed: listed_partitions!(request),
+        fetch: Some(params),
+    };
     let feedback = Arc::clone(frame.feedback());
     let result = leader.submit(request, &feedback);
 
@@ -117,19 +122,20 @@ pub(crate) fn handle_acknowledge(
     leader: &ShareLeader,
     context: &RequestContext,
     frame: &RequestFrame,
-    rights: &Rights,
+    permissions: &Permissions,
 ) -> ServiceResponse {
     let Some(request) = decode_request::<ShareAcknowledgeRequest>(context, frame) else {
         return ServiceResponse::CLOSE;
     };
-    let member = match authorize_member(broker, rights, request.group_id.as_ref(), request.member_id.as_ref()) {
+    let member = match authorize_member(broker, permissions, request.group_id.as_ref(), request.member_id.as_ref()) {
         Ok(member) => member,
         Err(error) => return context.respond(&reply::acknowledge::error_response(error)),
     };
 
     let group = member.group.clone();
     let epoch = request.share_session_epoch;
-    let request = Request { member, epoch, rights: rights.clone(), listed: listed_partitions!(request), fetch: None };
+    let request =
+        Request { member, epoch, permissions: permissions.clone(), listed: listed_partitions!(request), fetch: None };
     let result = leader.submit(request, frame.feedback());
 
     let broker = broker.clone();
@@ -147,7 +153,7 @@ pub(crate) fn handle_acknowledge(
 /// lacks Read on the group.
 fn authorize_member(
     broker: &HandlerContext,
-    rights: &Rights,
+    permissions: &Permissions,
     group: Option<&Str>,
     id: Option<&Str>,
 ) -> Result<Member, ErrorCode> {
@@ -156,7 +162,7 @@ fn authorize_member(
     }
 
     let group = group.ok_or(ErrorCode::InvalidRequest)?;
-    rights.authorize(Operation::Read, Resource::Group, group)?;
+    permissions.authorize(Operation::Read, Resource::Group, group)?;
     let id =
         id.filter(|id| (1..=MAX_MEMBER_ID_CHARS).contains(&id.chars().count())).ok_or(ErrorCode::InvalidRequest)?;
 

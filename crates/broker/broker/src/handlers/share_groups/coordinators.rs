@@ -47,7 +47,7 @@ impl Coordinators {
     /// disconnects. A heartbeat is answered at once; every other operation waits for its job.
     pub fn submit_change(&self, group: Str, operation: Operation) -> Submitted<Outcome> {
         let waits_for_job = !matches!(operation, Operation::Heartbeat(..));
-        let submitted = ask(&self.broker, &group, operation);
+        let submitted = submit_to_group(&self.broker, &group, operation);
         let (reply, outcome) = oneshot::channel();
         let this = self.clone();
 
@@ -64,7 +64,7 @@ impl Coordinators {
                 this.run_job(&group, job, answer).await;
             }
         });
-        Submitted::Soon(outcome)
+        Submitted::Pending(outcome)
     }
 
     /// Runs a job, and reports its end to the group coordinator. If the operation was refused, every part of the job
@@ -89,7 +89,7 @@ impl Coordinators {
             tracing::warn!(group = ?group.as_str(), partitions, ?error, "a change of share offsets has failed");
         }
 
-        let ended = ask(&self.broker, group, Operation::EndJob { id: job.id, failures: failures.clone() });
+        let ended = submit_to_group(&self.broker, group, Operation::EndJob { id: job.id, failures: failures.clone() });
         let ended = ended.response().await.unwrap_or_else(|| Response::refused(ErrorCode::NotCoordinator));
         Outcome { answer: ended.answer.and(answer), failures }
     }
@@ -111,8 +111,8 @@ impl Coordinators {
 }
 
 /// Passes a request to the coordinator of a group.
-pub fn ask(broker: &HandlerContext, group: &Str, operation: Operation) -> Submitted<Response> {
-    let refuse = |error| Submitted::Now(Box::new(Response::refused(error)));
+pub fn submit_to_group(broker: &HandlerContext, group: &Str, operation: Operation) -> Submitted<Response> {
+    let refuse = |error| Submitted::Ready(Box::new(Response::refused(error)));
     let needs_group_id =
         matches!(operation, Operation::Describe | Operation::AlterOffsets(_) | Operation::DeleteOffsets(_));
     if needs_group_id && group.is_empty() {
@@ -124,7 +124,7 @@ pub fn ask(broker: &HandlerContext, group: &Str, operation: Operation) -> Submit
     let (reply, response) = oneshot::channel();
     let shard = broker.shards.owner(OFFSETS_TOPIC, partition.partition);
     broker.shards.coordinate(shard, partition, request, GroupReplyTo::Share(reply));
-    Submitted::Soon(response)
+    Submitted::Pending(response)
 }
 
 /// The `ErrorMessage` field for an error, which is null if the error has no text.

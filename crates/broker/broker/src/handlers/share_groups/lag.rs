@@ -18,7 +18,7 @@ use protocol::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOff
 use protocol::{ErrorCode, Str, Uuid};
 use transport::server::{RequestContext, ServiceResponse};
 
-use super::coordinators::{Coordinators, MAX_CONCURRENT_STATE_REQUESTS, ask};
+use super::coordinators::{Coordinators, MAX_CONCURRENT_STATE_REQUESTS, submit_to_group};
 use crate::handlers::groups::many::RepeatLimiter;
 
 /// The special timestamp for which ListOffsets returns the high watermark.
@@ -66,7 +66,7 @@ async fn partitions_to_describe(
         return Ok(topics);
     }
 
-    let response = ask(&share.broker, &requested.group_id, Operation::ListPartitions).response().await;
+    let response = submit_to_group(&share.broker, &requested.group_id, Operation::ListPartitions).response().await;
     let answer = response.ok_or(ErrorCode::NotCoordinator)?.answer.map_err(|refusal| refusal.error)?;
     let Answer::Partitions(partitions) = answer else { return Err(ErrorCode::UnknownServerError) };
 

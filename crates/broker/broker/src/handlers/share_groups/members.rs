@@ -7,8 +7,8 @@ use protocol::messages::{
 };
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::coordinators::{Coordinators, ask, error_message};
-use crate::handlers::groups::many::{ask_in_chunks, without_excess_repeats};
+use super::coordinators::{Coordinators, error_message, submit_to_group};
+use crate::handlers::groups::many::{submit_in_chunks, without_excess_repeats};
 use crate::handlers::groups::{GROUP_OPERATIONS, caller};
 
 pub fn heartbeat(
@@ -31,8 +31,9 @@ pub fn heartbeat(
 pub fn describe(share: &Coordinators, context: &RequestContext, request: ShareGroupDescribeRequest) -> ServiceResponse {
     let include_operations = request.include_authorized_operations;
     let names = without_excess_repeats(request.group_ids);
-    let pending =
-        ask_in_chunks(&share.broker, names.clone(), |broker, _, name| ask(broker, &name, Operation::Describe));
+    let pending = submit_in_chunks(&share.broker, names.clone(), |broker, _, name| {
+        submit_to_group(broker, &name, Operation::Describe)
+    });
 
     let context = context.clone();
     ServiceResponse::later(async move {

@@ -15,7 +15,7 @@ use protocol::{ErrorCode, Str, TopicIdPartition, Uuid};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::coordinators::{Coordinators, Outcome, error_message};
-use crate::handlers::groups::many::ask_in_chunks;
+use crate::handlers::groups::many::submit_in_chunks;
 
 /// The ID of a topic, or zero if no topic has this name.
 fn topic_id_or_zero(image: &Image, name: &str) -> Uuid {
@@ -127,7 +127,7 @@ pub fn delete_offsets(
 pub async fn delete_groups(share: Coordinators, names: Vec<Str>) -> Option<Vec<ErrorCode>> {
     let broker = share.broker.clone();
     let outcomes =
-        ask_in_chunks(&broker, names, move |_, _, name| share.submit_change(name, Operation::Delete)).await?;
+        submit_in_chunks(&broker, names, move |_, _, name| share.submit_change(name, Operation::Delete)).await?;
     let result = |outcome: Outcome| match outcome.answer {
         Ok(_) => outcome.failures.into_values().next().unwrap_or(ErrorCode::None),
         Err(refusal) => refusal.error,

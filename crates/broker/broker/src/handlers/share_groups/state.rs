@@ -17,7 +17,7 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use crate::handlers::HandlerContext;
 use crate::handlers::groups::Submitted;
-use crate::handlers::groups::many::ask_in_chunks;
+use crate::handlers::groups::many::submit_in_chunks;
 
 /// The partition of `__share_group_state` that stores a share-partition key (`group:topic ID:partition`), or `None` if
 /// that topic does not exist yet.
@@ -28,7 +28,7 @@ pub fn partition(image: &Image, key: &str) -> Option<TopicIdPartition> {
 }
 
 /// Passes an operation on one share-partition to its share coordinator.
-fn ask(
+fn submit_to_coordinator(
     broker: &HandlerContext,
     image: &Image,
     group: &Str,
@@ -36,11 +36,11 @@ fn ask(
     operation: Operation,
 ) -> Submitted<Response> {
     let Some(partition) = partition(image, &share_key(group, id.topic_id, id.partition)) else {
-        return Submitted::Now(Box::new(Err(ErrorCode::NotCoordinator)));
+        return Submitted::Ready(Box::new(Err(ErrorCode::NotCoordinator)));
     };
     let (reply, response) = oneshot::channel();
     broker.shards.coordinate_share_state(partition, Box::new(Request { key: Key::new(group, id), operation }), reply);
-    Submitted::Soon(response)
+    Submitted::Pending(response)
 }
 
 /// Adds an entry with default values to a list of a response.
@@ -70,8 +70,9 @@ macro_rules! handler {
                 }
             }
 
-            let pending =
-                ask_in_chunks(broker, parts, move |broker, image, (id, part)| ask(broker, image, &group, id, part));
+            let pending = submit_in_chunks(broker, parts, move |broker, image, (id, part)| {
+                submit_to_coordinator(broker, image, &group, id, part)
+            });
             let context = context.clone();
             ServiceResponse::later(async move {
                 let Some(outcomes) = pending.await else { return Reply::Close };

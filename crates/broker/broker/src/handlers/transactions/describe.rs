@@ -7,9 +7,9 @@ use protocol::messages::{
 use protocol::{ErrorCode, TopicIdPartition};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::{ask, ask_partition};
+use super::{submit_to_coordinator, submit_to_partition};
 use crate::handlers::HandlerContext;
-use crate::handlers::groups::many::{ask_in_chunks, without_excess_repeats};
+use crate::handlers::groups::many::{submit_in_chunks, without_excess_repeats};
 use crate::shard::TRANSACTIONS_TOPIC;
 
 pub fn describe(
@@ -17,8 +17,8 @@ pub fn describe(
     context: &RequestContext,
     request: DescribeTransactionsRequest,
 ) -> ServiceResponse {
-    let pending = ask_in_chunks(broker, without_excess_repeats(request.transactional_ids), |broker, image, id| {
-        ask(broker, image, &id.clone(), Request::Describe(id))
+    let pending = submit_in_chunks(broker, without_excess_repeats(request.transactional_ids), |broker, image, id| {
+        submit_to_coordinator(broker, image, &id.clone(), Request::Describe(id))
     });
 
     let context = context.clone();
@@ -47,7 +47,7 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListTra
     let pending: Vec<_> = led_partitions
         .map(|(partition, _)| {
             let partition = TopicIdPartition { topic_id: topic.id, partition: *partition };
-            ask_partition(broker, partition, Request::List(duration_filter_only.clone()))
+            submit_to_partition(broker, partition, Request::List(duration_filter_only.clone()))
         })
         .collect();
 

@@ -16,7 +16,7 @@ use runtime::{Alarm, Post, inbox};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use crate::handlers::HandlerContext;
-use crate::handlers::groups::{Submitted, ask_partition};
+use crate::handlers::groups::{Submitted, submit_to_partition};
 use crate::handlers::lookup::find_partition;
 use crate::handlers::scatter::ShardRequests;
 use crate::shard::requests::markers::Mark;
@@ -125,7 +125,7 @@ fn send_chunk(
         match &find_partition(&image, false, &target.topic, Default::default(), target.partition) {
             // The marker commits or aborts the pending offsets of groups, so the group coordinator must write it.
             Ok(resolved) if resolved.name == *OFFSETS_TOPIC => {
-                group_responses.push((part, ask_partition(broker, resolved.id, Request::EndTransaction(end))));
+                group_responses.push((part, submit_to_partition(broker, resolved.id, Request::EndTransaction(end))));
             }
             Ok(resolved) => {
                 requests.add(&broker.shards, resolved, Mark { part, partition: resolved.id, end });

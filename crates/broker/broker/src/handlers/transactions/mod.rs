@@ -49,20 +49,20 @@ pub fn to_verify(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -
 }
 
 /// Passes a request to the coordinator of a transactional ID.
-fn ask(broker: &HandlerContext, image: &Image, id: &str, request: Request) -> Submitted<Response> {
+fn submit_to_coordinator(broker: &HandlerContext, image: &Image, id: &str, request: Request) -> Submitted<Response> {
     match partition(image, id) {
-        Some(partition) => ask_partition(broker, partition, request),
-        None => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
+        Some(partition) => submit_to_partition(broker, partition, request),
+        None => Submitted::Ready(Box::new(request.refused(ErrorCode::NotCoordinator))),
     }
 }
 
 /// Passes a request to the coordinator of one partition of `__transaction_state`.
-fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted<Response> {
+fn submit_to_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted<Response> {
     let (reply, response) = oneshot::channel();
     let shard = broker.shards.owner(TRANSACTIONS_TOPIC, partition.partition);
     let request = Box::new(request);
     broker.shards.post(shard, ShardMessage::CoordinateTransaction { partition, request, reply });
-    Submitted::Soon(response)
+    Submitted::Pending(response)
 }
 
 /// Replaces PRODUCER_FENCED by INVALID_PRODUCER_EPOCH for request versions that do not know the former.

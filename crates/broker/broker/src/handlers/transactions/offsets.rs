@@ -13,7 +13,7 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::to_verify;
 use crate::handlers::HandlerContext;
-use crate::handlers::groups::{Submitted, ask_partition, commit, partition};
+use crate::handlers::groups::{Submitted, commit, partition, submit_to_partition};
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
 
 /// The first version whose clients know COORDINATOR_LOAD_IN_PROGRESS.
@@ -43,7 +43,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
         let refused = coordinator::commit_response(&request, ErrorCode::InvalidGroupId).topics;
         return context.respond(&build_response(refused));
     }
-    let refused = commit::take_unknown(&image, &mut request, false);
+    let refused = commit::remove_unknown_partitions(&image, &mut request, false);
     if request.topics.is_empty() {
         return context.respond(&build_response(refused));
     }
@@ -51,8 +51,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
     let group = request.group_id.clone();
     let request = Request::CommitInTransaction { producer_id, producer_epoch, request };
     let pending = match (partition(&image, &group), transaction) {
-        (None, _) => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
-        (Some(partition), None) => ask_partition(broker, partition, request),
+        (None, _) => Submitted::Ready(Box::new(request.refused(ErrorCode::NotCoordinator))),
+        (Some(partition), None) => submit_to_partition(broker, partition, request),
         // The shard asks the transaction coordinator before it passes the commit to the group coordinator.
         (Some(partition), Some(transaction)) => {
             let (reply, response) = oneshot::channel();
@@ -61,7 +61,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
             let request = Box::new(request);
             let message = ShardMessage::CommitInTransaction { partition, transaction, producer, request, reply };
             broker.shards.post(shard, message);
-            Submitted::Soon(response)
+            Submitted::Pending(response)
         }
     };
 

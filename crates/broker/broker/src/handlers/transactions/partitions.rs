@@ -9,8 +9,8 @@ use protocol::messages::{
 use protocol::{ErrorCode, Str};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::{ask, downgrade_fenced_error};
-use crate::handlers::groups::many::ask_in_chunks;
+use super::{downgrade_fenced_error, submit_to_coordinator};
+use crate::handlers::groups::many::submit_in_chunks;
 use crate::handlers::{HandlerContext, groups};
 use crate::shard::OFFSETS_TOPIC;
 
@@ -33,8 +33,13 @@ pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartit
         }]
     };
 
-    let pending = ask_in_chunks(broker, transactions, move |broker, image, transaction| {
-        ask(broker, image, &transaction.transactional_id.clone(), Request::Add { transaction, epoch_each })
+    let pending = submit_in_chunks(broker, transactions, move |broker, image, transaction| {
+        submit_to_coordinator(
+            broker,
+            image,
+            &transaction.transactional_id.clone(),
+            Request::Add { transaction, epoch_each },
+        )
     });
     let context = context.clone();
     ServiceResponse::later(async move {
@@ -85,7 +90,7 @@ pub fn add_offsets(
     };
 
     let add_request = Request::Add { transaction, epoch_each: false };
-    ask(broker, &image, &request.transactional_id, add_request).then(context, |context, response| {
+    submit_to_coordinator(broker, &image, &request.transactional_id, add_request).then(context, |context, response| {
         let Response::Add(result) = response else { return Reply::Close };
         let error = result.topic_results[0].results_by_partition[0].partition_error_code;
         let error_code = downgrade_fenced_error(error, context.api_version >= FENCED_ERROR_MIN_VERSION);

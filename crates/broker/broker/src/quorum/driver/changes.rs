@@ -6,8 +6,8 @@ use runtime::observation::QuorumRole;
 use runtime::{Observation, lock};
 
 use super::state::Driver;
+use crate::quorum::callbacks::ControllerEvent;
 use crate::quorum::handle::Status;
-use crate::quorum::host::HostEvent;
 
 impl Driver {
     /// Reports whatever has changed in the state machine since the last call: in the shared [`Status`], as an
@@ -50,7 +50,7 @@ impl Driver {
                 }
                 None => tracing::info!(epoch = view.epoch.0, "no active controller is known"),
             }
-            self.feed.notify_controller(HostEvent::Leader { epoch: view.epoch, leader });
+            self.feed.notify_controller(ControllerEvent::Leader { epoch: view.epoch, leader });
         }
     }
 }

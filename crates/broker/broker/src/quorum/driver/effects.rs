@@ -7,9 +7,9 @@ use storage::{LogEvent, Reading};
 
 use super::state::{AppendContent, Driver};
 use crate::exit_cause::ExitCause::Metadata;
+use crate::quorum::callbacks::ControllerEvent;
 use crate::quorum::election::to_quorum_state;
 use crate::quorum::handle::Ended;
-use crate::quorum::host::HostEvent;
 use crate::quorum::message::respond;
 use crate::quorum::records;
 
@@ -96,18 +96,20 @@ impl Driver {
                 self.uncommitted_change = None;
                 self.feed.on_leadership_lost(epoch);
             }
-            Effect::Proposed { ticket, last } => self.feed.notify_controller(HostEvent::Appended { ticket, last }),
-            Effect::Refused { ticket } => self.feed.notify_controller(HostEvent::Refused { ticket }),
+            Effect::Proposed { proposal_id, last } => {
+                self.feed.notify_controller(ControllerEvent::Appended { proposal_id, last })
+            }
+            Effect::Refused { proposal_id } => self.feed.notify_controller(ControllerEvent::Refused { proposal_id }),
             Effect::Committed { offset } => {
                 self.env.observe(Observation::QuorumHighWatermark { offset });
                 self.feed.advance_high_watermark(offset);
 
                 // Store the offset below which the log is both committed and durable. The next startup uses it to tell
                 // lost records from an incomplete last write.
-                if let Some(reach) = &mut self.reach
-                    && reach.advance(offset.min(self.log.recovery_point()), self.env.mono())
+                if let Some(committed_offset_file) = &mut self.committed_offset_file
+                    && committed_offset_file.advance(offset.min(self.log.recovery_point()), self.env.mono())
                 {
-                    self.env.spawn_detached("store-reach", reach.clone().write());
+                    self.env.spawn_detached("store-reach", committed_offset_file.clone().write());
                 }
 
                 lock(&self.origin).is_committed |= offset > Offset::ZERO;

@@ -129,7 +129,7 @@ impl Driver {
 
     /// Delivers a committed snapshot, or reads the next committed batches, for the controller and the metadata image.
     /// Returns whether there was anything to do.
-    pub fn feed_on(&mut self) -> bool {
+    pub fn deliver_committed(&mut self) -> bool {
         if self.feed.deliver_snapshot() {
             self.events.push_back(Event::Replayed { end: self.feed.replayed_offset(), bytes: 0 });
             return true;

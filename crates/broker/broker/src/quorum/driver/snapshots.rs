@@ -126,7 +126,7 @@ impl Driver {
 
     /// Gives the segment sizes to the state machine, which decides whether retention removes any segments.
     pub fn request_retention_check(&mut self) {
-        self.snapshots.look_at = self.env.mono() + Scale::UpkeepMs.limit_time(RETENTION_CHECK_INTERVAL);
+        self.snapshots.next_retention_check_at = self.env.mono() + Scale::UpkeepMs.limit_time(RETENTION_CHECK_INTERVAL);
         self.events.push_back(Event::Clean { segments: self.log.segment_sizes().collect() });
     }
 

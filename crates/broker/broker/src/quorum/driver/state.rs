@@ -13,14 +13,14 @@ use storage::{Log, QuorumStateFile, SnapshotFiles, Ticket};
 use tokio::sync::oneshot;
 
 use crate::quorum::change::ChangeReply;
+use crate::quorum::committed_offset::CommittedOffsetFile;
 use crate::quorum::feed::Feed;
 use crate::quorum::handle::{Ended, Status};
 use crate::quorum::message::{ChangeProposal, Message, Replied};
 use crate::quorum::origin::Origin;
 use crate::quorum::peers::Peers;
-use crate::quorum::reach::Reach;
-use crate::quorum::voters::{Electorate, History};
-use crate::throttle::Throttle;
+use crate::quorum::voters::{SharedVoterSet, VoterSetHistory};
+use crate::warning_rate_limiter::WarningRateLimiter;
 
 /// What is needed to start a driver.
 pub struct Start {
@@ -29,11 +29,11 @@ pub struct Start {
     pub log: Log,
     pub file: QuorumStateFile,
     /// `None` unless the node is a controller.
-    pub reach: Option<Reach>,
+    pub committed_offset_file: Option<CommittedOffsetFile>,
     /// The voter sets in the log, by offset.
-    pub history: History,
+    pub history: VoterSetHistory,
     /// The current voter set and its addresses, shared with the rest of the node.
-    pub voters: Electorate,
+    pub voters: SharedVoterSet,
     pub peers: Peers,
     pub inbox: Inbox<Message>,
     /// Sends to `inbox`.
@@ -43,7 +43,7 @@ pub struct Start {
     pub feed: Feed,
     pub snapshots: SnapshotStore,
     /// How long an append may be pending before a leader resigns.
-    pub patience: Duration,
+    pub stalled_disk_timeout: Duration,
 }
 
 /// The quorum task: the Raft state machine, the metadata log, and the operations that are in progress.
@@ -53,11 +53,11 @@ pub struct Driver {
     pub log: Log,
     pub quorum_state_file: QuorumStateFile,
     /// Stores how far the log is committed and durable. `None` unless the node is a controller.
-    pub reach: Option<Reach>,
+    pub committed_offset_file: Option<CommittedOffsetFile>,
     /// The voter sets in the log, by offset.
-    pub history: History,
+    pub history: VoterSetHistory,
     /// The current voter set and its addresses, shared with the rest of the node.
-    pub voters: Electorate,
+    pub voters: SharedVoterSet,
     pub peers: Peers,
     pub inbox: Inbox<Message>,
     /// Sends to `inbox`. The tasks that the driver starts report their results through it.
@@ -96,7 +96,7 @@ pub struct Driver {
     /// If the log was empty at startup, the end offset that it must reach before this node votes. It is 0 until a
     /// leader has reported its high watermark. `None` if the log was not empty, or has caught up.
     pub catch_up_offset: Option<Offset>,
-    pub abstention_warning: Throttle,
+    pub abstention_warning: WarningRateLimiter,
     /// The state of the state machine when it was last reported to the rest of the node.
     pub reported_view: Option<View>,
     /// The callers that wait for the shutdown to complete.
@@ -113,7 +113,7 @@ impl Driver {
             machine: start.machine,
             log: start.log,
             quorum_state_file: start.file,
-            reach: start.reach,
+            committed_offset_file: start.committed_offset_file,
             history: start.history,
             voters: start.voters,
             peers: start.peers,
@@ -122,7 +122,7 @@ impl Driver {
             status: start.status,
             feed: start.feed,
             snapshots: start.snapshots,
-            stalled_disk_timeout: start.patience,
+            stalled_disk_timeout: start.stalled_disk_timeout,
             deferred_messages: VecDeque::new(),
             events: VecDeque::new(),
             committed_read: None,
@@ -138,7 +138,7 @@ impl Driver {
             uncommitted_change: None,
             origin: start.origin,
             catch_up_offset,
-            abstention_warning: Throttle::default(),
+            abstention_warning: WarningRateLimiter::default(),
             reported_view: None,
             shutdown_waiters: Vec::new(),
             ended: None,
@@ -179,5 +179,5 @@ pub struct SnapshotStore {
     /// `log.segment.delete.delay.ms`: the time between removing a segment from the log and deleting its files.
     pub delete_delay: Duration,
     /// When to check next whether old segments and snapshots can be deleted.
-    pub look_at: Monotonic,
+    pub next_retention_check_at: Monotonic,
 }

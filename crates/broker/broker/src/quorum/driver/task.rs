@@ -25,7 +25,7 @@ impl Driver {
                 Some(message) => self.take(message),
                 None => {
                     self.resign_if_disk_stalled();
-                    if self.snapshots.look_at <= self.env.mono() {
+                    if self.snapshots.next_retention_check_at <= self.env.mono() {
                         self.request_retention_check();
                     }
                     self.events.push_back(Event::Tick);
@@ -49,7 +49,7 @@ impl Driver {
         // Deadlines come first, so that a steady stream of messages cannot delay them.
         let now = self.env.mono();
         let deadlines = [self.machine.deadline(now), self.stalled_disk_deadline()];
-        let deadline = deadlines.into_iter().flatten().fold(self.snapshots.look_at, Ord::min);
+        let deadline = deadlines.into_iter().flatten().fold(self.snapshots.next_retention_check_at, Ord::min);
         if deadline <= now {
             return None;
         }
@@ -67,8 +67,8 @@ impl Driver {
     /// Handles a message, in most cases by queueing an event for the state machine.
     pub fn take(&mut self, message: Message) {
         match message {
-            Message::Propose { epoch, ticket, records } => {
-                self.events.push_back(Event::Propose { epoch, ticket, records });
+            Message::Propose { epoch, proposal_id, records } => {
+                self.events.push_back(Event::Propose { epoch, proposal_id, records });
             }
             Message::CheckChange { change, reply } => {
                 let _ = reply.send(self.machine.check_change(change)); // the receiver may have stopped waiting
@@ -110,7 +110,7 @@ impl Driver {
                 self.step(event).await;
             } else if let Some(proposal) = self.proposed_change.take() {
                 self.change_voters(*proposal).await;
-            } else if !self.feed_on() {
+            } else if !self.deliver_committed() {
                 break;
             }
         }
@@ -137,8 +137,8 @@ impl Driver {
     pub async fn close(&mut self) {
         // Waiting for the log stops as soon as `ended` is set, so it stays clear until the log is closed.
         self.ended = None;
-        if let Some(reach) = self.reach.take() {
-            reach.write().await;
+        if let Some(committed_offset_file) = self.committed_offset_file.take() {
+            committed_offset_file.write().await;
         }
 
         let ticket = self.log.close();

@@ -14,12 +14,17 @@ impl Driver {
     /// refuses the change, the no-op record is proposed instead, because the controller has already counted that
     /// offset.
     pub async fn change_voters(&mut self, proposal: ChangeProposal) {
-        let ChangeProposal { epoch, ticket, records, request } = proposal;
+        let ChangeProposal { epoch, proposal_id, records, request } = proposal;
         assert_eq!(records.len(), 1, "the voters take the offset of one record");
 
         let mut effects = Vec::new();
-        let outcome =
-            self.machine.change_voters(self.env.now(), epoch, ticket, request.change.to_raft_change(), &mut effects);
+        let outcome = self.machine.change_voters(
+            self.env.now(),
+            epoch,
+            proposal_id,
+            request.change.to_raft_change(),
+            &mut effects,
+        );
         self.execute_effects(effects).await;
         if self.ended.is_some() {
             return;
@@ -30,7 +35,7 @@ impl Driver {
                 self.append_voters(batch, request.change);
                 self.events.push_back(Event::Tick);
             }
-            Err(_) => self.events.push_back(Event::Propose { epoch, ticket, records }),
+            Err(_) => self.events.push_back(Event::Propose { epoch, proposal_id, records }),
         }
 
         // A refusal is reported at once. A success may have to wait for the commit.
@@ -45,9 +50,9 @@ impl Driver {
         let VotersBatch { generation, offset, epoch, .. } = *batch;
 
         // A voter set takes effect as soon as it is in the log, before it is committed.
-        let Voters::InLog(mut record) = self.history.latest() else { unreachable!("static voters do not change") };
+        let Voters::Dynamic(mut record) = self.history.latest() else { unreachable!("static voters do not change") };
         change.apply(&mut record);
-        self.history.note(offset, record.clone());
+        self.history.add_voter_set(offset, record.clone());
         let voters = self.publish_voters();
         assert_eq!(voters.keys(), batch.voters, "the log and the quorum disagree about the voters");
         self.env.report(Fact::VotersWritten { epoch, base: offset, voters: voters.directories() });
@@ -79,12 +84,12 @@ impl Driver {
     /// is an empty static set, which adds no records.
     pub fn voters_for_new_epoch(&mut self, first: &raft::Batch) -> Voters {
         if !matches!(first.content, Content::LeaderChange { .. }) {
-            return Voters::InFiles(Vec::new());
+            return Voters::Static(Vec::new());
         }
 
-        let voters = self.voters.restated();
-        if let Voters::InLog(dynamic) = &voters {
-            self.history.note(first.base, dynamic.clone());
+        let voters = self.voters.with_own_endpoints();
+        if let Voters::Dynamic(dynamic) = &voters {
+            self.history.add_voter_set(first.base, dynamic.clone());
             self.voters.set(voters.clone(), None);
             self.env.report(Fact::VotersWritten { epoch: first.epoch, base: first.base, voters: voters.directories() });
         }
@@ -124,7 +129,7 @@ impl Driver {
             .to_record(&directories, &self.voters.listener())
             .map_err(|node| KraftUpgradeError::UnknownDirectory { node })?;
 
-        let dynamic = Voters::InLog(dynamic);
+        let dynamic = Voters::Dynamic(dynamic);
         self.events.push_back(Event::Voters { voters: dynamic.keys(), in_log: true });
         self.voters.set(dynamic, None);
         Ok(())

@@ -26,7 +26,7 @@ use raft::{EpochEnd, Failure, Header, Records, SnapshotId, VoterKey};
 use runtime::Address;
 
 use super::records;
-use super::voters::Electorate;
+use super::voters::SharedVoterSet;
 
 /// The facts about this node and its cluster that are needed to build and validate the quorum's messages.
 #[derive(Clone, Debug)]
@@ -34,7 +34,7 @@ pub struct Identity {
     pub cluster_id: Str,
     pub node: NodeId,
     /// The voters and their addresses.
-    pub voters: Electorate,
+    pub voters: SharedVoterSet,
     /// The name of the controller listener.
     pub listener: Str,
     /// `controller.quorum.request.timeout.ms`.
@@ -97,7 +97,7 @@ impl Identity {
     }
 
     /// The voter for which a request is meant. Old versions lack that field, so it defaults to this node.
-    fn addressee(&self, id: i32, directory: Uuid) -> VoterKey {
+    fn voter_key(&self, id: i32, directory: Uuid) -> VoterKey {
         VoterKey { id: if id < 0 { self.node } else { NodeId(id) }, directory }
     }
 
@@ -109,7 +109,7 @@ impl Identity {
             replica_epoch: request.epoch.0,
             replica_id: request.candidate.id.0,
             replica_directory_id: request.candidate.directory,
-            voter_directory_id: request.addressee.directory,
+            voter_directory_id: request.voter_key.directory,
             last_offset_epoch: request.last_epoch.0,
             last_offset: request.last_offset.0,
             pre_vote: request.pre_vote,
@@ -117,7 +117,7 @@ impl Identity {
         };
         VoteRequest {
             cluster_id: Some(self.cluster_id.clone()),
-            voter_id: request.addressee.id.0,
+            voter_id: request.voter_key.id.0,
             topics: one_topic!(vote, partition),
             ..Default::default()
         }
@@ -130,7 +130,7 @@ impl Identity {
         Ok(raft::VoteRequest {
             epoch: LeaderEpoch(partition.replica_epoch),
             candidate: VoterKey { id: NodeId(partition.replica_id), directory: partition.replica_directory_id },
-            addressee: self.addressee(request.voter_id, partition.voter_directory_id),
+            voter_key: self.voter_key(request.voter_id, partition.voter_directory_id),
             last_epoch: LeaderEpoch(partition.last_offset_epoch),
             last_offset: Offset(partition.last_offset),
             pre_vote: partition.pre_vote,
@@ -166,7 +166,7 @@ impl Identity {
     pub fn begin_request(&self, request: &raft::BeginRequest) -> BeginQuorumEpochRequest {
         let partition = begin::PartitionData {
             partition_index: 0,
-            voter_directory_id: request.addressee.directory,
+            voter_directory_id: request.voter_key.directory,
             leader_id: request.leader.0,
             leader_epoch: request.epoch.0,
             ..Default::default()
@@ -181,7 +181,7 @@ impl Identity {
         });
         BeginQuorumEpochRequest {
             cluster_id: Some(self.cluster_id.clone()),
-            voter_id: request.addressee.id.0,
+            voter_id: request.voter_key.id.0,
             topics: one_topic!(begin, partition),
             leader_endpoints,
             ..Default::default()
@@ -203,7 +203,7 @@ impl Identity {
         Ok(raft::BeginRequest {
             epoch: LeaderEpoch(partition.leader_epoch),
             leader: NodeId(partition.leader_id),
-            addressee: self.addressee(request.voter_id, partition.voter_directory_id),
+            voter_key: self.voter_key(request.voter_id, partition.voter_directory_id),
         })
     }
 
@@ -408,7 +408,7 @@ impl Identity {
 }
 
 /// Records the leader's address from a Fetch response, unless it is already known.
-pub(super) fn learn_endpoints(voters: &Electorate, response: &FetchResponse) {
+pub(super) fn learn_endpoints(voters: &SharedVoterSet, response: &FetchResponse) {
     for endpoint in &response.node_endpoints {
         let (node, Ok(port)) = (NodeId(endpoint.node_id), u16::try_from(endpoint.port)) else { continue };
         let known = voters.address(node);

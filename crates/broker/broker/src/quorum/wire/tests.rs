@@ -16,7 +16,7 @@ fn identity() -> Identity {
     Identity {
         cluster_id: Str::from_static("bzk1c2VuZC1tb3JlLXNoZQ"),
         node: NodeId(2),
-        voters: Electorate::new(Voters::InFiles(vec![voter(1), voter(2)]), &config, Uuid::ZERO),
+        voters: SharedVoterSet::new(Voters::Static(vec![voter(1), voter(2)]), &config, Uuid::ZERO),
         request_timeout: Duration::from_secs(2),
         listener: Str::from_static("CONTROLLER"),
     }
@@ -34,14 +34,14 @@ fn requests_are_unchanged_by_encoding_and_decoding() {
     let vote = raft::VoteRequest {
         epoch: LeaderEpoch(7),
         candidate: VoterKey { id: NodeId(1), directory: Uuid::from_halves(1, 2) },
-        addressee: VoterKey::of(NodeId(2)),
+        voter_key: VoterKey::of(NodeId(2)),
         last_epoch: LeaderEpoch(6),
         last_offset: Offset(44),
         pre_vote: true,
     };
     assert_eq!(identity.read_vote_request(&round_trip(identity.vote_request(&vote), 2)), Ok(vote));
 
-    let begin = raft::BeginRequest { epoch: LeaderEpoch(7), leader: NodeId(2), addressee: VoterKey::of(NodeId(1)) };
+    let begin = raft::BeginRequest { epoch: LeaderEpoch(7), leader: NodeId(2), voter_key: VoterKey::of(NodeId(1)) };
     assert_eq!(identity.read_begin_request(&round_trip(identity.begin_request(&begin), 1)), Ok(begin));
 
     let end =

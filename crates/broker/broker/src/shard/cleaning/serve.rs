@@ -36,19 +36,19 @@ impl Shard {
                 let ticket = hosted.log.replace(segment);
                 self.ctx.env.after(effect!("partition.replace"));
                 hosted.tickets.insert(ticket, Purpose::Replace(reply));
-                hosted.settle(&mut self.ctx);
+                hosted.process_pending_events(&mut self.ctx);
             }
             CleaningRequest::End(log, end) => self.end_cleaning(log, end),
         }
     }
 
     /// Resumes the appends to a log, after the cleaner's checkpoint has stored its lowered first dirty offset.
-    pub fn lowered_stored(&mut self, log: LogId) {
+    pub fn handle_dirty_offset_checkpointed(&mut self, log: LogId) {
         let Some(hosted) = find_open_log(&mut self.slots, log) else { return };
-        hosted.cleaning.lowered_stored();
+        hosted.cleaning.handle_dirty_offset_checkpointed();
         hosted.release_appends(&mut self.ctx);
         hosted.retry(&mut self.ctx);
-        hosted.settle(&mut self.ctx);
+        hosted.process_pending_events(&mut self.ctx);
     }
 
     fn cleaning_candidates(&mut self) -> Vec<Candidate> {
@@ -70,9 +70,10 @@ impl Shard {
         let candidate = |hosted: &HostedPartition| {
             let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
             let rules = rules::cleaning(image, &self.ctx.config, &hosted.name.topic);
-            let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), now, &rules);
+            let dirty = hosted.log.dirty(hosted.cleaning.first_dirty_offset, hosted.cleanable_end(), now, &rules);
             if self.ctx.env.observed() {
-                let in_kafka = hosted.log.dirty_below(hosted.cleaning.cleaned, hosted.cleanable_end(), now, &rules);
+                let in_kafka =
+                    hosted.log.dirty_below(hosted.cleaning.first_dirty_offset, hosted.cleanable_end(), now, &rules);
                 if in_kafka.to > dirty.to && in_kafka.is_due(&rules) {
                     hosted.arm_guard("unflushed-compaction", in_kafka.to);
                 }
@@ -92,7 +93,8 @@ impl Shard {
 
         let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
         let rules = rules::cleaning(&image, &self.ctx.config, &hosted.name.topic);
-        let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), self.ctx.now.wall, &rules);
+        let dirty =
+            hosted.log.dirty(hosted.cleaning.first_dirty_offset, hosted.cleanable_end(), self.ctx.now.wall, &rules);
         let mut plan = hosted.log.plan_cleaning(&dirty);
 
         // A replica outside the ISR may not have fetched the markers and tombstones yet, and must not miss them.
@@ -116,9 +118,9 @@ impl Shard {
         }
 
         // Retention was paused during the cleaning.
-        hosted.retain(&mut self.ctx);
+        hosted.apply_retention(&mut self.ctx);
         if hosted.repair.is_some() {
-            hosted.settle(&mut self.ctx);
+            hosted.process_pending_events(&mut self.ctx);
         }
         if matches!(end, CleaningEnd::Clean(_)) {
             self.checkpoint_offsets(false);

@@ -11,7 +11,7 @@ use super::request::CleaningEnd;
 #[derive(Debug, Default)]
 pub struct CleaningState {
     /// The first dirty offset; `None` if the log was never cleaned.
-    pub cleaned: Option<Offset>,
+    pub first_dirty_offset: Option<Offset>,
     /// Whether the log is being cleaned. Retention is paused meanwhile.
     pub is_running: bool,
     /// Whether a cleaning has failed, which makes the log uncleanable.
@@ -37,8 +37,8 @@ impl CleaningState {
         // No cleaning ends in the active segment. If the offset is above its base, the log was truncated or replaced
         // since, and all of it is dirty.
         self.is_lowered = checkpointed.is_some_and(|cleaned| cleaned > active.max(log_start));
-        self.cleaned = if self.is_lowered { Some(log_start) } else { checkpointed };
-        let cleaned = self.cleaned.unwrap_or(Offset::ZERO);
+        self.first_dirty_offset = if self.is_lowered { Some(log_start) } else { checkpointed };
+        let cleaned = self.first_dirty_offset.unwrap_or(Offset::ZERO);
         inject!(cleaner_checkpoint_believed, return cleaned);
 
         match record {
@@ -46,7 +46,7 @@ impl CleaningState {
             Some(record) if record.cleaned >= cleaned => record.dropped_below.min(active),
             // The checkpoint is corrupt, or a release that writes no record has compacted the log since.
             Some(record) => {
-                self.cleaned = Some(record.cleaned);
+                self.first_dirty_offset = Some(record.cleaned);
                 cleaned
             }
         }
@@ -62,14 +62,14 @@ impl CleaningState {
         self.is_lowered || self.pending_writes > 0
     }
 
-    /// Returns whether the checkpoint must be written immediately. If so, the caller must call [`Self::lowered_stored`]
-    /// once the write is durable.
+    /// Returns whether the checkpoint must be written immediately. If so, the caller must call
+    /// [`Self::handle_dirty_offset_checkpointed`] once the write is durable.
     pub fn take_lowered(&mut self) -> bool {
         self.pending_writes += u32::from(self.is_lowered);
         std::mem::take(&mut self.is_lowered)
     }
 
-    pub const fn lowered_stored(&mut self) {
+    pub const fn handle_dirty_offset_checkpointed(&mut self) {
         self.pending_writes -= 1;
     }
 
@@ -83,15 +83,15 @@ impl CleaningState {
     pub fn truncate_to(&mut self, end: Offset) {
         self.alive = None;
         inject!(cut_keeps_cleaned_offset, return);
-        self.is_lowered |= self.cleaned.is_some_and(|cleaned| cleaned > end);
-        self.cleaned = self.cleaned.map(|cleaned| cleaned.min(end));
+        self.is_lowered |= self.first_dirty_offset.is_some_and(|cleaned| cleaned > end);
+        self.first_dirty_offset = self.first_dirty_offset.map(|cleaned| cleaned.min(end));
     }
 
     pub fn end(&mut self, end: CleaningEnd) {
         let was_not_aborted = self.alive.take().is_some();
         self.is_running = false;
         match end {
-            CleaningEnd::Clean(to) if was_not_aborted => self.cleaned = Some(to),
+            CleaningEnd::Clean(to) if was_not_aborted => self.first_dirty_offset = Some(to),
             CleaningEnd::Clean(_) | CleaningEnd::Interrupted => {}
             CleaningEnd::Failed => self.has_failed = was_not_aborted,
         }
@@ -107,26 +107,26 @@ mod tests {
         let mut state = CleaningState::default();
         drop(state.begin());
         state.end(CleaningEnd::Clean(Offset(50)));
-        assert_eq!(state.cleaned, Some(Offset(50)));
+        assert_eq!(state.first_dirty_offset, Some(Offset(50)));
 
         let alive = state.begin();
         assert_eq!(Arc::strong_count(&alive), 2);
         state.truncate_to(Offset(40));
         assert_eq!(Arc::strong_count(&alive), 1, "the cleaner gives up");
         state.end(CleaningEnd::Clean(Offset(60)));
-        assert_eq!((state.cleaned, state.is_running), (Some(Offset(40)), false));
+        assert_eq!((state.first_dirty_offset, state.is_running), (Some(Offset(40)), false));
         assert!(state.is_lowered);
     }
 
     #[test]
     fn appends_wait_until_every_lowered_first_dirty_offset_is_checkpointed() {
-        let mut state = CleaningState { cleaned: Some(Offset(50)), ..CleaningState::default() };
+        let mut state = CleaningState { first_dirty_offset: Some(Offset(50)), ..CleaningState::default() };
         for (end, is_lowered) in [(50, false), (40, true), (30, true)] {
             state.truncate_to(Offset(end));
             assert_eq!((state.waits_for_checkpoint(), state.take_lowered()), (is_lowered, is_lowered));
         }
         for waits in [true, false] {
-            state.lowered_stored();
+            state.handle_dirty_offset_checkpointed();
             assert_eq!(state.waits_for_checkpoint(), waits);
         }
     }
@@ -136,7 +136,7 @@ mod tests {
         let restored = |checkpointed, record| {
             let mut state = CleaningState::default();
             let dropped_below = state.restore(Some(Offset(checkpointed)), record, Offset::ZERO, Offset(30));
-            (state.cleaned.unwrap().0, dropped_below.0)
+            (state.first_dirty_offset.unwrap().0, dropped_below.0)
         };
         let record = Some(CompactionRecord { cleaned: Offset(20), dropped_below: Offset(7) });
 
@@ -151,7 +151,7 @@ mod tests {
         let restored = |checkpointed| {
             let mut state = CleaningState::default();
             state.restore(Some(Offset(checkpointed)), None, Offset(5), Offset(30));
-            (state.cleaned, state.is_lowered)
+            (state.first_dirty_offset, state.is_lowered)
         };
         assert_eq!(restored(30), (Some(Offset(30)), false));
         assert_eq!(restored(31), (Some(Offset(5)), true));

@@ -348,11 +348,11 @@ impl HostedPartition {
         self.apply::<M>(ctx, Event::Request(token, request));
         // This marks the partition as touched, so that the shard later appends the coordinator's records and updates
         // its timer.
-        self.settle(ctx);
+        self.process_pending_events(ctx);
     }
 
     /// Unloads the coordinator, because this replica is no longer the leader.
-    pub fn dismiss_coordinator(&mut self, ctx: &mut Context) {
+    pub fn unload_coordinator(&mut self, ctx: &mut Context) {
         self.unload::<Coordinator>(ctx);
         self.unload::<transactions::Coordinator>(ctx);
         self.unload::<share_state::Coordinator>(ctx);
@@ -384,7 +384,7 @@ impl HostedPartition {
             self.report_step(ctx, || CoordinatorStep::TopicsDeleted(removed.to_vec()));
         }
         self.apply::<M>(ctx, Event::Metadata(Arc::clone(image), removed.to_vec()));
-        self.settle(ctx);
+        self.process_pending_events(ctx);
     }
 
     /// When the coordinator next needs a tick.

@@ -49,7 +49,7 @@ impl Shard {
     pub fn mark(&mut self, mark: Mark, reply: &Post<ProduceReply>) {
         let error = match self.slots.get_mut(&mark.partition) {
             Some(Slot::Open(hosted, _)) if self.stopping.is_none() => return hosted.mark(&mut self.ctx, mark, reply),
-            _ => self.absent(mark.partition),
+            _ => self.unavailable_error(mark.partition),
         };
         reply.post(ProduceReply::refused(mark.part, error, LeaderEpoch::NONE));
     }
@@ -74,7 +74,7 @@ impl Shard {
 
     /// Sends the queued verification requests to the transaction coordinators. Consecutive partitions of the same
     /// transaction, as from one Produce request, share a request, so that the coordinator writes one record for them.
-    pub fn call_coordinators(&mut self) {
+    pub fn send_verification_requests(&mut self) {
         let mut requests = std::mem::take(&mut self.ctx.verifications).into_iter().peekable();
         while let Some(first) = requests.next() {
             let mut batch = vec![first];
@@ -141,10 +141,10 @@ impl Shard {
     }
 
     /// Passes a WriteTxnMarkers response to the transaction coordinator that sent the markers.
-    pub fn marked(&mut self, Marked { partition, flight, response }: Marked) {
+    pub fn handle_markers_response(&mut self, Marked { partition, flight, response }: Marked) {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
             hosted.apply_own::<Coordinator>(&mut self.ctx, Event::MarkersAnswered { flight, response });
-            hosted.settle(&mut self.ctx);
+            hosted.process_pending_events(&mut self.ctx);
         }
     }
 }

@@ -59,7 +59,7 @@ impl Shard {
     }
 
     /// Handles a leader's Fetch response: appends the records, and tells the fetcher the outcome for each partition.
-    pub fn fetched(&mut self, leader: NodeId, generation: u64, result: Result<FetchResponse, RpcError>) {
+    pub fn handle_fetch_response(&mut self, leader: NodeId, generation: u64, result: Result<FetchResponse, RpcError>) {
         let Some(from @ (_, index)) = self.source_key(leader, generation) else { return };
         let Some(source) = self.sources.get_mut(&from) else { return };
         self.ctx.env.work_at(WorkPlace::Fetcher { source: leader, index });
@@ -145,7 +145,7 @@ impl Shard {
 
     /// Handles a leader's response to one of the two ListOffsets requests that a follower sends when it has no valid
     /// fetch offset. Once the leader's log start and end offsets are both known, they are passed to the partition.
-    pub fn ranged(
+    pub fn handle_list_offsets_response(
         &mut self,
         source: NodeId,
         generation: u64,
@@ -178,7 +178,7 @@ impl Shard {
     }
 
     /// Sends the pending requests of all replica fetchers, and closes the fetchers that have no partitions left.
-    pub fn act(&mut self) {
+    pub fn send_fetcher_requests(&mut self) {
         let Some(image) = &self.image else { return };
 
         let slots = &self.slots;
@@ -201,7 +201,7 @@ impl Shard {
                     shard_sender: &self.ctx.shard_sender,
                     name: &name,
                 };
-                source.act(&context, self.ctx.now);
+                source.send_requests(&context, self.ctx.now);
             }
             has_idle_source |= source.fetcher.is_empty();
         }

@@ -93,7 +93,7 @@ impl Source {
     }
 
     /// Sends the requests that the state machine has asked for.
-    pub fn act(&mut self, context: &SourceContext<'_>, now: Now) {
+    pub fn send_requests(&mut self, context: &SourceContext<'_>, now: Now) {
         while !self.effects.is_empty() {
             let mut effects = std::mem::take(&mut self.effects);
             for effect in effects.drain(..) {

@@ -32,7 +32,7 @@ impl HostedPartition {
             self.arm_guard("deleted-records", self.view.log_start_offset);
         }
         self.store_start();
-        self.settle(ctx);
+        self.process_pending_events(ctx);
     }
 
     /// Deletes the records below an offset on behalf of this partition's coordinator, without waiting for the

@@ -55,7 +55,7 @@ impl HostedPartition {
                     self.run(ctx, Event::Tick);
                 }
                 data.aborted = part.from.read_committed.then(|| self.aborted_transactions(offset, &read));
-                inject!(delayed_fetch_omits_aborted if !fetch.arrives, data.aborted.take_if(|it| !it.is_empty()));
+                inject!(delayed_fetch_omits_aborted if !fetch.is_first_read, data.aborted.take_if(|it| !it.is_empty()));
                 data.set_records(read, limit, part.max_bytes);
                 (bytes, self.reply_from_memory(ctx, fetch, part, data, kind))
             }
@@ -87,7 +87,7 @@ impl HostedPartition {
         data: &mut PartData,
     ) -> Option<(Offset, WatchKind)> {
         let FetchFrom { offset, current_leader_epoch: epoch, .. } = part.from;
-        match self.machine.plan_fetch(&part.from, fetch.arrives) {
+        match self.machine.plan_fetch(&part.from, fetch.is_first_read) {
             Err(error) => {
                 if matches!(error, ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch) {
                     ctx.env.observe(Observation::EpochRefused {
@@ -138,8 +138,8 @@ impl HostedPartition {
                 data.last_stable_offset = last_stable_offset;
                 data.log_start_offset = log_start_offset;
 
-                if !fetch.near.is_empty()
-                    && let Some(preferred) = self.machine.preferred_replica(&fetch.near, offset)
+                if !fetch.same_rack_brokers.is_empty()
+                    && let Some(preferred) = self.machine.preferred_replica(&fetch.same_rack_brokers, offset)
                 {
                     data.preferred = preferred;
                     return None;
@@ -226,7 +226,7 @@ impl HostedPartition {
     ) -> bool {
         // The watch is needed because the read may find no records, if compaction has removed all of them up to the
         // limit.
-        let watched = fetch.may_wait && fetch.arrives && part.place.is_none();
+        let watched = fetch.may_wait && fetch.is_first_read && part.place.is_none();
         data.watched = watched;
 
         let mut read = ReadWait {
@@ -239,7 +239,7 @@ impl HostedPartition {
             max_bytes: part.max_bytes,
             reply: fetch.reply.clone(),
         };
-        inject!(delayed_fetch_omits_aborted if !fetch.arrives, read.committed_from = None);
+        inject!(delayed_fetch_omits_aborted if !fetch.is_first_read, read.committed_from = None);
         self.tickets.insert(ticket, Purpose::Read(Box::new(read)));
         watched
     }
@@ -263,7 +263,7 @@ impl HostedPartition {
             instrument::sometimes!("disk_read_found_no_records");
             let plan = self.machine.plan_fetch(&from, false);
             let is_unchanged = matches!(plan, Ok(FetchPlan::Read { limit: now, .. }) if now == limit);
-            if is_unchanged && ctx.sessions.last_asked(place).is_some() {
+            if is_unchanged && ctx.sessions.last_fetch(place).is_some() {
                 self.park_session(ctx, place, &from, kind, (data.high_watermark, data.log_start_offset));
             } else {
                 data.read.end = FetchEnd::AtOnce;
@@ -288,7 +288,9 @@ impl HostedPartition {
                 self.park_session(ctx, place, &part.from, kind, (data.high_watermark, data.log_start_offset));
             }
             Some(_) => {}
-            None => data.watched = fetch.may_wait && fetch.arrives && waits && data.read.readable < fetch.min_bytes,
+            None => {
+                data.watched = fetch.may_wait && fetch.is_first_read && waits && data.read.readable < fetch.min_bytes
+            }
         }
         let watched = data.watched;
         ctx.reply(&fetch.reply, FetchReply::Read(data));
@@ -298,7 +300,7 @@ impl HostedPartition {
     /// Reports a follower's fetch offset to the state machine. Only the first read of a request counts.
     fn record_follower_fetch(&mut self, ctx: &mut Context, fetch: &Fetch<ReplyTo>, part: &FetchPart) {
         let FetchFrom { replica, broker_epoch, offset, .. } = part.from;
-        if fetch.arrives && !replica.is_none() && self.machine.counts_fetch(&part.from, part.log_start_offset) {
+        if fetch.is_first_read && !replica.is_none() && self.machine.counts_fetch(&part.from, part.log_start_offset) {
             let follower = FollowerFetch { replica, broker_epoch, offset, log_start_offset: part.log_start_offset };
             self.run(ctx, Event::FollowerFetch(follower));
             self.mark_other_sessions_changed(ctx, replica, part.place);

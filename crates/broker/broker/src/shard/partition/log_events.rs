@@ -40,7 +40,7 @@ impl HostedPartition {
                     }
                 }
 
-                self.unflushed(ctx.now.mono);
+                self.start_flush_timer(ctx.now.mono);
                 if batches.iter().any(is_transactional) {
                     self.enqueue(Event::Transactional {
                         batches: batches.into_iter().filter(is_transactional).collect(),
@@ -50,7 +50,7 @@ impl HostedPartition {
             }
             LogEvent::Trimmed { files } => {
                 inject!(deleted_segment_stays, return);
-                let delay = ctx.allowance.delete_delay(self.place.directory, self.upkeep.delete_delay);
+                let delay = ctx.file_limits.delete_delay(self.place.directory, self.upkeep.delete_delay);
                 remove_files(&ctx.env, &self.place.disk, files, delay);
             }
             LogEvent::Flushed { end, .. } => {
@@ -153,7 +153,7 @@ impl HostedPartition {
                     );
                 }
             }
-            Some(Purpose::LogStart(start)) => self.start_stored(ctx, start, false),
+            Some(Purpose::LogStart(start)) => self.handle_log_start_checkpointed(ctx, start, false),
             Some(Purpose::Read(read)) if matches!(error, LogError::Disk(error) if error.is_damage()) => {
                 self.machine.note_unreadable(read.from.replica, read.from.offset);
                 read.fail(ctx, self.corruption_error());
@@ -195,7 +195,7 @@ impl HostedPartition {
         let has_unstored_start = self.start.requested != self.log.log_start_offset();
         self.store_start();
         if has_unstored_start | self.log.retry() | self.retry_assign_epoch() {
-            self.settle(ctx);
+            self.process_pending_events(ctx);
         }
     }
 

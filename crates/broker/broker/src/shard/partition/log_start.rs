@@ -11,8 +11,8 @@ use crate::shard::checkpoint::LogStart;
 use crate::shard::context::Context;
 
 impl HostedPartition {
-    /// Starts the first write if the log start offset has changed. The caller must [settle](Self::settle) the
-    /// partition.
+    /// Starts the first write if the log start offset has changed. The caller must call
+    /// [`Self::process_pending_events`] on the partition.
     pub fn store_start(&mut self) {
         let start = self.log.log_start_offset();
         if start != self.start.requested && !self.is_switching {
@@ -40,7 +40,7 @@ impl HostedPartition {
 
     /// Handles the end of the writes, and completes the DeleteRecords requests that waited for them. `done` is false if
     /// the disk was full.
-    pub fn start_stored(&mut self, ctx: &mut Context, start: Offset, done: bool) {
+    pub fn handle_log_start_checkpointed(&mut self, ctx: &mut Context, start: Offset, done: bool) {
         if done {
             self.start.stored = start;
         } else {
@@ -56,6 +56,6 @@ impl HostedPartition {
             inject!(low_watermark_read_again, low = self.machine.low_watermark());
             self.complete_deletion(token, if done { Ok(low) } else { Err((ErrorCode::KafkaStorageError, low)) });
         }
-        self.settle(ctx);
+        self.process_pending_events(ctx);
     }
 }

@@ -15,7 +15,7 @@ use crate::shard::hold::are_logs_held;
 impl HostedPartition {
     /// Applies retention, on leaders and followers alike: advances the log start offset to the first retained record,
     /// and deletes the segments below it.
-    pub fn retain(&mut self, ctx: &mut Context) {
+    pub fn apply_retention(&mut self, ctx: &mut Context) {
         if self.closed || self.view.role == Role::Offline || self.is_truncating() || self.cleaning.is_running {
             return;
         }
@@ -34,10 +34,12 @@ impl HostedPartition {
             self.run(ctx, Event::LogStart { offset });
         }
 
-        inject!(compacted_log_never_trimmed if !self.log.config().retention.delete, return self.settle(ctx));
-        inject!(follower_keeps_segments if self.view.role == Role::Follower, return self.settle(ctx));
+        inject!(compacted_log_never_trimmed if !self.log.config().retention.delete, {
+            return self.process_pending_events(ctx);
+        });
+        inject!(follower_keeps_segments if self.view.role == Role::Follower, return self.process_pending_events(ctx));
         self.log.trim(ctx.now.wall);
-        self.settle(ctx);
+        self.process_pending_events(ctx);
     }
 
     /// Removes the state of the producers that have written nothing for `age`.
@@ -64,7 +66,7 @@ impl HostedPartition {
 
     /// Starts the `flush.ms` timer after an append. Of the new deadline and a running one, the earlier wins; the
     /// running one can be later if `flush.ms` was lowered.
-    pub fn unflushed(&mut self, now: Monotonic) {
+    pub fn start_flush_timer(&mut self, now: Monotonic) {
         inject!(flush_keeps_former_time if self.flush_at.is_some(), return);
         if let Some(interval) = self.upkeep.flush_interval {
             self.flush_at = Some(self.flush_at.unwrap_or(Monotonic::NEVER).min(now + interval));

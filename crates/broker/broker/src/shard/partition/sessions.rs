@@ -22,7 +22,7 @@ impl HostedPartition {
             // If the session has ended or has forgotten this partition, the time of its last Fetch is unknown. The lag
             // of an ISR member then counts from now.
             let assume_now = || self.view.isr.contains(&parked.replica).then_some((ctx.now.mono, parked.broker_epoch));
-            if let Some((at, broker_epoch)) = ctx.sessions.last_asked(parked.place).or_else(assume_now) {
+            if let Some((at, broker_epoch)) = ctx.sessions.last_fetch(parked.place).or_else(assume_now) {
                 self.machine.step(ctx.now, Event::StillFetched { replica: parked.replica, broker_epoch, at }, effects);
             }
         }
@@ -45,7 +45,7 @@ impl HostedPartition {
         let is_crowded = self.parked_sessions.len() >= Scale::TurnItems.limit(CLEANUP_THRESHOLD_SESSIONS);
         self.parked_sessions.retain(|parked| {
             let may_remove = if parked.replica.is_none() { is_crowded } else { parked.replica == replica };
-            parked.place.session != place.session && !(may_remove && ctx.sessions.last_asked(parked.place).is_none())
+            parked.place.session != place.session && !(may_remove && ctx.sessions.last_fetch(parked.place).is_none())
         });
         self.parked_sessions.push(ParkedSession { place, replica, broker_epoch, kind });
 

@@ -36,17 +36,17 @@ impl HostedPartition {
         } else {
             self.events.push_back((event, incoming.take().map(Box::new)));
         }
-        self.settle(ctx);
+        self.process_pending_events(ctx);
     }
 
-    /// Queues an event. The running or next call of [`settle`](Self::settle) handles it.
+    /// Queues an event. The running or next call of [`Self::process_pending_events`] handles it.
     pub fn enqueue(&mut self, event: Event) {
         self.events.push_back((event, None));
     }
 
     /// Handles queued events and log events until none is left. Also marks the partition as touched, so that the shard
     /// updates its timer, fetcher and coordinator afterwards.
-    pub fn settle(&mut self, ctx: &mut Context) {
+    pub fn process_pending_events(&mut self, ctx: &mut Context) {
         if !self.touched {
             self.touched = true;
             ctx.touched.push(self.id);
@@ -123,7 +123,7 @@ impl HostedPartition {
             inject!(load_unload_reorder, has_lost_leadership = false);
             inject!(hw_after_leadership_loss, has_lost_leadership = false);
             if has_lost_leadership {
-                self.dismiss_coordinator(ctx);
+                self.unload_coordinator(ctx);
             }
         }
 
@@ -260,7 +260,7 @@ impl HostedPartition {
                 self.store_start();
             }
             Effect::AlterPartition(change) => self.alter_partition(ctx, change),
-            Effect::Fire { token, why } => self.fire(ctx, token, why),
+            Effect::Fire { token, why } => self.complete_delayed_request(ctx, token, why),
             Effect::Mistrust { why } => {
                 tracing::error!(partition = %self.name, why, "the leader's response is contradictory");
                 self.is_leader_mistrusted = true;
@@ -291,7 +291,7 @@ impl HostedPartition {
     pub fn close(&mut self, ctx: &mut Context) {
         let ticket = self.log.close();
         self.tickets.insert(ticket, Purpose::Close);
-        self.settle(ctx);
+        self.process_pending_events(ctx);
     }
 }
 

@@ -144,7 +144,7 @@ impl HostedPartition {
     }
 
     /// Handles the transaction coordinator's response: performs or rejects the writes that waited for it.
-    pub fn verified(&mut self, ctx: &mut Context, response: &Verified) {
+    pub fn handle_verification_response(&mut self, ctx: &mut Context, response: &Verified) {
         if let Some(commit) = self.verifications.commits.remove(&response.number) {
             let UnverifiedCommit { producer, leader_epoch, request, reply, .. } = commit;
             return match response.error {

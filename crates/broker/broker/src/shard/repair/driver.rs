@@ -86,7 +86,7 @@ impl Shard {
     fn begin_attempt(&mut self, id: TopicIdPartition, number: usize, peers: &[RepairPeer]) {
         let (Some(Slot::Open(hosted, _)), Some(image)) = (self.slots.get_mut(&id), &self.image) else { return };
         let ctx = &self.ctx;
-        let may_be_compacted = hosted.log.config().compacted || hosted.cleaning.cleaned.is_some();
+        let may_be_compacted = hosted.log.config().compacted || hosted.cleaning.first_dirty_offset.is_some();
         let how = RepairHow {
             committed: hosted.view.high_watermark,
             compacted_below: may_be_compacted.then(|| hosted.machine.dropped_below()),
@@ -150,7 +150,7 @@ impl Shard {
             }
             RepairRequest::End { repaired: None } => hosted.end_attempt(&self.ctx, AttemptOutcome::Failed),
         }
-        hosted.settle(&mut self.ctx);
+        hosted.process_pending_events(&mut self.ctx);
     }
 
     fn reopen(&mut self, id: TopicIdPartition) {
@@ -158,7 +158,7 @@ impl Shard {
         instrument::sometimes!("repaired_log_reopened");
         let reopening = Reopening {
             opening: hosted.log.reopening(hosted.close_error.is_none(), hosted.view.high_watermark),
-            cleaned: hosted.cleaning.cleaned,
+            first_dirty_offset: hosted.cleaning.first_dirty_offset,
             dropped_below: hosted.machine.dropped_below(),
         };
         self.reopenings.insert(id, reopening);
@@ -166,11 +166,11 @@ impl Shard {
         // The replica counts as corrupt until its log is open.
         hosted.repair = None;
         self.cleaner.forget_failure(&mut hosted.cleaning);
-        self.unhost(&mut hosted, Event::LogFailed);
+        self.shut_down_partition(&mut hosted, Event::LogFailed);
         let name = hosted.name.clone();
         drop(hosted);
         self.open(id, name);
-        self.again(waiting);
+        self.retry_waiting_requests(waiting);
     }
 }
 

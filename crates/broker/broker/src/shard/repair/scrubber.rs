@@ -92,6 +92,6 @@ impl Shard {
         }
         instrument::sometimes!("scrubber_found_error");
         hosted.log.finish_scrub(scrubbed);
-        hosted.settle(&mut self.ctx);
+        hosted.process_pending_events(&mut self.ctx);
     }
 }

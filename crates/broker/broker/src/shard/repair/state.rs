@@ -37,7 +37,7 @@ pub struct ScrubState {
 pub struct Reopening {
     pub opening: Opening,
     /// The first dirty offset.
-    pub cleaned: Option<Offset>,
+    pub first_dirty_offset: Option<Offset>,
     /// The offset below which compaction may have dropped markers or tombstones.
     pub dropped_below: Offset,
 }

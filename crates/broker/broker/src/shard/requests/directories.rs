@@ -10,8 +10,8 @@ pub enum DirectoryRequest {
     /// Asks for all logs of the shard, in one response.
     Describe(Post<Vec<PlacedLog>>),
     Move {
-        wishes: Vec<Wish>,
-        reply: Post<Vec<(Wish, ErrorCode)>>,
+        assignments: Vec<ReplicaDirAssignment>,
+        reply: Post<Vec<(ReplicaDirAssignment, ErrorCode)>>,
     },
     /// The task that moves a replica reports its progress.
     Step(TopicIdPartition, MoveStep),
@@ -20,7 +20,7 @@ pub enum DirectoryRequest {
 /// One partition of an AlterReplicaLogDirs request. If the broker does not host the replica yet, the request applies
 /// when it does.
 #[derive(Clone, Copy)]
-pub struct Wish {
+pub struct ReplicaDirAssignment {
     /// The index of the topic in the response. `part` is the index of the partition within that topic.
     pub topic: usize,
     pub part: usize,

@@ -39,10 +39,10 @@ pub struct Fetch<R> {
     pub min_bytes: usize,
     /// The brokers in the consumer's rack. Instead of reading, a leader may name one of them as the preferred read
     /// replica (KIP-392).
-    pub near: Arc<[NodeId]>,
+    pub same_rack_brokers: Arc<[NodeId]>,
     /// Whether this is the first read of the request. Only the first read records a follower's fetch offset, and places
     /// watches on partitions with too few bytes. A later read removes the request's watches.
-    pub arrives: bool,
+    pub is_first_read: bool,
     /// Whether the request may wait for more records.
     pub may_wait: bool,
     pub reply: R,
@@ -81,7 +81,7 @@ impl std::fmt::Debug for ReplyCallback {
 /// The reads to start, each with the index of the shard that owns its partitions.
 pub(crate) type Reads = Vec<(usize, Fetch<ReplyTo>)>;
 
-/// An event for a [`KeptFetch`].
+/// An event for a [`DelayedFetch`].
 pub(crate) enum FetchEvent {
     Arrived,
     Reply(FetchReply),
@@ -89,7 +89,7 @@ pub(crate) enum FetchEvent {
 }
 
 /// A whole fetch request, which one shard holds until it can be answered, like Kafka's `DelayedFetch`.
-pub(crate) trait KeptFetch: Send {
+pub(crate) trait DelayedFetch: Send {
     /// Handles an event, and adds the reads that it requires to `reads`. Returns whether it is time to respond.
     fn step(&mut self, now: Now, event: FetchEvent, reads: &mut Reads) -> bool;
 
@@ -101,7 +101,7 @@ pub(crate) trait KeptFetch: Send {
 #[derive(Debug)]
 pub enum FetchReply {
     Read(PartData),
-    /// A watched partition has more records: see [`replication::FetchGatherEvent::Moved`].
+    /// A watched partition has more records: see [`replication::DelayedFetchEvent::Moved`].
     Moved {
         part: usize,
         readable: usize,

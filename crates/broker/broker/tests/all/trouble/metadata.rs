@@ -1,6 +1,6 @@
 //! Disk errors and corruption in the metadata log. A node must either have the right metadata, or fail with the reason.
 
-use broker::quorum::Unknown;
+use broker::quorum::UnsupportedMetadata;
 use protocol::ErrorCode;
 use protocol::batch::Batches;
 use protocol::messages::DescribeQuorumRequest;
@@ -188,8 +188,8 @@ fn describe_quorum_fails_after_the_metadata_log_has_failed() {
 
 #[test]
 fn the_error_advice_distinguishes_a_metadata_version_that_is_too_old_from_one_that_is_too_new() {
-    assert!(Unknown::Level { level: 1 }.advice().starts_with("raise it"));
-    assert!(Unknown::Level { level: i16::MAX }.advice().starts_with("a newer release"));
+    assert!(UnsupportedMetadata::Level { level: 1 }.advice().starts_with("raise it"));
+    assert!(UnsupportedMetadata::Level { level: i16::MAX }.advice().starts_with("a newer release"));
 }
 
 #[test]

@@ -309,8 +309,8 @@ impl Cluster {
             self.next_value += 1;
             let value = Bytes::copy_from_slice(&self.next_value.to_le_bytes());
             let records = vec![value; self.rng.random_range(1..4)];
-            let ticket = self.next_value;
-            let event = Event::Propose { epoch, ticket, records };
+            let proposal_id = self.next_value;
+            let event = Event::Propose { epoch, proposal_id, records };
             self.step_or_hold(id, event)?;
         }
 

@@ -185,7 +185,7 @@ impl Node {
         let request = VoteRequest {
             epoch: epoch(in_epoch),
             candidate: VoterKey::of(NodeId(of)),
-            addressee: VoterKey::of(self.id),
+            voter_key: VoterKey::of(self.id),
             last_epoch: epoch(last.0),
             last_offset: offset(last.1),
             pre_vote,

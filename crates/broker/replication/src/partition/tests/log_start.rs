@@ -5,7 +5,7 @@ use super::*;
 const LOG_START_OFFSET: Offset = Offset(80);
 
 /// Creates a follower on node 2 whose log has the offsets from 80 to `end`, all of epoch 3. Node 1 leads in epoch 5.
-fn follower(end: i64, isr: &[i32], elr: &[NodeId]) -> Story {
+fn follower(end: i64, isr: &[i32], elr: &[NodeId]) -> PartitionFixture {
     let end = Offset(end);
     let mut epochs = LeaderEpochCache::new();
     if LOG_START_OFFSET < end {
@@ -16,19 +16,20 @@ fn follower(end: i64, isr: &[i32], elr: &[NodeId]) -> Story {
     let config = PartitionConfig { min_insync_replicas: 1, lag_time_max: LAG_TIME_MAX };
     let partition = Partition::new(NodeId(2), config, Arc::default(), log);
 
-    let mut story = Story { now: Monotonic(1), partition, out: Vec::new() };
-    story.partition.note_elr(elr);
-    story.metadata(1, 5, 5, isr);
-    story
+    let mut fixture = PartitionFixture { now: Monotonic(1), partition, out: Vec::new() };
+    fixture.partition.note_elr(elr);
+    fixture.metadata(1, 5, 5, isr);
+    fixture
 }
 
-impl Story {
+impl PartitionFixture {
     fn fetch_offset(&self) -> Offset {
         self.view().fetch.expect("the log is ready").offset
     }
 
     fn receive_leader_offsets(&mut self, start: i64, end: i64) -> Effects {
-        self.step(Event::LeaderRange { leader_epoch: LeaderEpoch(5), start: Offset(start), end: Offset(end) }).took()
+        self.step(Event::LeaderRange { leader_epoch: LeaderEpoch(5), start: Offset(start), end: Offset(end) })
+            .take_effects()
     }
 
     /// A response without records from a leader whose log starts at 10. `diverging` is an epoch and its end.
@@ -41,24 +42,24 @@ impl Story {
             diverging: diverging.map(|(epoch, end)| Diverging { epoch: LeaderEpoch(epoch), end: Offset(end) }),
             batches: Default::default(),
         };
-        self.step(Event::Fetched(fetched)).took()
+        self.step(Event::Fetched(fetched)).take_effects()
     }
 
     fn complete_truncation(&mut self) -> Effects {
         let end = self.view().log_end_offset;
-        self.step(Event::Truncated { end, open: OpenTransactions::new() }).took()
+        self.step(Event::Truncated { end, open: OpenTransactions::new() }).take_effects()
     }
 }
 
 #[test]
 fn follower_with_an_empty_log_restarts_at_the_leaders_log_start_offset_before_it_fetches() {
     for (start, end) in [(10, 21), (10, 80), (10, 200), (80, 80), (90, 200)] {
-        let mut story = follower(80, &[1], &[]);
-        assert_eq!(story.fetch_offset(), Offset::NONE);
-        assert_eq!(story.receive_leader_offsets(start, end), [Effect::Restart { at: Offset(start) }]);
+        let mut fixture = follower(80, &[1], &[]);
+        assert_eq!(fixture.fetch_offset(), Offset::NONE);
+        assert_eq!(fixture.receive_leader_offsets(start, end), [Effect::Restart { at: Offset(start) }]);
 
-        assert_eq!(story.complete_truncation(), []);
-        assert_eq!(story.fetch_offset(), Offset(start));
+        assert_eq!(fixture.complete_truncation(), []);
+        assert_eq!(fixture.fetch_offset(), Offset(start));
     }
 }
 
@@ -71,10 +72,10 @@ fn isr_or_elr_member_with_an_empty_log_keeps_its_log_end_offset() {
 
 #[test]
 fn empty_follower_that_leaves_the_isr_before_its_first_response_must_restart_its_log() {
-    let mut story = follower(80, &[1, 2], &[]);
-    story.metadata(1, 5, 6, &[1]);
-    assert_eq!(story.receive_response(None), []);
-    assert_eq!(story.fetch_offset(), Offset::NONE);
+    let mut fixture = follower(80, &[1, 2], &[]);
+    fixture.metadata(1, 5, 6, &[1]);
+    assert_eq!(fixture.receive_response(None), []);
+    assert_eq!(fixture.fetch_offset(), Offset::NONE);
 }
 
 #[test]
@@ -90,20 +91,20 @@ fn follower_that_diverges_below_its_log_start_offset_restarts_at_the_leaders() {
 // finds: deleted_log_kept
 #[test]
 fn follower_that_is_truncated_to_its_log_start_offset_restarts_at_the_leaders() {
-    let mut story = follower(100, &[1], &[]);
-    assert_eq!(story.receive_response(Some((2, 150))), [Effect::Truncate { to: LOG_START_OFFSET }]);
-    story.complete_truncation();
+    let mut fixture = follower(100, &[1], &[]);
+    assert_eq!(fixture.receive_response(Some((2, 150))), [Effect::Truncate { to: LOG_START_OFFSET }]);
+    fixture.complete_truncation();
 
-    assert_eq!(story.fetch_offset(), Offset::NONE);
-    assert_eq!(story.receive_leader_offsets(10, 200), [Effect::Restart { at: Offset(10) }]);
+    assert_eq!(fixture.fetch_offset(), Offset::NONE);
+    assert_eq!(fixture.receive_leader_offsets(10, 200), [Effect::Restart { at: Offset(10) }]);
 }
 
 #[test]
 fn follower_that_shares_a_record_with_the_leader_keeps_its_higher_log_start_offset() {
-    let mut story = follower(100, &[1], &[]);
-    assert_eq!(story.receive_response(Some((3, 81))), [Effect::Truncate { to: Offset(81) }]);
-    story.complete_truncation();
+    let mut fixture = follower(100, &[1], &[]);
+    assert_eq!(fixture.receive_response(Some((3, 81))), [Effect::Truncate { to: Offset(81) }]);
+    fixture.complete_truncation();
 
-    assert_eq!(story.receive_response(None), []);
-    assert_eq!((story.view().log_start_offset, story.fetch_offset()), (LOG_START_OFFSET, Offset(81)));
+    assert_eq!(fixture.receive_response(None), []);
+    assert_eq!((fixture.view().log_start_offset, fixture.fetch_offset()), (LOG_START_OFFSET, Offset(81)));
 }

@@ -3,10 +3,10 @@
 use super::*;
 
 /// A leader with ten records, of which nine are committed. It may lack markers below offset 6; node 3 is not in sync.
-fn leader() -> Story {
-    let mut story = Story::new(1, 1, 10, 9);
-    story.metadata(1, 1, 2, &[1, 2]).partition.note_dropped_below(Offset(6));
-    story
+fn leader() -> PartitionFixture {
+    let mut fixture = PartitionFixture::new(1, 1, 10, 9);
+    fixture.metadata(1, 1, 2, &[1, 2]).partition.note_dropped_below(Offset(6));
+    fixture
 }
 
 fn fetch_of(replica: i32, offset: i64) -> FetchFrom {
@@ -21,8 +21,8 @@ fn fetch_of(replica: i32, offset: i64) -> FetchFrom {
     }
 }
 
-fn divergence_for(story: &Story, from: FetchFrom) -> Option<Diverging> {
-    match story.partition.plan_fetch(&from, true).expect("a valid fetch") {
+fn divergence_for(fixture: &PartitionFixture, from: FetchFrom) -> Option<Diverging> {
+    match fixture.partition.plan_fetch(&from, true).expect("a valid fetch") {
         FetchPlan::Diverging { diverging, .. } => Some(diverging),
         FetchPlan::Read { .. } => None,
     }
@@ -32,9 +32,9 @@ fn divergence_for(story: &Story, from: FetchFrom) -> Option<Diverging> {
 fn a_follower_whose_log_ends_before_a_removed_marker_truncates_to_zero_once_per_broker_epoch() {
     let mut leader = leader();
     let diverging = divergence_for(&leader, fetch_of(3, 5)).expect("the follower may have missed a marker at offset 5");
-    let mut follower = Story::new(3, 1, 5, 5);
+    let mut follower = PartitionFixture::new(3, 1, 5, 5);
     follower.metadata(1, 1, 2, &[1, 2]).fetched(5, 9, Some((diverging.epoch.0, diverging.end.0)), &[]);
-    assert_eq!(follower.took(), [Effect::Truncate { to: Offset(0) }]);
+    assert_eq!(follower.take_effects(), [Effect::Truncate { to: Offset(0) }]);
 
     assert_eq!(divergence_for(&leader, fetch_of(3, 0)), None);
     leader.fetch(3, 0).fetch(3, 2);
@@ -60,8 +60,8 @@ fn consumers_and_followers_that_cannot_have_missed_a_marker_need_not_truncate() 
 
 #[test]
 fn truncation_lowers_the_offset_below_which_markers_may_be_missing() {
-    let mut story = Story::new(2, 1, 10, 3);
-    story.partition.note_dropped_below(Offset(8));
-    story.fetched(10, 3, Some((0, 4)), &[]);
-    assert_eq!(story.partition.replica.dropped_below, Offset(4));
+    let mut fixture = PartitionFixture::new(2, 1, 10, 3);
+    fixture.partition.note_dropped_below(Offset(8));
+    fixture.fetched(10, 3, Some((0, 4)), &[]);
+    assert_eq!(fixture.partition.replica.dropped_below, Offset(4));
 }

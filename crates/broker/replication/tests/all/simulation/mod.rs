@@ -13,7 +13,9 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use protocol::{Monotonic, NodeId, Now, Offset, Timestamp};
-use replication::{AlterResponse, Effect, Event, FetchFrom, FetchPlan, Fetched, Fired, FollowerFetch, Role, Token};
+use replication::{
+    AlterResponse, Completion, Effect, Event, FetchFrom, FetchPlan, Fetched, FollowerFetch, Role, Token,
+};
 
 use controller::Controller;
 use node::{Batch, Node, PendingResponse};
@@ -109,7 +111,7 @@ impl Simulation {
         let Some(mut effects) = self.nodes[index].step(now, event) else { return };
         for effect in effects.drain(..) {
             match effect {
-                Effect::Fire { token, why: Fired::Reached } => {
+                Effect::Fire { token, why: Completion::Reached } => {
                     if let Some((base, value)) = self.nodes[index].produced.remove(&token) {
                         self.acknowledged.insert(base, value);
                     }

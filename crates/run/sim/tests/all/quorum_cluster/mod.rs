@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use broker::Config;
-use broker::quorum::{self, Ended, HostEvent, ImageEvent};
+use broker::quorum::{self, ControllerEvent, Ended, ImageEvent};
 use bytes::Bytes;
 use cluster_checks::event::Stamped;
 use cluster_checks::{HostDisk, RunEnd};
@@ -132,7 +132,7 @@ async fn node(env: Env, id: i32, seen: Arc<Mutex<QuorumView>>) {
     }
 }
 
-fn to(post: Post<HostEvent>) -> quorum::HostCallback {
+fn to(post: Post<ControllerEvent>) -> quorum::ControllerCallback {
     Box::new(move |event| post.post(event))
 }
 
@@ -147,7 +147,7 @@ fn record(name: String) -> Bytes {
 async fn host(
     env: Env,
     id: i32,
-    mut inbox: runtime::Inbox<HostEvent>,
+    mut inbox: runtime::Inbox<ControllerEvent>,
     handle: quorum::Handle,
     seen: Arc<Mutex<QuorumView>>,
 ) {
@@ -175,34 +175,34 @@ async fn host(
                 handle.propose(epoch, count, records);
             }
             Some(None) => return,
-            Some(Some(HostEvent::Load(_))) => unreachable!("no node writes snapshots"),
-            Some(Some(HostEvent::Replay(batches))) => {
+            Some(Some(ControllerEvent::Load(_))) => unreachable!("no node writes snapshots"),
+            Some(Some(ControllerEvent::Replay(batches))) => {
                 assert!(leads.is_none(), "a leader replays");
                 for batch in batches.iter() {
                     assert_eq!(batch.base, applied, "a gap in the replay");
                     applied = batch.last.plus(1);
                 }
             }
-            Some(Some(HostEvent::Elected { epoch, start })) => {
+            Some(Some(ControllerEvent::Elected { epoch, start })) => {
                 assert_eq!(start, applied, "elected before everything was replayed");
                 leads = Some(epoch);
                 next = start;
             }
-            Some(Some(HostEvent::Appended { last, .. })) => {
+            Some(Some(ControllerEvent::Appended { last, .. })) => {
                 assert!(pending.iter().any(|(known, _)| *known == last), "an unexpected offset");
             }
-            Some(Some(HostEvent::Committed { offset })) => {
+            Some(Some(ControllerEvent::Committed { offset })) => {
                 assert!(leads.is_some() && offset >= applied && offset <= next, "a commit out of place");
                 applied = offset;
                 let mut seen = seen.lock().unwrap();
                 let done = pending.iter().take_while(|(last, _)| *last < offset).count();
                 seen.acknowledged.extend(pending.drain(..done).map(|(_, value)| value));
             }
-            Some(Some(HostEvent::Lost { epoch })) => {
+            Some(Some(ControllerEvent::Lost { epoch })) => {
                 assert_eq!(leads.take(), Some(epoch), "lost what was not led");
                 pending.clear();
             }
-            Some(Some(HostEvent::Refused { .. } | HostEvent::Leader { .. })) => {}
+            Some(Some(ControllerEvent::Refused { .. } | ControllerEvent::Leader { .. })) => {}
         }
     }
 }

@@ -12,14 +12,14 @@ use storage::{DiskError, Log, LogError, LogEvent, ReadData, Reading};
 
 use super::message::Message;
 use super::origin::Origin;
-use super::voters::{History, voters_in_batch};
+use super::voters::{VoterSetHistory, voters_in_batch};
 
 /// How many bytes of the log are read at once.
 const READ_BYTES_MAX: u64 = 1 << 20;
 
 /// Something in the metadata log that this version does not support.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Unknown {
+pub enum UnsupportedMetadata {
     /// An unsupported level of `metadata.version`.
     #[error("the cluster is at metadata.version {level}, and this version works at {}", range())]
     Level { level: i16 },
@@ -41,7 +41,7 @@ fn range() -> String {
     format!("{} ({oldest}) to {} ({newest})", oldest.level(), newest.level())
 }
 
-impl Unknown {
+impl UnsupportedMetadata {
     /// What the operator can do about it.
     pub fn advice(&self) -> &'static str {
         match self {
@@ -57,17 +57,17 @@ impl Unknown {
 }
 
 /// Decodes a record of the log or of a snapshot, and rejects an unsupported level of `metadata.version`.
-fn check_record(offset: Offset, value: bytes::Bytes) -> Result<MetadataRecord, Unknown> {
-    let (record, _) =
-        MetadataRecord::decode_framed(value).map_err(|error| Unknown::Record { offset, why: error.to_string() })?;
+fn check_record(offset: Offset, value: bytes::Bytes) -> Result<MetadataRecord, UnsupportedMetadata> {
+    let (record, _) = MetadataRecord::decode_framed(value)
+        .map_err(|error| UnsupportedMetadata::Record { offset, why: error.to_string() })?;
     match level_in(std::slice::from_ref(&record), METADATA_VERSION) {
-        Some(level) if MetadataVersion::from_level(level).is_none() => Err(Unknown::Level { level }),
+        Some(level) if MetadataVersion::from_level(level).is_none() => Err(UnsupportedMetadata::Level { level }),
         _ => Ok(record),
     }
 }
 
 /// Checks the records of a snapshot whose last offset is `last`. Returns whether one of them sets `metadata.version`.
-pub fn check_snapshot(last: Offset, records: &[bytes::Bytes]) -> Result<bool, Unknown> {
+pub fn check_snapshot(last: Offset, records: &[bytes::Bytes]) -> Result<bool, UnsupportedMetadata> {
     let mut has_metadata_version = false;
     for value in records {
         let record = check_record(last, value.clone())?;
@@ -78,17 +78,17 @@ pub fn check_snapshot(last: Offset, records: &[bytes::Bytes]) -> Result<bool, Un
 
 /// Reads the log from the offset `from` to its end, and checks every record. Adds the voter sets to `history`, and what
 /// the log shows about its first batch to `origin`. Returns whether a record sets `metadata.version`.
-pub async fn survey(
+pub async fn scan_log(
     log: &mut Log,
     inbox: &mut Inbox<Message>,
     mut from: Offset,
-    history: &mut History,
+    history: &mut VoterSetHistory,
     origin: &mut Origin,
-) -> Result<bool, Unknown> {
+) -> Result<bool, UnsupportedMetadata> {
     let end = log.log_end_offset();
     let mut has_metadata_version = false;
     while from < end {
-        let unreadable = |why: String| Unknown::Record { offset: from, why };
+        let unreadable = |why: String| UnsupportedMetadata::Record { offset: from, why };
         let data = match log.read(from, end, READ_BYTES_MAX, true).map_err(|error| unreadable(error.to_string()))? {
             Reading::Ready(data) => data,
             Reading::Pending(_) => pending(log, inbox).await.map_err(|error| unreadable(error.to_string()))?,
@@ -111,7 +111,7 @@ pub async fn survey(
                 check_kraft_version(&batch)?;
                 let voter_set = voters_in_batch(&batch).map_err(|error| unreadable(error.to_string()))?;
                 if let Some(voters) = voter_set {
-                    history.note(base, voters);
+                    history.add_voter_set(base, voters);
                 }
                 continue;
             }
@@ -130,7 +130,7 @@ pub async fn survey(
     Ok(has_metadata_version)
 }
 
-/// Reads the CRC of the batch at offset 0, which [`survey`] skips if a snapshot covers it. `None` if the batch cannot
+/// Reads the CRC of the batch at offset 0, which [`scan_log`] skips if a snapshot covers it. `None` if the batch cannot
 /// be read.
 pub async fn read_first_crc(log: &mut Log, inbox: &mut Inbox<Message>) -> Option<u32> {
     let data = match log.read(Offset::ZERO, log.log_end_offset(), 0, true).ok()? {
@@ -141,12 +141,12 @@ pub async fn read_first_crc(log: &mut Log, inbox: &mut Inbox<Message>) -> Option
 }
 
 /// Rejects a control batch that sets an unsupported level of `kraft.version`.
-fn check_kraft_version(batch: &Batch) -> Result<(), Unknown> {
+fn check_kraft_version(batch: &Batch) -> Result<(), UnsupportedMetadata> {
     for record in batch.records().into_iter().flatten().map_while(Result::ok) {
         if let Ok(Some(ControlRecord::KraftVersion(it))) = ControlRecord::decode(&record)
             && !(0..=1).contains(&it.kraft_version)
         {
-            return Err(Unknown::Quorum { level: it.kraft_version });
+            return Err(UnsupportedMetadata::Quorum { level: it.kraft_version });
         }
     }
     Ok(())

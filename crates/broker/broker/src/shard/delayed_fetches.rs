@@ -10,15 +10,15 @@ use runtime::cause;
 
 use super::context::QueuedReply;
 use super::message::ShardMessage;
-use super::requests::fetch::{FetchEvent, FetchTicket, KeptFetch};
+use super::requests::fetch::{DelayedFetch, FetchEvent, FetchTicket};
 use super::state::Shard;
 
 /// The shard checks after this many replies whether it must yield to other tasks.
 const REPLIES_PER_YIELD_CHECK: usize = 64;
 
 impl Shard {
-    pub fn keep(&mut self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
-        self.kept.insert(ticket, fetch);
+    pub fn delay_fetch(&mut self, ticket: FetchTicket, fetch: Box<dyn DelayedFetch>) {
+        self.delayed_fetches.insert(ticket, fetch);
         self.next_fetch_deadline = self.next_fetch_deadline.min(ticket.deadline);
         self.step_fetch(ticket, FetchEvent::Arrived);
     }
@@ -28,8 +28,10 @@ impl Shard {
     pub fn serve_fetches(&mut self) {
         let now = self.ctx.now.mono;
         if self.next_fetch_deadline <= now {
-            let due: Vec<_> = self.kept.keys().copied().take_while(|ticket| ticket.deadline <= now).collect();
-            self.next_fetch_deadline = self.kept.keys().nth(due.len()).map_or(Monotonic::NEVER, |next| next.deadline);
+            let due: Vec<_> =
+                self.delayed_fetches.keys().copied().take_while(|ticket| ticket.deadline <= now).collect();
+            self.next_fetch_deadline =
+                self.delayed_fetches.keys().nth(due.len()).map_or(Monotonic::NEVER, |next| next.deadline);
             for ticket in due {
                 self.step_fetch(ticket, FetchEvent::Deadline);
             }
@@ -49,10 +51,10 @@ impl Shard {
 
     /// Passes an event to a delayed fetch. Responds if the fetch is complete, and starts the reads that it asks for.
     pub fn step_fetch(&mut self, ticket: FetchTicket, event: FetchEvent) {
-        let Some(fetch) = self.kept.get_mut(&ticket) else { return };
+        let Some(fetch) = self.delayed_fetches.get_mut(&ticket) else { return };
         if fetch.step(self.ctx.now, event, &mut self.reads) {
             self.unwatch(ticket.request);
-            self.kept.remove(&ticket).expect("it was just there").respond();
+            self.delayed_fetches.remove(&ticket).expect("it was just there").respond();
         }
 
         while let Some((shard, read)) = self.reads.pop() {

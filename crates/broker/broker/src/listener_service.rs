@@ -1,5 +1,5 @@
-//! The entry point for the connections and requests of a listener. [`Door`] applies the connection limits, sets up
-//! authentication, and passes each request through authorization and client quotas to the handlers.
+//! The entry point for the connections and requests of a listener. [`ListenerService`] applies the connection limits,
+//! sets up authentication, and passes each request through authorization and client quotas to the handlers.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use runtime::Address;
 use transport::server::{Admission, Authentication, Reply, RequestContext, RequestFrame, Service, ServiceResponse};
 
 use crate::access::{self, ClientQuotas};
-use crate::authorizer::Rights;
+use crate::authorizer::Permissions;
 use crate::guard::{Call, Role, metering};
 use crate::image::ImageCell;
 use crate::refusal;
@@ -26,36 +26,40 @@ pub struct Checks {
 
 impl Checks {
     /// The permissions of a request's principal. `None` if they depend on ACLs that this node has not loaded yet.
-    pub fn rights(&self, context: &RequestContext) -> Option<Rights> {
+    pub fn permissions(&self, context: &RequestContext) -> Option<Permissions> {
         // ApiVersions needs no authorization.
         let authorizer = if context.api_key == ApiKey::ApiVersions { None } else { self.security.authorizer.as_ref() };
-        Rights::of(authorizer, context, || self.image.caught_up())
+        Permissions::of(authorizer, context, || self.image.caught_up())
     }
 }
 
 /// The request handlers of either the broker listeners or the controller listeners.
 pub trait Handlers: Send + Sync + 'static {
-    fn handle(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse;
+    fn handle(&self, context: &RequestContext, frame: &RequestFrame, permissions: &Permissions) -> ServiceResponse;
 }
 
 /// The [`Service`] behind a listener.
-pub struct Door {
+pub struct ListenerService {
     pub checks: Checks,
     pub role: Role,
     pub handlers: Box<dyn Handlers>,
 }
 
-impl Service for Door {
+impl Service for ListenerService {
     fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
-        let Some(rights) = &self.checks.rights(&context) else {
+        let Some(permissions) = &self.checks.permissions(&context) else {
             let principal = &*context.principal;
             let api = context.api_key;
             tracing::info!(principal, %api, "denied: the ACLs are not loaded yet; controllers must be in super.users");
             return ServiceResponse::CLOSE;
         };
 
-        let handler = &|frame: &RequestFrame| self.handlers.handle(&context, frame, rights);
-        metering::metered(&Call { context: &context, frame: &frame, rights, handler }, self.role, &self.checks.quotas)
+        let handler = &|frame: &RequestFrame| self.handlers.handle(&context, frame, permissions);
+        metering::handle_with_quotas(
+            &Call { context: &context, frame: &frame, permissions, handler },
+            self.role,
+            &self.checks.quotas,
+        )
     }
 
     fn is_node(&self, client_id: &str) -> bool {

@@ -16,7 +16,7 @@ pub const LOST_CHANGES_FILE: &str = "lost-changes";
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
-pub struct Reach {
+pub struct CommittedOffsetFile {
     disk: Disk,
     dir: String,
     /// The log has committed and durable records up to this offset.
@@ -27,7 +27,7 @@ pub struct Reach {
     first_end: Option<Offset>,
 }
 
-impl Reach {
+impl CommittedOffsetFile {
     /// Reads the file in the log's directory.
     pub async fn read(disk: Disk, dir: &str) -> Self {
         let has_lost_changes = disk.read_all(&format!("{dir}/{LOST_CHANGES_FILE}")).await.is_ok();

@@ -1,22 +1,24 @@
 //! Drives a Fetch request on its keeper shard, which is the first shard that has one of its partitions.
 //!
-//! The keeper sends the reads to all shards, including itself, and feeds their results into a [`FetchGather`]. That
-//! state machine decides whether the request waits, reads again or responds. The finished request is then handed back
-//! to its connection.
+//! The keeper sends the reads to all shards, including itself, and feeds their results into a [`DelayedFetchState`].
+//! That state machine decides whether the request waits, reads again or responds. The finished request is then handed
+//! back to its connection.
 
 use std::sync::Arc;
 
 use instrument::{Timer, TimerKind, inject};
 use protocol::{Chunks, Now};
-use replication::{FetchGather, FetchGatherEffect, FetchGatherEvent};
+use replication::{DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState};
 use runtime::Fact;
 use storage::Log;
 use tokio::sync::oneshot;
 use transport::server::{Reply, ServiceResponse};
 
 use super::FetchInProgress;
-use super::hold::KeptFetchGuard;
-use crate::shard::requests::fetch::{Fetch, FetchEvent, FetchReply, FetchTicket, KeptFetch, PartData, Reads, ReplyTo};
+use super::hold::DelayedFetchGuard;
+use crate::shard::requests::fetch::{
+    DelayedFetch, Fetch, FetchEvent, FetchReply, FetchTicket, PartData, Reads, ReplyTo,
+};
 
 const CONSUMER_WAIT: Timer =
     Timer::of(TimerKind::Repeat, "fetch.max.wait.ms", "a consumer's Fetch to reach its maximum wait time");
@@ -26,14 +28,14 @@ const FOLLOWER_WAIT: Timer =
 /// A Fetch request while its keeper shard holds it.
 struct PendingFetch {
     fetching: Box<FetchInProgress>,
-    gather: FetchGather,
+    gather: DelayedFetchState,
     /// The number of outstanding reads for partitions that had no room in the response; see `crowded`. While it is not
     /// 0, `gather` has already finished.
     pending_rereads: usize,
     connection: oneshot::Sender<Box<FetchInProgress>>,
 }
 
-impl KeptFetch for PendingFetch {
+impl DelayedFetch for PendingFetch {
     fn step(&mut self, now: Now, event: FetchEvent, reads: &mut Reads) -> bool {
         let fetching = &mut *self.fetching;
         let event = match event {
@@ -41,22 +43,22 @@ impl KeptFetch for PendingFetch {
                 fetching.queue_reads(reads, true);
                 let is_woken = fetching
                     .session_to_wait_for()
-                    .is_some_and(|guard| guard.sessions.arrive(guard.held, fetching.ticket()));
-                if is_woken { FetchGatherEvent::Changed } else { FetchGatherEvent::Tick }
+                    .is_some_and(|guard| guard.sessions.arrive(guard.handle, fetching.ticket()));
+                if is_woken { DelayedFetchEvent::Changed } else { DelayedFetchEvent::Tick }
             }
             FetchEvent::Reply(FetchReply::Read(data)) => {
-                let event = FetchGatherEvent::Read { part: data.part, read: data.read };
+                let event = DelayedFetchEvent::Read { part: data.part, read: data.read };
                 fetching.store_read(data);
                 event
             }
-            FetchEvent::Reply(FetchReply::Moved { part, readable }) => FetchGatherEvent::Moved { part, readable },
-            FetchEvent::Reply(FetchReply::Changed) => FetchGatherEvent::Changed,
+            FetchEvent::Reply(FetchReply::Moved { part, readable }) => DelayedFetchEvent::Moved { part, readable },
+            FetchEvent::Reply(FetchReply::Changed) => DelayedFetchEvent::Changed,
             FetchEvent::Deadline => {
                 if self.gather.deadline().is_some() {
                     let timer = if fetching.replica.is_none() { CONSUMER_WAIT } else { FOLLOWER_WAIT };
                     timer.ran_out(now.mono.since(fetching.context.arrival));
                 }
-                FetchGatherEvent::Tick
+                DelayedFetchEvent::Tick
             }
         };
 
@@ -64,7 +66,7 @@ impl KeptFetch for PendingFetch {
         // request.
         let now = Now { mono: now.mono.max(fetching.context.arrival), ..now };
         let is_complete = if self.pending_rereads > 0 {
-            self.pending_rereads -= usize::from(matches!(event, FetchGatherEvent::Read { .. }));
+            self.pending_rereads -= usize::from(matches!(event, DelayedFetchEvent::Read { .. }));
             self.pending_rereads == 0
         } else {
             self.advance_gather(now, event, reads)
@@ -89,13 +91,13 @@ impl KeptFetch for PendingFetch {
 impl PendingFetch {
     /// Passes an event to the state machine and carries out its effect. Returns whether the wait is over and all
     /// partitions have been read.
-    fn advance_gather(&mut self, now: Now, event: FetchGatherEvent, reads: &mut Reads) -> bool {
+    fn advance_gather(&mut self, now: Now, event: DelayedFetchEvent, reads: &mut Reads) -> bool {
         let Self { fetching, gather, .. } = self;
         let was_waiting = gather.deadline().is_some();
         match gather.step(now, event) {
             None if !was_waiting && gather.deadline().is_some() => fetching.drop_records(),
             None => {}
-            Some(FetchGatherEffect::ReadAnew) => {
+            Some(DelayedFetchEffect::ReadAnew) => {
                 if fetching.waits_for_session() {
                     // The response to a full Fetch must contain all its partitions. If the new session was evicted in
                     // the meantime, it cannot list them again, so respond with the first reads.
@@ -117,7 +119,7 @@ impl PendingFetch {
                 // A shard removes the request's watches when it serves a repeated read.
                 fetching.watches.watched_shards.clear();
             }
-            Some(FetchGatherEffect::Answer) => return true,
+            Some(DelayedFetchEffect::Answer) => return true,
         }
         false
     }
@@ -130,12 +132,12 @@ impl FetchInProgress {
         self.keeper_shard = self.requests.by_shard().next().map_or(0, |(shard, _)| shard);
         let ticket = self.ticket();
         let shards = self.broker.shards.clone();
-        let gather = FetchGather::new(self.sent_indexes.len(), self.min_bytes, ticket.deadline);
+        let gather = DelayedFetchState::new(self.sent_indexes.len(), self.min_bytes, ticket.deadline);
 
         let (connection, finished) = oneshot::channel();
-        shards.keep(ticket, Box::new(PendingFetch { fetching: self, gather, pending_rereads: 0, connection }));
+        shards.delay_fetch(ticket, Box::new(PendingFetch { fetching: self, gather, pending_rereads: 0, connection }));
 
-        let guard = KeptFetchGuard::new(shards, ticket);
+        let guard = DelayedFetchGuard::new(shards, ticket);
         ServiceResponse::later(async move {
             let finished = finished.await;
             guard.disarm();
@@ -176,8 +178,8 @@ impl FetchInProgress {
                 parts: if is_first_read && uses_watches { parts.clone() } else { std::mem::take(parts) },
                 max_bytes,
                 min_bytes: self.min_bytes,
-                near: Arc::clone(&self.same_rack_brokers),
-                arrives: is_first_read,
+                same_rack_brokers: Arc::clone(&self.same_rack_brokers),
+                is_first_read,
                 may_wait,
                 reply: ReplyTo::Keeper(ticket),
             };

@@ -1,4 +1,4 @@
-//! [`Throttle`] rate-limits a warning that every request could trigger, so that it does not flood the log.
+//! [`WarningRateLimiter`] rate-limits a warning that every request could trigger, so that it does not flood the log.
 
 use std::time::Duration;
 
@@ -9,9 +9,9 @@ const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The earliest time at which one kind of warning may be logged again.
 #[derive(Default, Debug)]
-pub struct Throttle(Option<Monotonic>);
+pub struct WarningRateLimiter(Option<Monotonic>);
 
-impl Throttle {
+impl WarningRateLimiter {
     /// Whether the warning may be logged now. If so, a new interval starts, so the caller must log the warning.
     pub fn allows(&mut self, now: Monotonic) -> bool {
         let allows = self.0.is_none_or(|next| next <= now);

@@ -11,7 +11,7 @@ use crate::file_budget::FileBudget;
 
 /// Clones are cheap and share the same limits.
 #[derive(Clone)]
-pub struct Allowance {
+pub struct FileLimits {
     /// One permit for each replica that may be open.
     replica_permits: Arc<Semaphore>,
     /// The descriptors for all other files of logs.
@@ -19,14 +19,14 @@ pub struct Allowance {
     /// Limits how many partition directories are renamed or deleted at a time.
     pub removals: Arc<Semaphore>,
     /// How many logs each shard opens or closes at a time.
-    pub at_once: usize,
+    pub max_concurrent: usize,
     /// The number of logs that still need recovery after an unclean shutdown.
     pub unrecovered: Arc<AtomicUsize>,
     /// A flag for each log directory, by its index.
     is_disk_full: Arc<[Arc<AtomicBool>]>,
 }
 
-impl Allowance {
+impl FileLimits {
     pub fn new(
         budget: FileBudget,
         replica_permits: &Arc<Semaphore>,
@@ -35,9 +35,9 @@ impl Allowance {
     ) -> Self {
         Self {
             replica_permits: Arc::clone(replica_permits),
-            descriptors: Descriptors::new(budget.segments, budget.at_once),
-            removals: Arc::new(Semaphore::new(budget.at_once)),
-            at_once: (budget.at_once / shards).max(1),
+            descriptors: Descriptors::new(budget.segments, budget.max_concurrent),
+            removals: Arc::new(Semaphore::new(budget.max_concurrent)),
+            max_concurrent: (budget.max_concurrent / shards).max(1),
             unrecovered: Arc::default(),
             is_disk_full,
         }

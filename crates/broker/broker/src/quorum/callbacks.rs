@@ -1,6 +1,6 @@
 //! The events that the quorum task sends to the two users of the metadata log.
 //!
-//! - The controller, which is called the *host* in the names here, receives [`HostEvent`]s. It writes to the log while
+//! - The controller receives [`ControllerEvent`]s. It writes to the log while
 //!   this node leads the quorum.
 //! - The metadata image, which every node has, receives [`ImageEvent`]s. It reads committed batches and writes
 //!   snapshots.
@@ -27,7 +27,7 @@ use super::writer::StateWriter;
 /// 2. It gets `Lost`, and rolls its state back to before offset 12.
 /// 3. The next leader commits the offsets 12 to 14 after all, and the controller gets them as `Replay`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum HostEvent {
+pub enum ControllerEvent {
     /// A snapshot that replaces the controller's state. It arrives at startup, or after this node has fallen behind the
     /// leader's log start offset.
     Load(Arc<State>),
@@ -44,14 +44,14 @@ pub enum HostEvent {
     /// A proposal has been given its offsets. It is not durable yet, and is appended at once or after the linger time.
     Appended {
         /// The id of the proposal.
-        ticket: ProposalId,
+        proposal_id: ProposalId,
         /// The offset of its last record.
         last: Offset,
     },
     /// A proposal was not appended, because this node does not lead that epoch. `Lost` has come or will come.
     Refused {
         /// The id of the proposal.
-        ticket: ProposalId,
+        proposal_id: ProposalId,
     },
     /// Everything below `offset` is committed. Comes only between `Elected` and `Lost`.
     Committed { offset: Offset },
@@ -78,7 +78,7 @@ pub enum ImageEvent {
 }
 
 /// Receives the events for the controller.
-pub type HostCallback = Box<dyn FnMut(HostEvent) + Send>;
+pub type ControllerCallback = Box<dyn FnMut(ControllerEvent) + Send>;
 
 /// Receives the events for the image.
 pub type ImageCallback = Box<dyn FnMut(ImageEvent) + Send>;
