@@ -78,6 +78,7 @@ pub mod host {
     /// What an [`Observation`] holds.
     pub mod observation {
         pub use runtime::observation::{Observation, ProcessEnd, ProducerBatch, ProducerEnd, QuorumRole, ReplicaRole};
+        pub use runtime::{ExitCause, FatalError};
     }
 
     /// What an [`Env`] of the operating system holds.

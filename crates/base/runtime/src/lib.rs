@@ -24,6 +24,7 @@ mod disk;
 pub mod effect;
 mod env;
 mod fact;
+mod fatal;
 mod host;
 mod inbox;
 mod locals;
@@ -50,6 +51,7 @@ pub use disk::{Completion, DirEntry, Disk, DiskOp, DiskOutput, DiskResult, DiskS
 pub use effect::{EffectPoint, Side};
 pub use env::Env;
 pub use fact::{Fact, Hindrance};
+pub use fatal::{ExitCause, FatalError};
 pub use host::{BoxFuture, Host, TimerId};
 pub use inbox::{Closed, Full, Inbox, Post, inbox};
 pub use locals::Locals;

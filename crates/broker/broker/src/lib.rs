@@ -40,7 +40,7 @@
 //! 12. `authorizer`, `refusal`: client permissions, and the responses to denied requests
 //! 13. `file_budget`: divides the open file limit
 //! 14. `warning_rate_limiter`, `variant`: warnings that are logged once a minute; event names for tracing spans
-//! 15. `exit_cause`: why a node may have to exit
+//! 15. `exit_cause`: the causes of the disk errors for which a node exits
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
@@ -67,5 +67,4 @@ mod warning_rate_limiter;
 
 pub use ::config::release::{self, Release};
 pub use ::config::{self, Config, ConfigError};
-pub use exit_cause::ExitCause;
 pub use start::{Broker, Identity, IdentityError, StartError, StopError};

@@ -214,9 +214,19 @@ pub enum Effect {
     /// Tell the controller that it is no longer active in `epoch`, for which it was [elected](Effect::Elected).
     Lost { epoch: LeaderEpoch },
     /// This node has seen something that cannot happen in a correct quorum. Stop the process before it does harm.
-    Fatal { why: String },
+    Fatal { why: String, cause: FatalCause },
     /// [`Event::Shutdown`] is complete. The state machine rejects all further requests.
     Stopped,
+}
+
+/// The kind of an [`Effect::Fatal`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FatalCause {
+    /// Another node believes that this node leads an epoch of which it knows nothing. Damage to the node's own files
+    /// can cause this.
+    ForgottenEpoch,
+    /// Any other contradiction, such as two leaders in one epoch. Damage to the node's own files cannot cause this.
+    Contradiction,
 }
 
 /// Effects, in the order in which they must be carried out.

@@ -51,13 +51,15 @@ mod timers;
 pub use ::log::{Snapshot, SnapshotId};
 pub use change::{ChangeRefusal, VoterChange, VotersBatch};
 pub use config::Config;
-pub use event::{Batch, Content, Correlation, Effect, Effects, Election, Event, Failure, ProposalId, RequestId};
+pub use event::{
+    Batch, Content, Correlation, Effect, Effects, Election, Event, Failure, FatalCause, ProposalId, RequestId,
+};
 pub use log::RestoredLog;
 pub use message::{
     BatchHeader, BeginRequest, EndRequest, EpochEnd, ErrorCode, FetchRequest, FetchResponse, FetchSnapshotRequest,
     FetchSnapshotResponse, Header, Piece, Records, Request, Response, VoteRequest, VoteResponse, VoterKey,
 };
-pub use quorum::{FORGOTTEN_EPOCH, Quorum, View};
+pub use quorum::{Quorum, View};
 pub use restart::Restored;
 pub use role::RoleName;
 pub use role::leader::{Description, ReplicaDescription};

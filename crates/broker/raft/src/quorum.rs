@@ -8,14 +8,11 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use crate::config::Config;
-use crate::event::{Effect, Effects, Election, Event, Failure, RequestId};
+use crate::event::{Effect, Effects, Election, Event, Failure, FatalCause, RequestId};
 use crate::log::LogView;
 use crate::message::{ErrorCode, Header, Piece, Request, Response, VoteResponse, VoterKey};
 use crate::peers::{self, Peers};
 use crate::role::{Role, RoleName};
-
-/// Tags the message of the only [`Effect::Fatal`] that damage to the node's own files can cause.
-pub const FORGOTTEN_EPOCH: &str = "another node believes that this node leads";
 
 /// The state of one node in the quorum.
 #[derive(Debug)]
@@ -327,7 +324,8 @@ impl Quorum {
             // the same node id.
             let is_replacement = self.is_controller && !self.config.is_voter();
             if (is_newer_epoch || self.election.leader != leader) && !is_replacement {
-                self.stop_with_fatal_error(format!("{FORGOTTEN_EPOCH} epoch {epoch}"), out);
+                let why = format!("another node believes that this node leads epoch {epoch}");
+                self.stop_because_of(FatalCause::ForgottenEpoch, why, out);
             }
             return false;
         }
@@ -427,8 +425,12 @@ impl Quorum {
 
     /// Stops the state machine, because it has seen something that is impossible in a correct quorum.
     pub(crate) fn stop_with_fatal_error(&mut self, why: String, out: &mut Effects) {
+        self.stop_because_of(FatalCause::Contradiction, why, out);
+    }
+
+    fn stop_because_of(&mut self, cause: FatalCause, why: String, out: &mut Effects) {
         self.stopped = true;
-        out.push(Effect::Fatal { why });
+        out.push(Effect::Fatal { why, cause });
     }
 
     fn on_shutdown(&mut self, now: Now, out: &mut Effects) {

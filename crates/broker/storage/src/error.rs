@@ -157,5 +157,8 @@ pub(crate) fn describe_damage(text: &str, why: impl Into<String>) -> String {
 
 /// A copy of an [`io::Error`], which cannot be cloned.
 pub(crate) fn clone_io_error(error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), error.to_string())
+    match error.raw_os_error() {
+        Some(code) => io::Error::from_raw_os_error(code),
+        None => io::Error::new(error.kind(), error.to_string()),
+    }
 }

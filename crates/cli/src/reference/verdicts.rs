@@ -3,7 +3,7 @@
 use super::markdown::{inline, paragraph, table};
 
 const REASONS: &str = include_str!("../../../run/report/src/verdict/reason.rs");
-const EXIT_CAUSES: &str = include_str!("../../../broker/broker/src/exit_cause.rs");
+const EXIT_CAUSES: &str = include_str!("../../../base/runtime/src/fatal.rs");
 
 /// A row for each documented variant of an enum: the two parts of its comment, before and after `separator`.
 fn rows(source: &str, name: &str, separator: &str) -> Vec<Vec<String>> {

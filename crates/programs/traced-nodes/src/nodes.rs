@@ -11,7 +11,7 @@ use collections::SortedMap;
 use futures_util::future::{Either, select};
 use protocol::Bytes;
 use rand::RngExt;
-use runtime::{Env, Observation, lock};
+use runtime::{Env, FatalError, Observation, lock};
 use scenario::Implementation;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -211,7 +211,7 @@ impl Nodes {
                     Some(Exit { status, .. }) => format!("it ended with {status}"),
                     None => "it could not be run".to_owned(),
                 };
-                env.observe(Observation::Fatal { why });
+                env.observe(Observation::Fatal { why: FatalError::new(why) });
                 Life::Failed
             }
             Either::Right(((), serving)) => {

@@ -134,7 +134,7 @@ async fn main(env: Env, config: Config, security: NodeSecurity, process: Arc<Pro
     let mut broker = match Broker::start_secured(env.clone(), config, Release::current(), security).await {
         Ok(broker) => broker,
         Err(error) => {
-            env.observe(Observation::Fatal { why: error.to_string() });
+            env.observe(Observation::Fatal { why: error.to_fatal_error() });
             process.failed.store(true, Relaxed);
             failures.notify_one();
             return;

@@ -31,14 +31,13 @@ use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use protocol::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
 use protocol::{BrokerEpoch, ErrorCode, Monotonic, Str, TopicIdPartition, Uuid};
 use rand::Rng;
-use runtime::{Env, Inbox, Observation};
+use runtime::{Env, ExitCause, FatalError, Inbox, Observation};
 use tokio::sync::oneshot;
 
 use super::channel::ControllerChannel;
 use super::missing_features;
 use super::producer_ids::ProducerIds;
 use super::status::{BrokerState, BrokerStatus, SharedStatus};
-use crate::exit_cause::ExitCause::RegistrationTimedOut;
 use crate::file_budget::FileBudget;
 use crate::image::ImageCell;
 use crate::quorum;
@@ -49,7 +48,7 @@ const EARLY_HEARTBEAT_TIMER: Timer =
     Timer::fixed(TimerKind::Repeat, "the next heartbeat of a broker that starts or stops");
 
 /// Called with the reason when the broker cannot register. The process should then exit, as in Kafka.
-pub type OnFatal = Box<dyn Fn(String) + Send>;
+pub type OnFatal = Box<dyn Fn(FatalError) + Send>;
 
 /// What is needed to start the controller link.
 #[derive(Debug)]
@@ -254,7 +253,7 @@ impl Lifecycle {
                             }
                         }
                         tracing::error!(%why, "the broker is exiting");
-                        (self.on_fatal)(why);
+                        (self.on_fatal)(FatalError::new(why));
                         return false;
                     }
 
@@ -266,9 +265,9 @@ impl Lifecycle {
 
             tracing::info!(%problem, "not registered yet");
             if self.env.mono() >= deadline {
-                let why = format!("{RegistrationTimedOut} {:?}: {problem}", self.registration_timeout);
+                let why = format!("failed to register within {:?}: {problem}", self.registration_timeout);
                 tracing::error!(%why, "the broker is exiting");
-                (self.on_fatal)(why);
+                (self.on_fatal)(FatalError::new(why).caused_by(ExitCause::RegistrationTimedOut));
                 return false;
             }
 

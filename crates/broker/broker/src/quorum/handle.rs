@@ -12,7 +12,7 @@ use protocol::messages::{
 };
 use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset, Str};
 use raft::{ChangeRefusal, Request, Response};
-use runtime::{Address, Post, lock};
+use runtime::{Address, FatalError, Post, lock};
 use tokio::sync::oneshot;
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
@@ -42,7 +42,7 @@ pub enum Ended {
     /// The process asked it to stop.
     Stopped,
     /// A Raft invariant was violated, or the disk failed. The process must exit.
-    Failed { why: String },
+    Failed { why: FatalError },
 }
 
 /// The interface to a node's quorum. Clones are cheap.

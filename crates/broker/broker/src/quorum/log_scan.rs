@@ -7,12 +7,13 @@ use metadata::controller::bootstrap::level_in;
 use metadata::feature::METADATA_VERSION;
 use protocol::batch::{Batch, Batches, ControlRecord};
 use protocol::{MetadataRecord, Offset};
-use runtime::Inbox;
+use runtime::{ExitCause, Inbox};
 use storage::{DiskError, Log, LogError, LogEvent, ReadData, Reading};
 
 use super::message::Message;
 use super::origin::Origin;
 use super::voters::{VoterSetHistory, voters_in_batch};
+use crate::exit_cause::DiskFailure;
 
 /// How many bytes of the log are read at once.
 const READ_BYTES_MAX: u64 = 1 << 20;
@@ -31,6 +32,8 @@ pub enum UnsupportedMetadata {
         /// The offset of the record; for a record of a snapshot, the last offset that the snapshot covers.
         offset: Offset,
         why: String,
+        /// Set if the disk has failed to return the record.
+        disk_cause: Option<ExitCause>,
     },
 }
 
@@ -58,8 +61,11 @@ impl UnsupportedMetadata {
 
 /// Decodes a record of the log or of a snapshot, and rejects an unsupported level of `metadata.version`.
 fn check_record(offset: Offset, value: bytes::Bytes) -> Result<MetadataRecord, UnsupportedMetadata> {
-    let (record, _) = MetadataRecord::decode_framed(value)
-        .map_err(|error| UnsupportedMetadata::Record { offset, why: error.to_string() })?;
+    let (record, _) = MetadataRecord::decode_framed(value).map_err(|error| UnsupportedMetadata::Record {
+        offset,
+        why: error.to_string(),
+        disk_cause: None,
+    })?;
     match level_in(std::slice::from_ref(&record), METADATA_VERSION) {
         Some(level) if MetadataVersion::from_level(level).is_none() => Err(UnsupportedMetadata::Level { level }),
         _ => Ok(record),
@@ -88,10 +94,15 @@ pub async fn scan_log(
     let end = log.log_end_offset();
     let mut has_metadata_version = false;
     while from < end {
-        let unreadable = |why: String| UnsupportedMetadata::Record { offset: from, why };
-        let data = match log.read(from, end, READ_BYTES_MAX, true).map_err(|error| unreadable(error.to_string()))? {
+        let unreadable = |why: String| UnsupportedMetadata::Record { offset: from, why, disk_cause: None };
+        let read_failed = |error: ReadError| UnsupportedMetadata::Record {
+            offset: from,
+            why: error.to_string(),
+            disk_cause: error.disk_cause(),
+        };
+        let data = match log.read(from, end, READ_BYTES_MAX, true).map_err(ReadError::Failed).map_err(read_failed)? {
             Reading::Ready(data) => data,
-            Reading::Pending(_) => pending(log, inbox).await.map_err(|error| unreadable(error.to_string()))?,
+            Reading::Pending(_) => pending(log, inbox).await.map_err(read_failed)?,
         };
         if data.end <= from {
             return Err(unreadable("it is missing".to_owned()));
@@ -152,7 +163,7 @@ fn check_kraft_version(batch: &Batch) -> Result<(), UnsupportedMetadata> {
     Ok(())
 }
 
-/// Why a pending read has failed.
+/// Why a read has failed.
 #[derive(Debug, thiserror::Error)]
 enum ReadError {
     #[error(transparent)]
@@ -161,6 +172,16 @@ enum ReadError {
     Broken(DiskError),
     #[error("the disk is gone")]
     DiskGone,
+}
+
+impl DiskFailure for ReadError {
+    fn disk_cause(&self) -> Option<ExitCause> {
+        match self {
+            Self::Failed(error) => error.disk_cause(),
+            Self::Broken(error) => error.disk_cause(),
+            Self::DiskGone => None,
+        }
+    }
 }
 
 /// Waits for the result of a read. The quorum task has not started, so no other operation is pending.

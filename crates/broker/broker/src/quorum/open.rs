@@ -7,7 +7,7 @@ use instrument::inject;
 use log::Retention;
 use protocol::{MetadataRecord, Offset, Str, TopicPartition, Uuid};
 use raft::{Election, Quorum, Restored, RestoredLog, SnapshotId, VoterKey};
-use runtime::{Env, Inbox, Observation, Post, Task, inbox};
+use runtime::{Env, ExitCause, Inbox, Observation, Post, Task, inbox};
 use storage::{Descriptors, Log, LogConfig, LogDir, MetaProperties, OpenHow, Opening, QuorumStateFile, SnapshotFiles};
 
 use super::callbacks::{ControllerCallback, ImageCallback};
@@ -24,6 +24,7 @@ use super::peers::Peers;
 use super::voters::{SharedVoterSet, VoterSetHistory, Voters, initial};
 use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
+use crate::exit_cause::DiskFailure;
 use crate::file_budget::FileBudget;
 
 /// The file that `kafka-storage format` writes for a new cluster, with feature levels and users.
@@ -68,7 +69,7 @@ pub enum OpenError {
         "{path} cannot be read: {why}. A new cluster begins with what it says: format the directory again; or remove the \
          file, and the cluster begins with the features of this version and without users"
     )]
-    Format { path: String, why: String },
+    Format { path: String, why: String, disk_cause: Option<ExitCause> },
     /// The node would form a new cluster, and set aside the partitions of the old one.
     #[error(
         "the metadata log in {dir} is empty, but this node has partitions of an existing cluster. As its only voter, it \
@@ -89,6 +90,21 @@ pub enum OpenError {
         /// The id of this node's directory.
         own: Uuid,
     },
+}
+
+impl DiskFailure for OpenError {
+    fn disk_cause(&self) -> Option<ExitCause> {
+        match self {
+            Self::Storage(error) => error.disk_cause(),
+            Self::Unsupported { what: UnsupportedMetadata::Record { disk_cause, .. }, .. }
+            | Self::Format { disk_cause, .. } => *disk_cause,
+            Self::Unsupported { .. }
+            | Self::NoSnapshot { .. }
+            | Self::Corrupt { .. }
+            | Self::Forgotten { .. }
+            | Self::OtherVoter { .. } => None,
+        }
+    }
 }
 
 /// A quorum whose state has been loaded, but whose task has not started.
@@ -323,9 +339,12 @@ async fn formatted(log_dir: &LogDir) -> Result<Option<Vec<MetadataRecord>>, Open
     let bytes = match log_dir.disk().read_all(BOOTSTRAP_FILE).await {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why: error.to_string() }),
+        Err(error) => {
+            let disk_cause = ExitCause::of_io_error(&error);
+            return Err(OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why: error.to_string(), disk_cause });
+        }
     };
-    let damaged = |why: String| OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why };
+    let damaged = |why: String| OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why, disk_cause: None };
 
     let values =
         snapshots::read(SnapshotId::NOTHING, bytes).map_err(|damage| damaged(damage.to_string()))?.state.records;

@@ -19,6 +19,7 @@ use super::opening::{Disposal, Opening, Removal, delete_after};
 use super::partition::state::HostedPartition;
 use super::rules;
 use super::state::{MoveStage, ReplicaMove, Shard, Slot};
+use crate::exit_cause::DiskFailure;
 use crate::image::ImageChanged;
 
 impl Shard {
@@ -380,7 +381,7 @@ impl Shard {
             }
         } else if matches!(error, OpenError::Disk(error) if error.is_of_disk()) {
             tracing::error!(partition = %name, %error, "log not opened");
-            self.ctx.fail_directory(directory, format!("log of {name}: {error}"));
+            self.ctx.fail_directory(directory, error.to_fatal(&format!("log of {name}")));
             if self.ctx.directories.is_offline(directory) {
                 self.take_offline(id, &name);
             }
@@ -419,7 +420,8 @@ impl Shard {
             };
             let assigned = image.topic_named(&found.partition.topic).filter(is_here).map(|topic| topic.id);
             inject!(nameless_log_stops_start if found.is_nameless && found.damage.is_none(), {
-                self.ctx.fatal.get_or_insert(format!("log of {}: it has no topic id", found.partition));
+                let why = format!("log of {}: it has no topic id", found.partition);
+                self.ctx.fatal.get_or_insert(runtime::FatalError::new(why));
                 continue;
             });
             inject!(strays_inverted, {
@@ -620,7 +622,7 @@ impl Shard {
     /// is opened.
     pub fn on_directory_released(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {
         if let Some(error) = error {
-            self.ctx.fatal.get_or_insert(format!("directory of {name}: {error}"));
+            self.ctx.fatal.get_or_insert(error.to_fatal(&format!("directory of {name}")));
         }
 
         let Some(removal) = self.pending_removals.get_mut(name) else { return };

@@ -14,6 +14,7 @@ use tokio::sync::oneshot;
 use super::cleaning::request::LogId;
 use super::directories::{Directories, Storage};
 use super::message::{ShardMessage, ShardSender};
+use crate::exit_cause::DiskFailure;
 
 /// A new log start offset that has yet to be checkpointed.
 pub struct LogStart {
@@ -208,7 +209,7 @@ impl Writer {
                     self.write_checksums().await;
                 }
                 Err(error) if error.is_full() && !is_last => tracing::warn!(%error, "checkpoint not written"),
-                Err(error) => self.directories.fail(self.directory, format!("checkpoint: {error}")),
+                Err(error) => self.directories.fail(self.directory, error.to_fatal("checkpoint")),
             }
             for done in waiting {
                 let _ = done.send(());
@@ -243,7 +244,7 @@ impl Writer {
         match self.storage.dir.write_checksums(&self.checksums).await {
             Ok(()) => self.has_new_checksums = false,
             Err(error) if error.is_full() => tracing::warn!(%error, "failed to write the index checksums"),
-            Err(error) => (self.directories.fatal)(format!("checkpoint: {error}")),
+            Err(error) => (self.directories.fatal)(error.to_fatal("checkpoint")),
         }
     }
 

@@ -8,7 +8,7 @@ use metadata::controller::LogReport;
 use protocol::{BrokerEpoch, NodeId, Now, TopicIdPartition};
 use replication::{Effects, SessionEntry, Token};
 use runtime::cause::{self, Cause};
-use runtime::{Env, Inbox, Post};
+use runtime::{Env, FatalError, Inbox, Post};
 
 use super::checkpoint::LogStart;
 use super::conditions::Past;
@@ -110,7 +110,7 @@ pub struct Context {
     /// New log start offsets that have yet to be sent to the checkpoint writers.
     pub starts: Vec<LogStart>,
     /// The reason why the broker must stop, if there is one.
-    pub fatal: Option<String>,
+    pub fatal: Option<FatalError>,
     pub sessions: Sessions,
     pub leader_throttle: ReplicationThrottle,
     pub follower_throttle: ReplicationThrottle,
@@ -123,7 +123,7 @@ pub struct Context {
 
 impl Context {
     /// Takes a log directory offline, or stops the broker if it cannot run without that directory.
-    pub fn fail_directory(&mut self, directory: usize, why: String) {
+    pub fn fail_directory(&mut self, directory: usize, why: FatalError) {
         if !self.directories.take_offline(directory, &why) {
             self.fatal.get_or_insert(why);
         }

@@ -9,7 +9,7 @@ use config::values::BrokerValues;
 use instrument::inject;
 use metadata::Image;
 use protocol::{Monotonic, TopicIdPartition, Uuid};
-use runtime::{Disk, Env, Fact, lock};
+use runtime::{Disk, Env, Fact, FatalError, lock};
 use storage::{LogDir, MovableDisk, Startup};
 use tokio::sync::{Semaphore, oneshot};
 
@@ -18,7 +18,7 @@ use crate::controller_link;
 use crate::quorum::METADATA_TOPIC;
 
 /// Called with the reason when this broker cannot continue.
-pub type FatalCallback = Arc<dyn Fn(String) + Send + Sync>;
+pub type FatalCallback = Arc<dyn Fn(FatalError) + Send + Sync>;
 
 /// A log directory, and what it contained at the start of the process.
 #[derive(Clone, Debug)]
@@ -251,7 +251,7 @@ impl Directories {
     }
 
     /// Takes a directory offline, or stops the broker if it cannot run without that directory.
-    pub fn fail(&self, index: usize, why: String) {
+    pub fn fail(&self, index: usize, why: FatalError) {
         if !self.take_offline(index, &why) {
             (self.fatal)(why);
         }
@@ -259,7 +259,7 @@ impl Directories {
 
     /// Takes a directory offline until the next start. Returns `false` if the broker cannot run without it, because it
     /// contains the metadata log or is the last online directory.
-    pub fn take_offline(&self, index: usize, why: &str) -> bool {
+    pub fn take_offline(&self, index: usize, why: &FatalError) -> bool {
         let mut state = lock(&self.state);
         if state.usages[index].is_offline {
             return true;
@@ -271,7 +271,7 @@ impl Directories {
         drop(state);
 
         let Directory { name, id, .. } = &self.all[index];
-        announce_offline(&self.env, name, why);
+        announce_offline(&self.env, name, why.message());
         for shard in self.shards.iter() {
             shard.post(ShardMessage::DirectoryFailed(index));
         }
@@ -284,7 +284,8 @@ impl Directories {
         let env = self.env.clone();
         let fatal = Arc::clone(&self.fatal);
         let timeout = self.failure_timeout;
-        let why = format!("no controller has learnt within log.dir.failure.timeout.ms that {name} has failed: {why}");
+        let prefix = format!("no controller has learnt within log.dir.failure.timeout.ms that {name} has failed: ");
+        let why = why.clone().with_prefix(&prefix);
         self.env.spawn_detached("directory-failure", async move {
             if env.timeout(timeout, is_reported).await.is_err() {
                 inject!(unreported_failure_ignored, return);

@@ -22,7 +22,7 @@ use log::copies::{CopyKind, Unseen};
 use metadata::directory::{LOST, MIGRATING, UNASSIGNED, is_missing};
 use metadata::{Delta, Image};
 use protocol::{NodeId, Offset, TopicIdPartition, TopicPartition, Uuid};
-use runtime::{Env, Fact};
+use runtime::{Env, Fact, FatalError};
 
 use super::directories::{Directories, Directory};
 use super::found::Found;
@@ -112,13 +112,14 @@ impl Gate {
         }
 
         if !irreplaceable.is_empty() {
-            (self.directories.fatal)(format!(
+            let why = format!(
                 "this broker is the last in-sync replica of {}, but no log directory has their logs. Is every disk \
                  mounted?\n  to accept the loss of records, elect other replicas with `kafka-leader-election.sh \
                  --election-type unclean`; for a partition without another replica, create an empty folder of that \
                  name in a log directory",
                 irreplaceable.join(", ")
-            ));
+            );
+            (self.directories.fatal)(FatalError::new(why));
             return State::Refused;
         }
 

@@ -21,6 +21,7 @@ use tokio::sync::oneshot;
 use super::directories::Directories;
 use super::message::{ShardMessage, ShardSender};
 use super::requests::directories::{DirectoryRequest, MoveEnd, MoveStep};
+use crate::exit_cause::DiskFailure;
 
 /// The maximum size of one copy or comparison step.
 const CHUNK_BYTES: u64 = 1 << 20;
@@ -138,7 +139,7 @@ impl Mover {
             CopyError::Differs { .. } => return,
         };
         if error.is_of_disk() && !error.is_full() {
-            self.directories.take_offline(directory, &format!("move of {}: {error}", self.name));
+            self.directories.take_offline(directory, &error.to_fatal(&format!("move of {}", self.name)));
         }
     }
 
@@ -175,7 +176,7 @@ impl Mover {
 
     /// Fails the directory in which a step of the switch has failed. It is then unknown which copy has the log's name.
     fn fail_switch(&self, directory: usize, error: &DiskError) -> MoveEnd {
-        self.directories.fail(directory, format!("move of {}: {error}", self.name));
+        self.directories.fail(directory, error.to_fatal(&format!("move of {}", self.name)));
         MoveEnd::InDoubt { is_retired: directory == self.to }
     }
 }

@@ -6,13 +6,14 @@ use std::time::Duration;
 use instrument::inject;
 use protocol::{Offset, TopicIdPartition, TopicPartition, Uuid};
 use runtime::observation::ProducerEnd;
-use runtime::{Env, Observation};
+use runtime::{Env, FatalError, Observation};
 use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow, Redundancy};
 use tokio::sync::oneshot;
 
 use super::directories::{Directories, Place, Storage};
 use super::file_limits::FileLimits;
 use super::message::{Opened, ShardMessage, ShardSender};
+use crate::exit_cause::DiskFailure;
 
 /// The delay before a retry when the disk is full or no file descriptor is available.
 pub const RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -174,8 +175,9 @@ impl Removal {
 
             // If the rename has failed, take the log directory offline. The shard gets the error only if that is
             // impossible.
+            let why = |error: &storage::DiskError| FatalError::new(error.to_string()).caused_by(error.disk_cause());
             let error = match &renamed {
-                Err(error) if !directories.take_offline(directory, &error.to_string()) => Some(error.clone()),
+                Err(error) if !directories.take_offline(directory, &why(error)) => Some(error.clone()),
                 _ => None,
             };
             shard_sender.post(ShardMessage::Removed { name, error });

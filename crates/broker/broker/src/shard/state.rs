@@ -10,7 +10,7 @@ use metadata::Image;
 use protocol::{Monotonic, NodeId, TopicIdPartition, TopicPartition, Uuid};
 use rand_chacha::ChaCha8Rng;
 use replication::{Brokers, Event, Token};
-use runtime::{Env, Post};
+use runtime::{Env, FatalError, Post};
 use smallvec::SmallVec;
 use storage::MovableDisk;
 use tokio::sync::oneshot;
@@ -291,7 +291,7 @@ pub struct Stopping {
     /// How long to wait for running truncations. [`Monotonic::NEVER`] once that time has passed.
     pub truncation_deadline: Monotonic,
     /// The number of logs that failed to close, and the first error.
-    pub failed: Option<(usize, String)>,
+    pub failed: Option<(usize, FatalError)>,
 }
 
 impl Stopping {

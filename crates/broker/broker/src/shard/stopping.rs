@@ -7,6 +7,7 @@ use protocol::Monotonic;
 use tokio::sync::oneshot;
 
 use super::state::{Shard, Slot, Stopping};
+use crate::exit_cause::DiskFailure;
 
 /// How long a shutdown waits for a running truncation, which may never finish on a full disk.
 const TRUNCATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -61,10 +62,10 @@ impl Shard {
                     *requested = true;
                     hosted.close(&mut self.ctx);
                 }
-                if let Some(why) = hosted.close_error.take()
+                if let Some(error) = hosted.close_error.take()
                     && !self.ctx.directories.is_offline(hosted.place.directory)
                 {
-                    stopping.failed.get_or_insert_with(|| (0, format!("{}: {why}", hosted.name))).0 += 1;
+                    stopping.failed.get_or_insert_with(|| (0, error.to_fatal(&hosted.name.to_string()))).0 += 1;
                 }
                 !hosted.closed
             });
@@ -88,7 +89,7 @@ impl Shard {
 
         let Some(done) = stopping.done.take() else { return };
         if let Some((count, first)) = stopping.failed.take() {
-            (self.fatal)(format!("logs that could not be closed: {count}, the first is {first}"));
+            (self.fatal)(first.with_prefix(&format!("logs that could not be closed: {count}, the first is ")));
         }
         self.checkpoint_offsets(true);
         let _ = done.send(());

@@ -10,7 +10,7 @@ use config::secure::NodeSecurity;
 use futures_util::future::{Either, select};
 use instrument::inject;
 use protocol::{NodeId, Str};
-use runtime::{Address, Env, Inbox, Observation, inbox};
+use runtime::{Address, Env, FatalError, Inbox, Observation, inbox};
 use transport::server::Server;
 
 use super::builder::Builder;
@@ -60,9 +60,9 @@ pub struct Broker {
     /// One signal for each broker listener, which resolves when that listener is open.
     listener_signals: Vec<Signal>,
     /// Receives the errors that end the node.
-    failed: Inbox<String>,
+    failed: Inbox<FatalError>,
     /// The first error that [`failed`](Self::failed) has returned. A shutdown after that is not clean.
-    failure: Option<String>,
+    failure: Option<FatalError>,
 }
 
 impl std::fmt::Debug for Broker {
@@ -264,7 +264,7 @@ impl Broker {
             Some(why) => {
                 self.env.observe(Observation::Fatal { why: why.clone() });
                 self.failure.get_or_insert_with(|| why.clone());
-                why
+                why.to_string()
             }
             None => std::future::pending().await,
         }
@@ -318,7 +318,7 @@ impl Broker {
         // The next startup trusts the logs and their indexes if it finds the clean shutdown file. So that file is
         // written only if nothing has failed in the meantime.
         let stopped = match (failure.or_else(|| self.failed.try_recv()), clean_epoch) {
-            (Some(why), _) => Err(StopError::Failed(why)),
+            (Some(why), _) => Err(StopError::Failed(why.to_string())),
             (None, Some((shards, epoch))) => directories::mark_clean(shards, epoch).await.map_err(StopError::from),
             (None, None) => Ok(()),
         };
@@ -328,7 +328,7 @@ impl Broker {
 
     /// Performs the controlled shutdown, if it is enabled. A fatal error of the node ends the wait and is returned,
     /// because the controller may then never allow the shutdown, for example if another process has this node's id.
-    async fn run_controlled_shutdown(&mut self) -> Option<String> {
+    async fn run_controlled_shutdown(&mut self) -> Option<FatalError> {
         if !self.is_controlled_shutdown_enabled {
             return None;
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::Config;
 use config::release::Release;
-use runtime::{Env, Post};
+use runtime::{Env, FatalError, Post};
 use tokio::sync::Semaphore;
 use transport::server::Service;
 
@@ -28,7 +28,7 @@ pub struct Builder<'a> {
     pub env: &'a Env,
     pub config: &'a Arc<Config>,
     /// Receives the errors that end the node.
-    pub fatal: Post<String>,
+    pub fatal: Post<FatalError>,
     /// The pool of file descriptors that replicas and connections share.
     pub descriptor_pool: Arc<Semaphore>,
     pub reserves: &'a Reserves,

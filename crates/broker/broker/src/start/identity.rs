@@ -7,13 +7,11 @@ use rand::Rng;
 use runtime::Env;
 use storage::{DiskError, LogDir, MetaProperties, Startup};
 
-use crate::exit_cause::ExitCause::LogDirectory;
-
 /// Why a log directory cannot be used by this node.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The directory belongs to another node.
-    #[error("{LogDirectory} belongs to node {found}, this is node {own}")]
+    #[error("the log directory belongs to node {found}, this is node {own}")]
     OtherNode {
         /// The node id in `meta.properties`.
         found: NodeId,
@@ -21,7 +19,7 @@ pub enum IdentityError {
         own: NodeId,
     },
     /// The directory belongs to another cluster.
-    #[error("{LogDirectory} belongs to cluster {found}, the configuration names {own}")]
+    #[error("the log directory belongs to cluster {found}, the configuration names {own}")]
     OtherCluster {
         /// The cluster id in `meta.properties`.
         found: String,

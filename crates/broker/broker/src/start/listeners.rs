@@ -14,7 +14,7 @@ use config::{Config, ListenerConfig, MemoryLimits};
 use futures_util::FutureExt as _;
 use futures_util::future::Shared;
 use protocol::{NodeId, Uuid};
-use runtime::{Address, Env, Listener, Post};
+use runtime::{Address, Env, FatalError, Listener, Post};
 use tokio::sync::{Semaphore, oneshot};
 use transport::server::{Budget, Quota, Server, ServerConfig, Service, serve, serve_later};
 
@@ -63,7 +63,7 @@ impl PendingListener {
 
     /// Opens the listener when `unfenced` resolves, and then resolves the returned signal. If the listener cannot be
     /// opened, `fatal` receives the reason.
-    pub fn open_when(self, unfenced: Signal, env: &Env, fatal: Post<String>) -> (Server, Signal) {
+    pub fn open_when(self, unfenced: Signal, env: &Env, fatal: Post<FatalError>) -> (Server, Signal) {
         let Self { address, config, service } = self;
         let (open, is_open) = oneshot::channel();
         let opening = opening(env.clone(), address.clone(), unfenced, open, fatal);
@@ -77,7 +77,7 @@ async fn opening(
     address: Address,
     unfenced: Signal,
     open: oneshot::Sender<()>,
-    fatal: Post<String>,
+    fatal: Post<FatalError>,
 ) -> Option<Listener> {
     // An error means that the node ended before it was unfenced.
     unfenced.await.ok()?;
@@ -88,7 +88,7 @@ async fn opening(
             Some(listener)
         }
         Err(error) => {
-            fatal.post(error.to_string());
+            fatal.post(error.to_fatal_error());
             None
         }
     }

@@ -6,7 +6,6 @@ use runtime::Env;
 use storage::{LogDir, OpenError};
 
 use super::identity::IdentityError;
-use crate::exit_cause::ExitCause::Metadata;
 use crate::quorum::METADATA_TOPIC;
 
 /// Checks the directories, and returns the cluster id from the configuration or from a formatted directory. A node with
@@ -27,7 +26,7 @@ pub async fn check(env: &Env, config: &Config) -> Result<Option<Str>, OpenError>
         if has_metadata_log && !is_metadata_dir {
             // The node would create a second, empty metadata log in the configured directory, and so forget its votes.
             let why = format!(
-                "{Metadata} log is expected in {}\n  set `metadata.log.dir={name}`, or move the log there",
+                "the metadata log is expected in {}\n  set `metadata.log.dir={name}`, or move the log there",
                 layout.for_metadata
             );
             return Err(OpenError::Malformed { path: format!("{name}/{metadata_log}"), why });

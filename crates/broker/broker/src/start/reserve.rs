@@ -32,7 +32,6 @@ use runtime::{Completion, Disk, DiskOp, DiskResult, Env, Inbox, OpenFile, OpenMo
 use storage::{INDEX_CHECKSUMS, NoRoomToSpare};
 use tokio::sync::oneshot;
 
-use crate::exit_cause::ExitCause::DiskFull;
 use crate::quorum::{METADATA_TOPIC, RoomIsComing};
 use crate::shard::{Directory, OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::warning_rate_limiter::WarningRateLimiter;
@@ -499,5 +498,5 @@ fn is_disk_full<T>(result: &io::Result<T>) -> bool {
 }
 
 fn disk_full_error() -> io::Error {
-    io::Error::new(ErrorKind::StorageFull, format!("{DiskFull} on the disk but the node's reserve"))
+    io::Error::new(ErrorKind::StorageFull, "no space left on the disk but the node's reserve")
 }

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use config::release::Release;
 use metadata::feature::downgrade_command;
 use protocol::NodeId;
-use runtime::Post;
+use runtime::{ExitCause, FatalError, Post};
 
-use crate::exit_cause::ExitCause::Superseded;
 use crate::shard::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::{controller_link, image};
 
@@ -17,7 +16,7 @@ use crate::{controller_link, image};
 pub fn unless_superseded(
     node: NodeId,
     link: &controller_link::Handle,
-    fatal: Post<String>,
+    fatal: Post<FatalError>,
     mut inner: image::Subscriber,
 ) -> image::Subscriber {
     let own_incarnation = link.incarnation();
@@ -29,7 +28,8 @@ pub fn unless_superseded(
         } else if !std::mem::replace(&mut superseded, true) {
             instrument::sometimes!("broker_superseded");
             instrument::guards::acted("duplicate-broker", &format_args!("node {}", node.0));
-            fatal.post(format!("{Superseded} under node.id {node}"));
+            let why = format!("another process has registered under node.id {node}");
+            fatal.post(FatalError::new(why).caused_by(ExitCause::Superseded));
         }
     })
 }

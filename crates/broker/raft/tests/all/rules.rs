@@ -350,7 +350,7 @@ fn truncation_below_the_high_watermark_is_a_fatal_error() {
     assert_eq!(node.quorum.view().high_watermark, Some(offset(18)));
     node.respond_to_fetch(fetch_response(3, 2, None, Some((3, 16)), Records::None));
     assert!(
-        matches!(&node.out[0], Effect::Fatal { why } if why.contains("below the high watermark")),
+        matches!(&node.out[0], Effect::Fatal { why, .. } if why.contains("below the high watermark")),
         "{:?}",
         node.out
     );

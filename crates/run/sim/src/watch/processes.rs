@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::ExitCause;
 use cluster_checks::event::Stamped;
 use collections::{SortedMap, SortedSet};
 use history::hosts::{host_of, is_broker, node_id, partition_of_file};
@@ -16,8 +15,8 @@ use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{NodeId, TopicPartition};
 use report::{Crash, CrashKind};
-use runtime::Observation;
 use runtime::observation::ProcessEnd;
+use runtime::{ExitCause, FatalError, Observation};
 
 use super::registrations::Registrations;
 
@@ -166,7 +165,7 @@ impl Processes {
     }
 
     /// A process has given up. That is a crash unless the run has shown the cause that it names.
-    fn gave_up(&mut self, event: &Stamped, why: &str, has_rival: bool) {
+    fn gave_up(&mut self, event: &Stamped, why: &FatalError, has_rival: bool) {
         let crash = Crash {
             kind: CrashKind::Exit,
             at_ns: event.at_ns,
@@ -206,7 +205,7 @@ impl Processes {
     }
 
     /// Whether the world did to the disk what the process gives as its reason.
-    fn disk_explains(&self, event: &Stamped, why: &str) -> bool {
+    fn disk_explains(&self, event: &Stamped, why: &FatalError) -> bool {
         let Some(life) = self.lives.get(&event.host) else { return false };
         if self.are_traced {
             return life.failing || life.full || self.has_damage(event.node);
@@ -214,28 +213,28 @@ impl Processes {
         if life.lacks_log || self.misconfigured.contains(&event.node) && !life.started {
             return true;
         }
-        if ExitCause::DiskFull.is_in(why) {
+        if why.has_cause(ExitCause::DiskFull) {
             // A full disk may stop a broker only during startup, except in Kafka compatibility mode.
             return life.full && (self.ends_when_full || !life.started);
         }
-        if ExitCause::IoError.is_in(why) {
+        if why.has_cause(ExitCause::IoError) {
             return life.failing;
         }
         let mut logs = self.damaged.get(&event.node).into_iter().flatten();
         !is_of_registration(why)
             && logs.any(|log| match log {
-                None => ExitCause::LogDirectory.is_in(why),
+                None => why.has_cause(ExitCause::LogDirectory),
                 Some(log) if log.topic == METADATA_TOPIC => is_of_metadata(why),
-                Some(log) => names(why, log),
+                Some(log) => names(why.message(), log),
             })
     }
 }
 
 /// Whether damage to the node's metadata files can cause this exit. Other contradictions in the quorum, such as two
 /// leaders, are not explained by the disk of the node that sees them.
-fn is_of_metadata(why: &str) -> bool {
+fn is_of_metadata(why: &FatalError) -> bool {
     let causes = [ExitCause::Metadata, ExitCause::CommittedMetadata, ExitCause::ForgottenEpoch];
-    causes.iter().any(|cause| cause.is_in(why)) || why.contains(METADATA_TOPIC)
+    causes.into_iter().any(|cause| why.has_cause(cause)) || why.message().contains(METADATA_TOPIC)
 }
 
 /// Whether the event is of the host that has its node's name, and not of a duplicate broker.
@@ -243,8 +242,8 @@ fn is_original(event: &Stamped) -> bool {
     node_id(&event.host) == event.node
 }
 
-fn is_of_registration(why: &str) -> bool {
-    ExitCause::RegistrationTimedOut.is_in(why) || ExitCause::Superseded.is_in(why)
+fn is_of_registration(why: &FatalError) -> bool {
+    why.has_cause(ExitCause::RegistrationTimedOut) || why.has_cause(ExitCause::Superseded)
 }
 
 /// Whether a message of a process names this log or its directory.

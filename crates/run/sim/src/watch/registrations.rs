@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use broker::ExitCause;
 use cluster_checks::event::{Stamped, StampedFact};
 use collections::SortedMap;
 use history::hosts::node_id;
 use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId};
 use runtime::observation::QuorumRole;
-use runtime::{Fact, Observation};
+use runtime::{ExitCause, Fact, FatalError, Observation};
 use scenario::{Scenario, timers};
 
 /// What has happened since a broker's process started.
@@ -68,12 +67,12 @@ impl Registrations {
 
     /// What came before a broker gave up now for this reason, if that explains it. `calm` is the time since the last
     /// fault ended.
-    pub fn cause(&self, broker: NodeId, now: Time, why: &str, calm: Duration) -> Option<&'static str> {
+    pub fn cause(&self, broker: NodeId, now: Time, why: &FatalError, calm: Duration) -> Option<&'static str> {
         let life = self.lives.get(&broker)?;
-        if ExitCause::Superseded.is_in(why) {
+        if why.has_cause(ExitCause::Superseded) {
             return life.has_rival.then_some("a registration request from the broker's previous process arrived late");
         }
-        if ExitCause::RegistrationTimedOut.is_in(why) { self.cause_of_timeout(life, now, calm) } else { None }
+        if why.has_cause(ExitCause::RegistrationTimedOut) { self.cause_of_timeout(life, now, calm) } else { None }
     }
 
     /// The same for a traced broker, which names no reason. It may have given up if it has never served.

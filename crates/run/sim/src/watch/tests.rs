@@ -3,17 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::ExitCause;
 use cluster_checks::event::{Stamped, StampedFact};
 use protocol::run_time::{MILLISECOND as MS, Time};
 use protocol::{ApiKey, BrokerEpoch, Chunks, LeaderEpoch, NodeId, Offset};
 use runtime::observation::QuorumRole;
-use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
+use runtime::{ExitCause, Fact, FatalError, Frame, Observation, Outgoing, Route, WireMessage};
 
 use super::processes::Processes;
 
-const SUPERSEDED: &str = ExitCause::Superseded.tag();
-const TIMED_OUT: &str = ExitCause::RegistrationTimedOut.tag();
+/// An exit with one cause, whose name is also its message.
+fn exit(cause: ExitCause) -> FatalError {
+    FatalError::new(format!("{cause:?}")).caused_by(cause)
+}
 
 fn event(ms: u64, node: i32, what: Observation) -> Stamped {
     Stamped { id: 0, at_ns: ms * MS, host: format!("b{node}").into(), node: NodeId(node), cause: 0, what }
@@ -21,36 +22,34 @@ fn event(ms: u64, node: i32, what: Observation) -> Stamped {
 
 #[test]
 fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
-    let full = "No space left on device (os error 28)";
-    let failed = "Input/output error (os error 5)";
     for (fault, path, ends_when_full, why, is_explained) in [
-        ("disk_full", "a-1/0.log", true, full, true),
-        ("disk_full", "a-1/0.log", false, full, false),
-        ("disk_full", "a-1/0.log", true, failed, false),
-        ("disk_full", "a-1/0.log", true, TIMED_OUT, false),
-        ("read_error", "a-1/0.log", true, failed, true),
-        ("read_error", "a-1/0.log", true, full, false),
-        ("read_error", "a-1/0.log", true, "epoch 3 has two leaders", false),
-        ("bit_rot", "a-1/0.log", true, "log of a/1: bad", true),
-        ("bit_rot", "a-1/0.log", true, "a-1/partition.metadata: bad", true),
-        ("bit_rot", "a-1/0.log", true, "log of a/10: bad", false),
-        ("bit_rot", "a-1/0.log", true, ExitCause::CommittedMetadata.tag(), false),
-        ("bit_rot", "__cluster_metadata-0/0.log", true, ExitCause::CommittedMetadata.tag(), true),
-        ("bit_rot", "meta.properties", true, ExitCause::LogDirectory.tag(), true),
-        ("bit_rot", "__cluster_metadata-0/0.log", true, "epoch 3 has two leaders", false),
-        ("bit_rot", "__cluster_metadata-0/0.log", true, "a-1/partition.metadata: bad", false),
-        ("bit_rot", "__cluster_metadata-0/quorum-state", true, ExitCause::ForgottenEpoch.tag(), true),
-        ("bit_rot", "replication-offset-checkpoint", true, "epoch 3 has two leaders", false),
-        ("bit_rot", "replication-offset-checkpoint", true, ExitCause::CommittedMetadata.tag(), false),
-        ("bit_rot", "meta.properties", true, TIMED_OUT, false),
-        ("bit_rot", "meta.properties", true, SUPERSEDED, false),
+        ("disk_full", "a-1/0.log", true, exit(ExitCause::DiskFull), true),
+        ("disk_full", "a-1/0.log", false, exit(ExitCause::DiskFull), false),
+        ("disk_full", "a-1/0.log", true, exit(ExitCause::IoError), false),
+        ("disk_full", "a-1/0.log", true, exit(ExitCause::RegistrationTimedOut), false),
+        ("read_error", "a-1/0.log", true, exit(ExitCause::IoError), true),
+        ("read_error", "a-1/0.log", true, exit(ExitCause::DiskFull), false),
+        ("read_error", "a-1/0.log", true, FatalError::new("epoch 3 has two leaders"), false),
+        ("bit_rot", "a-1/0.log", true, FatalError::new("log of a/1: bad"), true),
+        ("bit_rot", "a-1/0.log", true, FatalError::new("a-1/partition.metadata: bad"), true),
+        ("bit_rot", "a-1/0.log", true, FatalError::new("log of a/10: bad"), false),
+        ("bit_rot", "a-1/0.log", true, exit(ExitCause::CommittedMetadata), false),
+        ("bit_rot", "__cluster_metadata-0/0.log", true, exit(ExitCause::CommittedMetadata), true),
+        ("bit_rot", "meta.properties", true, exit(ExitCause::LogDirectory), true),
+        ("bit_rot", "__cluster_metadata-0/0.log", true, FatalError::new("epoch 3 has two leaders"), false),
+        ("bit_rot", "__cluster_metadata-0/0.log", true, FatalError::new("a-1/partition.metadata: bad"), false),
+        ("bit_rot", "__cluster_metadata-0/quorum-state", true, exit(ExitCause::ForgottenEpoch), true),
+        ("bit_rot", "replication-offset-checkpoint", true, FatalError::new("epoch 3 has two leaders"), false),
+        ("bit_rot", "replication-offset-checkpoint", true, exit(ExitCause::CommittedMetadata), false),
+        ("bit_rot", "meta.properties", true, exit(ExitCause::RegistrationTimedOut), false),
+        ("bit_rot", "meta.properties", true, exit(ExitCause::Superseded), false),
     ] {
         let mut processes = Processes::default();
         processes.ends_when_full = ends_when_full;
         for what in [
             Observation::QuorumOpened { start: Offset(0), end: Offset(0) },
             Observation::DiskFault { fault: fault.to_owned(), path: path.to_owned(), error: fault != "bit_rot" },
-            Observation::Fatal { why: why.to_owned() },
+            Observation::Fatal { why: why.clone() },
         ] {
             processes.observe(&event(0, 2, what), false);
         }
@@ -86,11 +85,14 @@ fn a_running_broker_is_unfenced_only_if_its_registration_is_the_last_record_know
 
 #[test]
 fn a_duplicate_broker_explains_only_that_a_broker_gives_up_its_registration() {
-    for (has_rival, why, crashes) in
-        [(true, SUPERSEDED, 0), (true, TIMED_OUT, 0), (false, SUPERSEDED, 1), (true, "epoch 3 has two leaders", 1)]
-    {
+    for (has_rival, why, crashes) in [
+        (true, exit(ExitCause::Superseded), 0),
+        (true, exit(ExitCause::RegistrationTimedOut), 0),
+        (false, exit(ExitCause::Superseded), 1),
+        (true, FatalError::new("epoch 3 has two leaders"), 1),
+    ] {
         let mut processes = Processes::default();
-        processes.observe(&event(0, 2, Observation::Fatal { why: why.to_owned() }), has_rival);
+        processes.observe(&event(0, 2, Observation::Fatal { why: why.clone() }), has_rival);
         assert_eq!((processes.crashes.len(), processes.stops.len()), (crashes, 1 - crashes), "{why}");
     }
 }
@@ -98,7 +100,7 @@ fn a_duplicate_broker_explains_only_that_a_broker_gives_up_its_registration() {
 #[test]
 fn a_host_is_started_again_after_any_exit_unless_that_cannot_help() {
     let starts = |processes: &mut Processes, why: &str| {
-        processes.observe(&event(0, 2, Observation::Fatal { why: why.to_owned() }), false);
+        processes.observe(&event(0, 2, Observation::Fatal { why: FatalError::new(why) }), false);
         let starts = processes.to_start.contains(&NodeId(2));
         processes.observe(&event(0, 2, Observation::ProcessStarted), false);
         starts
@@ -154,8 +156,8 @@ impl Scene {
         self
     }
 
-    fn may_exit(self, ms: u64, why: &str) -> bool {
-        let Self(processes) = self.sees(ms, 2, Observation::Fatal { why: why.to_owned() });
+    fn may_exit(self, ms: u64, why: FatalError) -> bool {
+        let Self(processes) = self.sees(ms, 2, Observation::Fatal { why });
         assert_eq!(processes.stops.len() + processes.crashes.len(), 1);
         processes.crashes.is_empty()
     }
@@ -164,20 +166,20 @@ impl Scene {
 #[test]
 fn a_broker_may_fail_to_register_only_if_faults_left_it_no_time_or_no_controller() {
     let until = |ms| Scene::new().leads(2_000).has_fault_until(ms);
-    assert!(until(31_001).may_exit(61_000, TIMED_OUT));
-    assert!(!until(31_000).may_exit(61_000, TIMED_OUT));
-    assert!(!until(60_000).may_exit(60_999, TIMED_OUT), "its time is not over");
-    assert!(!until(60_000).may_exit(61_000, "epoch 3 has two leaders"));
-    assert!(Scene::new().has_fault_until(1_000).may_exit(61_000, TIMED_OUT));
-    assert!(!Scene::new().may_exit(61_000, TIMED_OUT), "there was no fault");
+    assert!(until(31_001).may_exit(61_000, exit(ExitCause::RegistrationTimedOut)));
+    assert!(!until(31_000).may_exit(61_000, exit(ExitCause::RegistrationTimedOut)));
+    assert!(!until(60_000).may_exit(60_999, exit(ExitCause::RegistrationTimedOut)), "its time is not over");
+    assert!(!until(60_000).may_exit(61_000, FatalError::new("epoch 3 has two leaders")));
+    assert!(Scene::new().has_fault_until(1_000).may_exit(61_000, exit(ExitCause::RegistrationTimedOut)));
+    assert!(!Scene::new().may_exit(61_000, exit(ExitCause::RegistrationTimedOut)), "there was no fault");
 }
 
 #[test]
 fn a_former_process_may_supersede_only_a_broker_without_a_session() {
     let heard = || Scene::new().has_fault_until(1_000).leads(2_000).reads(3_000, ApiKey::BrokerHeartbeat, 3_000);
     let asked = |ms, written_ms| heard().reads(ms, ApiKey::BrokerRegistration, written_ms);
-    assert!(asked(12_000, 999).may_exit(14_000, SUPERSEDED));
-    assert!(!asked(11_999, 999).may_exit(14_000, SUPERSEDED), "its session lasts");
-    assert!(!asked(12_000, 1_000).may_exit(14_000, SUPERSEDED), "the request is its own");
-    assert!(!asked(12_000, 999).may_exit(14_000, TIMED_OUT));
+    assert!(asked(12_000, 999).may_exit(14_000, exit(ExitCause::Superseded)));
+    assert!(!asked(11_999, 999).may_exit(14_000, exit(ExitCause::Superseded)), "its session lasts");
+    assert!(!asked(12_000, 1_000).may_exit(14_000, exit(ExitCause::Superseded)), "the request is its own");
+    assert!(!asked(12_000, 999).may_exit(14_000, exit(ExitCause::RegistrationTimedOut)));
 }

@@ -16,10 +16,11 @@ use std::time::Duration;
 use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, Offset};
 use raft::{Event, RoleName};
+use runtime::ExitCause;
 use storage::{AppendError, Assigned, QuorumState, Ticket};
 
 use super::state::{AppendContent, Driver, PendingAppend};
-use crate::exit_cause::ExitCause::{DiskFull, Metadata};
+use crate::exit_cause::DiskFailure;
 use crate::quorum::handle::Ended;
 use crate::quorum::message::Message;
 
@@ -35,7 +36,7 @@ const RESERVE_RETRY_BACKOFF: Duration = Duration::from_millis(20);
 /// The error of an append that found the disk full while the node still has reserved space to free. The append can be
 /// retried shortly, so a leader does not resign.
 #[derive(Debug, thiserror::Error)]
-#[error("{DiskFull} on the disk; some of the node's reserve is being freed")]
+#[error("no space left on the disk; some of the node's reserve is being freed")]
 pub struct RoomIsComing;
 
 impl Driver {
@@ -87,7 +88,7 @@ impl Driver {
                 Some(assigned.ticket.expect("an append of the quorum has batches"))
             }
             Err(error) => {
-                self.fail(format!("{Metadata} log takes no batch: {error}"));
+                self.fail(error.to_fatal("the metadata log takes no batch").caused_by(ExitCause::Metadata));
                 None
             }
         }
@@ -167,7 +168,7 @@ impl Driver {
                     tracing::warn!(%error, "this node cannot vote until its disk has free space");
                     self.sleep_deferring_messages(FULL_DISK_RETRY_BACKOFF).await;
                 }
-                Err(error) => self.fail(format!("quorum-state cannot be written: {error}")),
+                Err(error) => self.fail(error.to_fatal("quorum-state cannot be written")),
             }
         }
     }

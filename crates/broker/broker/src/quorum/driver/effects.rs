@@ -2,11 +2,11 @@
 
 use protocol::{Chunks, Offset};
 use raft::{Effect, Event, Records, RequestId, Response};
-use runtime::{EffectPoint, Observation, effect, lock};
+use runtime::{EffectPoint, ExitCause, FatalError, Observation, effect, lock};
 use storage::{LogEvent, Reading};
 
 use super::state::{AppendContent, Driver};
-use crate::exit_cause::ExitCause::Metadata;
+use crate::exit_cause::DiskFailure;
 use crate::quorum::callbacks::ControllerEvent;
 use crate::quorum::election::to_quorum_state;
 use crate::quorum::handle::Ended;
@@ -117,7 +117,13 @@ impl Driver {
                     let _ = reply.send(Ok(())); // the receiver may have stopped waiting
                 }
             }
-            Effect::Fatal { why } => self.fail(why),
+            Effect::Fatal { why, cause } => {
+                let cause = match cause {
+                    raft::FatalCause::ForgottenEpoch => Some(ExitCause::ForgottenEpoch),
+                    raft::FatalCause::Contradiction => None,
+                };
+                self.fail(FatalError::new(why).caused_by(cause));
+            }
             Effect::Stopped => self.ended = Some(Ended::Stopped),
         }
     }
@@ -131,7 +137,9 @@ impl Driver {
             match self.log.read(offset, end, max_bytes.into(), true) {
                 Ok(Reading::Ready(data)) => respond(reply, response, data.records),
                 Ok(Reading::Pending(ticket)) => drop(self.fetch_reads.insert(ticket, (reply, response))),
-                Err(error) => self.fail(format!("{Metadata} log cannot be read: {error}")),
+                Err(error) => {
+                    self.fail(error.to_fatal("the metadata log cannot be read").caused_by(ExitCause::Metadata));
+                }
             }
         } else if matches!(response, Response::FetchSnapshot(_)) {
             self.reply_with_snapshot_chunk(reply, response);

@@ -3,12 +3,12 @@
 use instrument::Scale;
 use protocol::{Chunks, Offset};
 use raft::Event;
-use runtime::{Observation, lock};
+use runtime::{ExitCause, FatalError, Observation, lock};
 use storage::{LogError, LogEvent, Reading, Ticket};
 
 use super::disk_trouble::{FULL_DISK_RETRY_BACKOFF, RoomIsComing};
 use super::state::Driver;
-use crate::exit_cause::ExitCause::{CommittedMetadata, Metadata};
+use crate::exit_cause::DiskFailure;
 use crate::quorum::committed::CommittedBatch;
 use crate::quorum::message::{Message, respond};
 use crate::quorum::records;
@@ -66,7 +66,9 @@ impl Driver {
                 }
             }
             LogEvent::Failed { ticket, error } => self.on_log_operation_failed(ticket, &error),
-            LogEvent::Broken { error } => self.fail(format!("{Metadata} log is broken: {error}")),
+            LogEvent::Broken { error } => {
+                self.fail(error.to_fatal("the metadata log is broken").caused_by(ExitCause::Metadata));
+            }
             // The metadata log is not compacted: snapshots replace its beginning.
             LogEvent::EpochStored { .. } | LogEvent::Closed { .. } | LogEvent::Replaced { .. } => {}
         }
@@ -79,10 +81,10 @@ impl Driver {
             // Dropping the reply closes the other node's connection, and it retries its Fetch. If the log is corrupt,
             // every retry would fail in the same way.
             if matches!(error, LogError::Disk(error) if error.is_damage()) {
-                self.fail(format!("{Metadata} log is damaged: {error}"));
+                self.fail(error.to_fatal("the metadata log is damaged").caused_by(ExitCause::Metadata));
             }
         } else if self.committed_read == Some(ticket) {
-            self.fail(format!("{CommittedMetadata} cannot be read: {error}"));
+            self.fail(error.to_fatal("committed metadata cannot be read").caused_by(ExitCause::CommittedMetadata));
         } else if let Some(generation) = self.write_generations.remove(&ticket) {
             if let LogError::Disk(error) = error
                 && error.is_full()
@@ -90,7 +92,7 @@ impl Driver {
                 self.is_freeing_reserve = error.source.get_ref().is_some_and(|source| source.is::<RoomIsComing>());
                 return self.on_disk_full(ticket, generation);
             }
-            self.fail(format!("{Metadata} log failed: {error}"));
+            self.fail(error.to_fatal("the metadata log failed").caused_by(ExitCause::Metadata));
         }
     }
 
@@ -142,9 +144,16 @@ impl Driver {
         match self.log.read(from, to, Scale::PieceBytes.limit(COMMITTED_READ_BYTES_MAX), true) {
             Ok(Reading::Ready(data)) => self.decode_and_deliver(data.records),
             Ok(Reading::Pending(ticket)) => self.committed_read = Some(ticket),
-            Err(error) => self.fail(format!("{CommittedMetadata} cannot be read: {error}")),
+            Err(error) => {
+                self.fail(error.to_fatal("committed metadata cannot be read").caused_by(ExitCause::CommittedMetadata));
+            }
         }
         true
+    }
+
+    /// Ends the task because committed records are unusable. `problem` continues the words "committed metadata".
+    fn fail_on_committed_metadata(&mut self, problem: &str) {
+        self.fail(FatalError::new(format!("committed metadata {problem}")).caused_by(ExitCause::CommittedMetadata));
     }
 
     /// Decodes and validates the committed batches that a read has returned, and delivers them.
@@ -153,14 +162,14 @@ impl Driver {
         match records::decode(chunks, self.feed.next_offset()) {
             // The CRC of a batch does not cover its base offset, so a corrupt base offset shows only as a gap.
             Ok(batches) if !are_contiguous(&batches, self.feed.next_offset()) => {
-                self.fail(format!("{CommittedMetadata} is not in the log where it should be"));
+                self.fail_on_committed_metadata("is not in the log where it should be");
             }
             Ok(batches) if !batches.is_empty() => {
                 self.feed.deliver_batches(batches);
                 self.events.push_back(Event::Replayed { end: self.feed.replayed_offset(), bytes });
             }
-            Ok(_) => self.fail(format!("{CommittedMetadata} is missing from the log")),
-            Err(error) => self.fail(format!("{CommittedMetadata} is corrupt: {error}")),
+            Ok(_) => self.fail_on_committed_metadata("is missing from the log"),
+            Err(error) => self.fail_on_committed_metadata(&format!("is corrupt: {error}")),
         }
     }
 }

@@ -8,12 +8,12 @@ use std::time::Duration;
 use instrument::{Scale, inject};
 use protocol::Chunks;
 use raft::{Event, Piece, Response, Snapshot, SnapshotId};
-use runtime::Observation;
+use runtime::{ExitCause, Observation};
 use storage::{DiskError, LogEvent, remove_files};
 use tokio::sync::oneshot;
 
 use super::state::Driver;
-use crate::exit_cause::ExitCause::Metadata;
+use crate::exit_cause::DiskFailure;
 use crate::quorum::message::{Message, Replied, respond};
 use crate::quorum::snapshots::{ChunkOutcome, store_chunk};
 use crate::quorum::writer::StateWriter;
@@ -37,7 +37,11 @@ impl Driver {
                 self.events.push_back(Event::SnapshotWritten { snapshot });
                 self.request_retention_check();
             }
-            Err(error) => self.fail(format!("a snapshot of {Metadata} cannot be written: {error}")),
+            Err(error) => {
+                self.fail(
+                    error.to_fatal("a snapshot of the metadata cannot be written").caused_by(ExitCause::Metadata),
+                );
+            }
         }
     }
 
@@ -63,7 +67,7 @@ impl Driver {
                 self.feed.set_snapshot(whole.state);
                 Event::PieceStored { whole: Some(snapshot) }
             }
-            Err(error) => return self.fail(format!("the leader's snapshot cannot be stored: {error}")),
+            Err(error) => return self.fail(error.to_fatal("the leader's snapshot cannot be stored")),
         };
         self.events.push_back(event);
     }

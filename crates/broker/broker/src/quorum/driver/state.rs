@@ -8,7 +8,7 @@ use collections::SortedMap;
 use protocol::batch::Batch;
 use protocol::{Chunks, LeaderEpoch, Monotonic, Offset};
 use raft::{Event, Quorum, RequestId, Response, View};
-use runtime::{Env, Inbox, Observation, Post};
+use runtime::{Env, FatalError, Inbox, Observation, Post};
 use storage::{Log, QuorumStateFile, SnapshotFiles, Ticket};
 use tokio::sync::oneshot;
 
@@ -146,8 +146,8 @@ impl Driver {
     }
 
     /// Ends the task with a fatal error, which ends the process.
-    pub fn fail(&mut self, why: String) {
-        tracing::error!(why, "the quorum driver is exiting");
+    pub fn fail(&mut self, why: FatalError) {
+        tracing::error!(why = why.message(), "the quorum driver is exiting");
         self.env.observe(Observation::Fatal { why: why.clone() });
         self.ended = Some(Ended::Failed { why });
     }

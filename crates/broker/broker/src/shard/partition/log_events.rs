@@ -9,6 +9,7 @@ use storage::{LogError, LogEvent, Ticket, remove_files};
 
 use super::state::HostedPartition;
 use super::waiting::Purpose;
+use crate::exit_cause::DiskFailure;
 use crate::shard::context::Context;
 use crate::variant::Variant;
 
@@ -108,7 +109,7 @@ impl HostedPartition {
             }
             LogEvent::Failed { ticket, error } => {
                 if let LogError::Disk(error) = &error {
-                    let why = || format!("log of {}: {error}", self.name);
+                    let why = || error.to_fatal(&format!("log of {}", self.name));
                     if error.is_full() && ctx.config.conduct().is_kafka() {
                         // In Kafka, any disk error fails the log directory, even a full disk.
                         ctx.fail_directory(self.place.directory, why());
@@ -122,7 +123,7 @@ impl HostedPartition {
                 self.handle_failed_operation(ctx, ticket, &error);
             }
             LogEvent::Broken { error } => {
-                let why = format!("log of {}: {error}", self.name);
+                let why = error.to_fatal(&format!("log of {}", self.name));
                 tracing::error!(%why, "the log directory has failed");
                 ctx.fail_directory(self.place.directory, why);
                 self.closed = true;
@@ -170,7 +171,7 @@ impl HostedPartition {
             Some(Purpose::Load) => self.loaded(ctx, Err(error.clone().into())),
             Some(Purpose::Close) => {
                 self.closed = true;
-                self.close_error = Some(error.to_string());
+                self.close_error = Some(error.clone());
             }
             Some(Purpose::Replace(reply)) => drop(reply.send(false)),
             Some(Purpose::Abandoned) | None => {}

@@ -82,7 +82,7 @@ pub struct HostedPartition {
     pub must_back_off: bool,
     pub closed: bool,
     /// Why the log did not close cleanly.
-    pub close_error: Option<String>,
+    pub close_error: Option<storage::LogError>,
     /// The records and bytes that this partition has received and sent.
     pub traffic: Traffic,
     /// The number of producer ids that was last reported to observers.

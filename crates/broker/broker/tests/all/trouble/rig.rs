@@ -81,7 +81,7 @@ pub fn run<T>(seed: u64, settings: Settings, body: impl AsyncFnOnce(&Rig) -> T) 
         let failures: Arc<Mutex<Vec<String>>> = Arc::default();
         let seen = Arc::clone(&failures);
         world.on_event(Box::new(move |event| match &event.what {
-            Observation::Fatal { why } => seen.lock().expect("one thread").push(why.clone()),
+            Observation::Fatal { why } => seen.lock().expect("one thread").push(why.to_string()),
             Observation::ProcessEnded { how: ProcessEnd::Panicked, why } => panic!("seed {seed}: {why}"),
             _ => {}
         }));

@@ -281,7 +281,7 @@ impl Cluster {
                 let at = self.now + takes;
                 self.schedule_input(id, at, Input::Replayed(offset));
             }
-            Effect::Fatal { why } => {
+            Effect::Fatal { why, .. } => {
                 self.process(id).fatal = true;
                 return Err(Violation::Fatal { id, why });
             }

@@ -107,7 +107,7 @@ impl Node {
     /// Asserts that the last step has stopped the node with a fatal error that contains `words`.
     #[track_caller]
     pub fn assert_fatal_error(&self, words: &str) {
-        index_of_effect(&self.out, |effect| matches!(effect, Effect::Fatal { why } if why.contains(words)));
+        index_of_effect(&self.out, |effect| matches!(effect, Effect::Fatal { why, .. } if why.contains(words)));
     }
 
     /// Advances the clock by `ms` milliseconds and sends a tick.
