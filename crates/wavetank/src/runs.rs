@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use report::measure::PhaseRow;
-use report::{Build, CheckOutcome, Crash, CrashKind, RunResult, Style, Verdict, VerdictReason};
+use report::{Build, CheckOutcome, Crash, RunResult, Style, Verdict, VerdictReason};
 use scenario::Reading;
 use sim::{Extras, Options, RunError};
 use user_files::input;
@@ -93,8 +93,7 @@ impl Scenario {
     /// # Errors
     /// As [`Self::run`].
     pub fn run_with_history(&self, seed: u64) -> Result<(Report, History), Error> {
-        let mut extras = Extras::default();
-        extras.keeps_history = true;
+        let extras = Extras { keeps_history: true, ..Extras::default() };
         self.carry_out(seed, extras).map(|(report, history)| (report, history.expect("it was asked for")))
     }
 
@@ -152,8 +151,7 @@ impl Report {
         if let Some(panic) = panic {
             let panicked = VerdictReason::TestPanicked { host: panic.host.clone() };
             self.result = self.result.with_finding(panicked).revised(|mut parts| {
-                // The fingerprint `crash/panic` is reserved for panics in the cluster.
-                parts.findings.crashes.push(panic.of_kind(CrashKind::Exit));
+                parts.findings.crashes.push(panic);
                 parts
             });
         }

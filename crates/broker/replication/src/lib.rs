@@ -2,16 +2,19 @@
 //!
 //! - [`Partition`] is one replica, either leader or follower. It tracks the ISR and the high watermark. It consumes
 //!   [`Event`]s, produces [`Effect`]s and exposes its state as a [`View`]. Start reading there.
-//! - [`Fetcher`] is the follower's side of replication. A broker has one for each broker that it replicates from.
+//! - [`Fetcher`] decides what a follower fetches, like Kafka's `ReplicaFetcherThread`. There is one for each source
+//!   broker.
 //! - [`Repair`] decides when and from whom a corrupt replica is repaired.
 //! - [`SessionCache`] holds the leader's fetch sessions (KIP-227).
-//! - [`ProduceGather`] and [`FetchGather`] let a *request* wait for all of its partitions.
+//! - [`DelayedProduce`] and [`DelayedFetchState`] let a request wait for all of its partitions, as Kafka's
+//!   purgatories do.
 //!
 //! For example, a follower's fetch tells the leader how far that follower has replicated. Once the whole ISR has a
 //! batch, the leader advances the high watermark, and a Produce request that waits for the batch can complete.
 //!
-//! Time is an argument, and IO results come back as events. This crate deliberately sees only batch metadata, never
-//! records. It does not decide transactions: it only reads their outcomes from batches.
+//! The *driver* is the code in the `broker` crate that owns these state machines and does their IO. It passes in the
+//! time, executes the effects, and reports their results as events. This crate sees only batch metadata, never records.
+//! It does not decide the outcome of transactions; it only reads their markers.
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
@@ -21,30 +24,18 @@ mod partition;
 mod repair;
 mod session;
 
-#[doc(hidden)]
-pub use fetcher::FetchOutcome as Answer;
 pub use fetcher::{FetchOrder, FetchOutcome, FetchPart, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
 pub use gather::{
-    FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, ProduceGather, ProduceOutcome, ResponseRoom,
-    share_out,
+    DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState, DelayedProduce, FetchEnd, PartRead, ProduceOutcome,
+    ResponseBudget, share_out,
 };
-#[doc(hidden)]
-pub use partition::AlterResponse as AlterAnswer;
-#[doc(hidden)]
-pub use partition::ListedOffset as OffsetAnswer;
 pub use partition::{
-    AlterPartition, AlterResponse, BatchFacts, BrokerState, Brokers, Diverging, Effect, Effects, Event, FetchFrom,
-    FetchPlan, FetchPosition, Fetched, Fired, FollowerFetch, ListOffsets, ListOffsetsPlan, ListedOffset, LogFacts,
+    AlterPartition, AlterResponse, BatchFacts, BrokerState, Brokers, Completion, Diverging, Effect, Effects, Event,
+    FetchFrom, FetchPlan, FetchPosition, Fetched, FollowerFetch, ListOffsets, ListOffsetsPlan, ListedOffset, LogFacts,
     Partition, PartitionConfig, PartitionState, ReadLimit, Role, Token, View, WatchKind,
 };
 pub use repair::{AttemptOutcome, Repair, RepairAction, RepairFacts, RepairPeer};
-#[doc(hidden)]
-pub use session::PartitionResponse as PartitionAnswer;
 pub use session::{
-    Begun, Due, FINAL_EPOCH, Held, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionCache, SessionEntry,
-    SessionId, SessionRequest, next_epoch,
+    FINAL_EPOCH, FetchContext, INITIAL_EPOCH, PartitionFetch, PartitionResponse, PartitionToRead, SessionCache,
+    SessionEntry, SessionHandle, SessionId, SessionRequest, next_epoch,
 };
-
-// Released names.
-#[doc(hidden)]
-pub use session::{PartitionFetch as Asked, PartitionResponse as Told, SessionEntry as Place};

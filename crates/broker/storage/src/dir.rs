@@ -66,7 +66,6 @@ pub struct FoundPartition {
 
 /// A `-future` directory that an interrupted move between log directories has left.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct FoundFuture {
     pub dir: String,
     pub partition: TopicPartition,
@@ -438,11 +437,6 @@ impl LogDir {
     /// Renames the directory of a partition durably, to mark it for deletion. Returns the new name.
     pub async fn rename_to_delete(&self, dir: &str, id: Uuid) -> Result<String, DiskError> {
         self.rename(dir, renamed_dir(dir, id, "delete")).await
-    }
-
-    /// Renames the directory of a partition durably, to mark it as a stray. Returns the new name.
-    pub async fn rename_to_stray(&self, dir: &str, id: Uuid) -> Result<String, DiskError> {
-        self.rename(dir, renamed_dir(dir, id, "stray")).await
     }
 
     /// Durably renames a `-future` directory to the normal name of its partition. Returns that name.

@@ -48,7 +48,6 @@ impl history_checks::Event for Stamped {
 
 /// A [`Fact`] with its time and host. Unlike an event, a fact is not part of the trace hash.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct StampedFact {
     /// The id of the last event before this fact.
     pub after: u64,
@@ -134,7 +133,7 @@ pub fn offline_note(partition: &TopicPartition) -> Observation {
     Observation::Note { what: format!("replica of {partition} is offline: its log directory failed") }
 }
 
-/// The event that starts an `upgrade` fault. The released [`Observation`] has no field for the kind of a fault.
+/// The event that starts an `upgrade` fault.
 pub fn upgrade_began(label: &str, feature: &str) -> Observation {
     Observation::FaultBegan { label: label.to_owned(), what: format!("upgrade {feature}") }
 }

@@ -21,13 +21,12 @@ const MAX_UNACKNOWLEDGED: u64 = 4 << 20;
 
 #[derive(Debug, thiserror::Error)]
 #[error("the cluster did not accept the `initial_size` of the topic {topic}")]
-#[non_exhaustive]
 pub struct NotWritten {
     pub topic: String,
 }
 
 fn filled_topics(scenario: &Scenario) -> impl Iterator<Item = &Topic> {
-    scenario.topics.iter().filter(|topic| scenario.initial_size(&topic.name.value) > 0)
+    scenario.topics.iter().filter(|topic| topic.initial_size > 0)
 }
 
 /// The writers, as the history needs them.

@@ -38,7 +38,7 @@ pub trait Target<'a> {
     /// Begins a fault, or refuses it.
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason>;
 
-    /// Undoes the fault with this index. The player then starts the hosts that it took down.
+    /// Undoes the fault with this index. The runner then starts the hosts that it took down.
     fn end(&mut self, index: usize);
 
     /// The timeline has the fault that has just begun.
@@ -127,7 +127,6 @@ pub struct Placement<'a> {
 }
 
 /// A fault that is due, with the hosts that its terms stand for now.
-#[non_exhaustive]
 pub struct Fault<'a> {
     /// The index that it gets in the timeline.
     pub index: usize,

@@ -1,4 +1,4 @@
-//! What the player has planned, and what has happened.
+//! What the runner has planned, and what has happened.
 
 use std::borrow::Cow;
 use std::mem::take;
@@ -45,7 +45,6 @@ pub struct Cue {
 
 /// A fault that has begun.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct BegunFault {
     pub span: FaultSpan,
     pub(crate) sides: Option<Sides>,
@@ -82,12 +81,11 @@ pub struct Timeline<'a> {
     pub inconclusive_reasons: Vec<String>,
     /// Faults of a random plan that were left out.
     pub skipped: Vec<SkippedRow>,
-    /// By phase: the time just before the player saw that it was over.
+    /// By phase: the time just before the runner saw that it was over.
     pub(crate) last_looks: SortedMap<String, u64>,
 }
 
 /// What a timeline leaves for the result.
-#[non_exhaustive]
 pub struct Played {
     pub windows: Vec<Window>,
     pub faults: Vec<PlayedFault>,
@@ -99,7 +97,7 @@ pub struct Played {
     pub inconclusive_reasons: Vec<String>,
     pub skipped: Vec<SkippedRow>,
     pub ramps: Vec<RampRow>,
-    /// By phase: the time just before the player saw that it was over. A real clock goes on until its end.
+    /// By phase: the time just before the runner saw that it was over. A real clock goes on until its end.
     pub last_looks: SortedMap<String, u64>,
 }
 

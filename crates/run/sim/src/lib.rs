@@ -17,7 +17,7 @@
 
 mod brokers;
 pub mod catalog;
-pub mod cluster;
+mod cluster;
 mod content;
 pub mod control;
 mod core;
@@ -37,7 +37,6 @@ mod outcome;
 mod overload;
 mod programs;
 mod recovery;
-mod released;
 mod secure;
 mod stages;
 mod standstill;
@@ -74,7 +73,6 @@ pub use world::{CHECKPOINT_EVERY, SentFrame};
 
 /// What a run keeps, and what takes part in it, beyond its scenario.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Extras<'a> {
     pub detail: Detail,
     /// Of how many events the causes are kept: the last ones up to the time of `detail`.

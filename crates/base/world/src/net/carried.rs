@@ -1,16 +1,15 @@
-//! Counts the bytes that arrive over a link, by what they belong to.
+//! Counts the bytes that arrive over a link, by API.
 
 use protocol::ApiKey;
 
 /// The bytes of requests and responses that have arrived, without the headers of TCP and IP.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct Carried {
-    /// Of Produce.
+    /// The bytes of Produce requests and responses.
     pub produce: u64,
-    /// Of Fetch.
+    /// The bytes of Fetch requests and responses.
     pub fetch: u64,
-    /// Of all other APIs.
+    /// The bytes of all other APIs.
     pub other: u64,
 }
 

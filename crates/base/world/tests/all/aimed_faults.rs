@@ -1,4 +1,4 @@
-//! Faults that are aimed at messages: the right frame is late or lost, and no other.
+//! Faults that target messages: only the selected frame is delayed or lost.
 
 use std::io::ErrorKind;
 use std::sync::{Arc, Mutex};
@@ -15,7 +15,7 @@ use crate::support;
 /// The length of each frame of these tests.
 const LEN: usize = 10;
 
-/// Announces frames and writes them all at once. Each consists of its own number.
+/// Announces frames and writes them all at once. Every byte of a frame is the frame's index.
 async fn send(connection: &mut Connection, frames: &[(ApiKey, bool)]) {
     let mut bytes = Chunks::new();
     for (number, (api, is_answer)) in frames.iter().enumerate() {
@@ -25,7 +25,7 @@ async fn send(connection: &mut Connection, frames: &[(ApiKey, bool)]) {
     connection.writer.write_chunks(bytes).await.expect("the connection lives");
 }
 
-/// When each of the next frames arrives, after now.
+/// The time in ns from now at which each of the next `count` frames arrives.
 async fn arrivals(world: &World, connection: &mut Connection, count: usize) -> Vec<u64> {
     let start = world.now();
     let mut at = Vec::new();
@@ -45,7 +45,7 @@ const FETCH: (ApiKey, bool) = (ApiKey::Fetch, false);
 const PRODUCE: (ApiKey, bool) = (ApiKey::Produce, false);
 
 #[test]
-fn a_late_message_holds_up_what_follows_it() {
+fn late_message_also_delays_the_frames_behind_it() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(2));
@@ -54,7 +54,7 @@ fn a_late_message_holds_up_what_follows_it() {
         let soon = 100 * US;
         let late = 500 * MS + 100 * US;
         assert_eq!(arrivals(&world, &mut pair.far, 5).await, [soon, soon, soon, late, late]);
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         send(&mut pair.near, &[FETCH, FETCH]).await;
         assert_eq!(arrivals(&world, &mut pair.far, 2).await, [soon, soon], "only the second is meant");
         world.heal(fault);
@@ -62,7 +62,7 @@ fn a_late_message_holds_up_what_follows_it() {
 }
 
 #[test]
-fn each_of_the_messages_is_late_until_the_fault_ends() {
+fn late_message_without_nth_delays_every_matching_frame_until_it_is_healed() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, None);
@@ -74,12 +74,12 @@ fn each_of_the_messages_is_late_until_the_fault_ends() {
         world.heal(fault);
         send(&mut pair.near, &[FETCH]).await;
         assert_eq!(arrivals(&world, &mut pair.far, 1).await, [100 * US]);
-        assert_eq!(world.fault(fault).hits, 3);
+        assert_eq!(world.fault_state(fault).hits, 3);
     });
 }
 
 #[test]
-fn a_lost_message_takes_its_connection_along() {
+fn lost_message_resets_both_ends_of_its_connection() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(1));
@@ -88,7 +88,7 @@ fn a_lost_message_takes_its_connection_along() {
         assert_eq!(read(&mut pair.far, LEN).await.expect("what was sent before arrives"), [0; LEN]);
         assert_eq!(read(&mut pair.far, 1).await.expect_err("and nothing else").kind(), ErrorKind::ConnectionReset);
         assert_eq!(read(&mut pair.near, 1).await.expect_err("a reset").kind(), ErrorKind::ConnectionReset);
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
         let mut again = pair.client.connect(Address::new("b", 9092)).await.expect("b listens");
         send(&mut again, &[FETCH]).await;
         assert!(again.writer.write_chunks(support::zeros(1)).await.is_ok(), "the next connection lives");
@@ -96,7 +96,7 @@ fn a_lost_message_takes_its_connection_along() {
 }
 
 #[test]
-fn other_messages_are_left_alone() {
+fn message_fault_ignores_frames_of_another_direction_listener_or_api() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let a = pair.a;
@@ -115,17 +115,17 @@ fn other_messages_are_left_alone() {
         send(&mut pair.far, &[(ApiKey::Fetch, true)]).await;
         assert_eq!(arrivals(&world, &mut pair.near, 1).await, [100 * US]);
         for (what, id) in ids.iter() {
-            assert_eq!(world.fault(*id).hits, 0, "{what}");
+            assert_eq!(world.fault_state(*id).hits, 0, "{what}");
         }
         let all = Messages { link: Link::between(a, b), answers: false, kinds: kind(None, Some(9092)), nth: None };
         let fault = world.apply(NetworkFault::LostMessage(all));
         send(&mut pair.near, &[PRODUCE]).await;
         assert!(read(&mut pair.far, 1).await.is_err());
-        assert_eq!(world.fault(fault).hits, 1);
+        assert_eq!(world.fault_state(fault).hits, 1);
     });
 }
 
-/// Like [`send`] for requests with a content, which is their number.
+/// Like [`send`], but announces each request with its body, so that a fault can choose it by content.
 async fn send_requests(connection: &mut Connection, count: u8) {
     for number in 0..count {
         let body = Chunks::from(vec![number; LEN]);
@@ -135,7 +135,7 @@ async fn send_requests(connection: &mut Connection, count: u8) {
     }
 }
 
-/// Holds the request with the number 1 for at most a second. The list gets it.
+/// Holds the second request back for at most one second. The returned list receives the held message.
 fn hold_second(pair: &Pair) -> Arc<Mutex<Vec<Arc<WireMessage>>>> {
     let held = Arc::new(Mutex::new(Vec::new()));
     let list = Arc::clone(&held);
@@ -144,9 +144,11 @@ fn hold_second(pair: &Pair) -> Arc<Mutex<Vec<Arc<WireMessage>>>> {
             runtime::lock(&list).push(message);
         }
     }));
-    let mut refinement = Refinement::default();
-    refinement.holds = true;
-    refinement.chooses = Some(Box::new(|message| message.body.to_vec()[0] == 1));
+    let refinement = Refinement {
+        holds: true,
+        chooses: Some(Box::new(|message| message.body.to_vec()[0] == 1)),
+        ..Refinement::default()
+    };
     let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(1));
     let fault = NetworkFault::LateMessage { of, by: Duration::from_secs(1) };
     pair.world.apply_refined("hold".to_owned(), fault.into(), refinement);
@@ -154,7 +156,7 @@ fn hold_second(pair: &Pair) -> Arc<Mutex<Vec<Arc<WireMessage>>>> {
 }
 
 #[test]
-fn a_held_message_arrives_when_it_is_released_or_its_time_is_up() {
+fn held_message_arrives_when_it_is_released_or_its_maximum_delay_expires() {
     for (after, arrives) in [(30 * MS, 30 * MS), (2_000 * MS, 1_000 * MS + 100 * US)] {
         World::run(1, |world| async move {
             let mut pair = Pair::new(&world).await;

@@ -1,4 +1,4 @@
-//! Parts of files, the limit of open files, and faults that concern only some files.
+//! Tests of sendfile, the limit on open files, and disk faults that are limited to some files.
 
 use std::future::poll_fn;
 use std::time::Duration;
@@ -9,16 +9,14 @@ use world::{DiskFault, Drive, Glob, Kernel, Refinement, Which, World};
 use crate::support::{Pair, read};
 
 fn of_files(world: &World, fault: DiskFault, pattern: &str) {
-    let mut refinement = Refinement::default();
-    refinement.files = Some(Glob::new(pattern));
+    let refinement = Refinement { files: Some(Glob::new(pattern)), ..Refinement::default() };
     world.apply_refined("some".to_owned(), fault.into(), refinement);
 }
 
 #[test]
-fn a_part_of_a_file_is_sent_until_the_file_is_cut() {
+fn sendfile_sends_a_file_range_and_fails_once_the_file_is_truncated() {
     World::run(1, |world| async move {
-        let mut kernel = Kernel::default();
-        kernel.sendfile = Some(1);
+        let kernel = Kernel { sendfile: Some(1), ..Kernel::default() };
         world.set_kernel(kernel);
         let (sender, bodies) = std::sync::mpsc::channel();
         world.on_fact(Box::new(move |fact| drop(sender.send(fact.what.message().map(|it| it.body.to_vec())))));
@@ -44,10 +42,9 @@ fn a_part_of_a_file_is_sent_until_the_file_is_cut() {
 }
 
 #[test]
-fn files_and_sockets_share_a_limit() {
+fn files_and_sockets_share_the_limit_on_open_descriptors() {
     World::run(1, |world| async move {
-        let mut kernel = Kernel::default();
-        kernel.open_files = Some(3);
+        let kernel = Kernel { open_files: Some(3), ..Kernel::default() };
         world.set_kernel(kernel);
         let [server, client] = ["a", "b"].map(|name| world.start(world.add_host(name)));
         let disk = server.disk("data");
@@ -68,7 +65,7 @@ fn files_and_sockets_share_a_limit() {
 }
 
 #[test]
-fn faults_of_some_files_leave_the_others_alone() {
+fn disk_fault_limited_to_a_file_pattern_does_not_affect_other_files() {
     World::run(1, |world| async move {
         let host = world.add_host("a");
         let disk = world.start(host).disk("data");

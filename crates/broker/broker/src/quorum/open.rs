@@ -1,4 +1,4 @@
-//! Reads what the disk contains of the quorum, and starts its task.
+//! Loads the metadata log, its snapshots and `quorum-state` from disk, and starts the quorum's task.
 
 use std::sync::{Arc, Mutex};
 
@@ -7,23 +7,24 @@ use instrument::inject;
 use log::Retention;
 use protocol::{MetadataRecord, Offset, Str, TopicPartition, Uuid};
 use raft::{Election, Quorum, Restored, RestoredLog, SnapshotId, VoterKey};
-use runtime::{Env, Inbox, Observation, Post, Task, inbox};
+use runtime::{Env, ExitCause, Inbox, Observation, Post, Task, inbox};
 use storage::{Descriptors, Log, LogConfig, LogDir, MetaProperties, OpenHow, Opening, QuorumStateFile, SnapshotFiles};
 
+use super::callbacks::{ControllerCallback, ImageCallback};
 use super::committed::State;
+use super::committed_offset::{CommittedOffsetFile, LOST_CHANGES_FILE};
 use super::driver::{Driver, SnapshotStore, Start};
 use super::election::election_of;
 use super::feed::Feed;
 use super::handle::{Ended, Handle, Status};
-use super::host::{HostCallback, ImageCallback};
+use super::log_scan::{UnsupportedMetadata, check_snapshot, read_first_crc, scan_log};
 use super::message::Message;
 use super::origin::Origin;
 use super::peers::Peers;
-use super::reach::{LOST_CHANGES_FILE, Reach};
-use super::survey::{Unknown, check_snapshot, read_first_crc, survey};
-use super::voters::{Electorate, History, Voters, initial};
+use super::voters::{SharedVoterSet, VoterSetHistory, Voters, initial};
 use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
+use crate::exit_cause::DiskFailure;
 use crate::file_budget::FileBudget;
 
 /// The file that `kafka-storage format` writes for a new cluster, with feature levels and users.
@@ -58,17 +59,17 @@ pub enum OpenError {
     Corrupt { path: String, position: u64, why: String },
     /// The log contains something that this version does not support.
     #[error("{dir}: {what}. {}", what.advice())]
-    Unknown {
+    Unsupported {
         /// The directory of the log.
         dir: String,
-        what: Unknown,
+        what: UnsupportedMetadata,
     },
     /// The file that `kafka-storage format` wrote is damaged, and the cluster has to begin with it.
     #[error(
         "{path} cannot be read: {why}. A new cluster begins with what it says: format the directory again; or remove the \
          file, and the cluster begins with the features of this version and without users"
     )]
-    Format { path: String, why: String },
+    Format { path: String, why: String, disk_cause: Option<ExitCause> },
     /// The node would form a new cluster, and set aside the partitions of the old one.
     #[error(
         "the metadata log in {dir} is empty, but this node has partitions of an existing cluster. As its only voter, it \
@@ -91,7 +92,22 @@ pub enum OpenError {
     },
 }
 
-/// A quorum whose disk was read and whose task has not started.
+impl DiskFailure for OpenError {
+    fn disk_cause(&self) -> Option<ExitCause> {
+        match self {
+            Self::Storage(error) => error.disk_cause(),
+            Self::Unsupported { what: UnsupportedMetadata::Record { disk_cause, .. }, .. }
+            | Self::Format { disk_cause, .. } => *disk_cause,
+            Self::Unsupported { .. }
+            | Self::NoSnapshot { .. }
+            | Self::Corrupt { .. }
+            | Self::Forgotten { .. }
+            | Self::OtherVoter { .. } => None,
+        }
+    }
+}
+
+/// A quorum whose state has been loaded, but whose task has not started.
 pub struct Opened {
     env: Env,
     config: raft::Config,
@@ -101,13 +117,13 @@ pub struct Opened {
     restored: Restored,
     log: Log,
     file: QuorumStateFile,
-    reach: Option<Reach>,
+    committed_offset_file: Option<CommittedOffsetFile>,
     snapshot_store: SnapshotStore,
     /// The content of the newest snapshot.
     state: Option<State>,
-    /// The records that `kafka-storage format` wrote, if the log has yet to begin with them.
+    /// The bootstrap records from `kafka-storage format`, if they have yet to be written to the log.
     formatted: Option<Vec<MetadataRecord>>,
-    voters: History,
+    voters: VoterSetHistory,
     post: Post<Message>,
     inbox: Inbox<Message>,
     handle: Handle,
@@ -119,8 +135,8 @@ impl std::fmt::Debug for Opened {
     }
 }
 
-/// Opens the metadata log in `log_dir`, or creates it, and reads `quorum-state`. `properties` names the cluster and the
-/// directory. `has_partitions` tells whether the node has found logs of topics.
+/// Opens or creates the metadata log in `log_dir`, and reads `quorum-state`. `properties` has the cluster id and the
+/// directory id. `has_partitions` tells whether the node has found logs of topics.
 pub async fn open(
     env: &Env,
     config: &Config,
@@ -132,9 +148,10 @@ pub async fn open(
     let partition = TopicPartition::new(METADATA_TOPIC, 0);
     let dir = log_dir.create_partition(&partition, Uuid::METADATA_TOPIC).await?;
     protect_credentials(log_dir, &dir);
+
     let file = QuorumStateFile::new(log_dir.disk().clone(), &dir);
     let state = match file.read().await {
-        // No other node relies on this node's vote, and the log contains the epoch.
+        // The file can be rebuilt if no other node relies on this node's vote, because the log has the epoch.
         Err(storage::OpenError::Malformed { path, why }) if !votes_with_others(config) => {
             let why = why.lines().next().unwrap_or_default();
             tracing::warn!(%path, why, "rebuilt from the metadata log");
@@ -143,6 +160,7 @@ pub async fn open(
         read => read?,
     };
     let election = state.map(|state| election_of(&state));
+
     let mut log_config = LogConfig {
         segment_bytes: u64::try_from(config.numbers.metadata_log_segment_bytes).unwrap_or(1 << 30),
         ..LogConfig::default()
@@ -152,18 +170,28 @@ pub async fn open(
         let post = post.clone();
         move |token, result| post.post(Message::Disk(token, result))
     };
-    // All batches are checked at every start, as after an unclean stop. The node with the latest epoch wins elections,
-    // so a damaged epoch must not count: a node stores each epoch in `quorum-state` before it appends records in it.
+
+    // Every start validates all batches, as after an unclean shutdown. The latest epoch wins elections, so a corrupt
+    // epoch must be detected. A node stores each epoch in `quorum-state` before it appends records in it, so no valid
+    // batch has a higher one.
     let epoch_max = election.map_or(OpenHow::UNKNOWN.epoch_max, |election: Election| election.epoch);
     let mut opening = Opening::new(OpenHow { epoch_max, ..OpenHow::UNKNOWN }, Vec::new());
     opening.is_never_compacted = true;
     opening.refuses_corruption = config.is_controller;
+
     let files = SnapshotFiles::new(log_dir.disk().clone(), &dir);
     let (snapshots, newest) = snapshots::open(&files).await.map_err(storage::OpenError::from)?;
-    let reach = if config.is_controller { Some(Reach::read(log_dir.disk().clone(), &dir).await) } else { None };
-    // A crash may interrupt the replacement of the log by a leader's snapshot.
+    let committed_offset_file =
+        if config.is_controller { Some(CommittedOffsetFile::read(log_dir.disk().clone(), &dir).await) } else { None };
+    // The log must reach its last known committed offset, unless a snapshot covers that offset: a crash may have
+    // interrupted the replacement of the log by a leader's snapshot.
     let snapshot_end = newest.as_ref().map_or(Offset::ZERO, |whole| whole.state.snapshot.id.end);
-    opening.required_end = reach.as_ref().map(Reach::end).filter(|end| *end > snapshot_end).unwrap_or(Offset::ZERO);
+    opening.required_end = committed_offset_file
+        .as_ref()
+        .map(CommittedOffsetFile::end)
+        .filter(|end| *end > snapshot_end)
+        .unwrap_or(Offset::ZERO);
+
     let opened = Log::open_partition(log_dir.disk().clone(), &dir, log_config, &opening, completions).await;
     let (mut log, recovery) = opened.map_err(|error| match error {
         storage::OpenError::Corrupt { path, position, why } => {
@@ -172,12 +200,14 @@ pub async fn open(
         }
         error => error.into(),
     })?;
-    // The descriptors are its own, so that it never waits for the logs of partitions.
+
+    // The metadata log has its own file descriptors, so that it never waits for the logs of partitions.
     let budget = FileBudget::of(config);
-    log.limit_files(&Descriptors::new(budget.segments.div_ceil(8), budget.at_once));
+    log.limit_files(&Descriptors::new(budget.segments.div_ceil(8), budget.max_concurrent));
     for warning in recovery.warnings() {
         tracing::warn!(partition = %partition, "{warning}");
     }
+
     let start = log.log_start_offset();
     let end = log.log_end_offset();
     env.observe(Observation::QuorumOpened { start, end });
@@ -186,41 +216,52 @@ pub async fn open(
     if restored_log.lacks_snapshot() {
         return Err(OpenError::NoSnapshot { dir, start });
     }
+
+    // The voter set starts as the configured one. Bootstrap voters, the newest snapshot and the log override it, in
+    // this order.
     let directory = properties.directory_id.unwrap_or(Uuid::ZERO);
-    let mut voters = History::new(Voters::InFiles(config.voters.clone()));
-    if let Some(first) = snapshots::founders(&files).await.map_err(storage::OpenError::from)? {
-        voters.note(Offset::NONE, first);
+    let mut voters = VoterSetHistory::new(Voters::Static(config.voters.clone()));
+    if let Some(first) = snapshots::read_initial_voters(&files).await.map_err(storage::OpenError::from)? {
+        voters.add_voter_set(Offset::NONE, first);
     } else if end == Offset::ZERO
         && newest.is_none()
         && let Some(first) = initial(config, directory)
     {
-        // Refused before it is stored, so that removing the property is enough.
+        // Refuse before the voters are stored, so that removing the property is enough to correct the mistake.
         if has_partitions && first.voters.len() == 1 {
             return Err(OpenError::Forgotten { dir });
         }
-        snapshots::write_founders(&files, first.clone(), env.now().wall).await.map_err(storage::OpenError::from)?;
-        voters.note(Offset::NONE, first);
+        snapshots::write_initial_voters(&files, first.clone(), env.now().wall)
+            .await
+            .map_err(storage::OpenError::from)?;
+        voters.add_voter_set(Offset::NONE, first);
     }
+
     let mut state = None;
-    let mut has_level = false;
-    let mut from = start;
-    let unknown = |what| OpenError::Unknown { dir: dir.clone(), what };
+    let mut has_metadata_version = false;
+    let mut scan_from = start;
+    let unsupported = |what| OpenError::Unsupported { dir: dir.clone(), what };
     if let Some(whole) = newest {
         let last = whole.state.snapshot.id.end.plus(-1);
-        has_level = check_snapshot(last, &whole.state.records).map_err(unknown)?;
+        has_metadata_version = check_snapshot(last, &whole.state.records).map_err(unsupported)?;
         if let Some(named) = whole.voters {
-            voters.note(last, named);
+            voters.add_voter_set(last, named);
         }
-        from = from.max(last.plus(1));
+        scan_from = scan_from.max(last.plus(1));
         state = Some(whole.state);
     }
+
+    // The CRC of the first batch identifies this log. The scan below starts after the snapshot, and would miss it.
     let mut origin = Origin { cluster_exists: has_partitions, ..Origin::default() };
-    if start == Offset::ZERO && from > start && end > start {
+    if start == Offset::ZERO && scan_from > start && end > start {
         origin.first_batch = read_first_crc(&mut log, &mut inbox).await;
         origin.is_committed = true;
     }
-    has_level |= survey(&mut log, &mut inbox, from, &mut voters, &mut origin).await.map_err(unknown)?;
-    let formatted = if has_level || !config.is_controller { None } else { formatted(log_dir).await? };
+    has_metadata_version |=
+        scan_log(&mut log, &mut inbox, scan_from, &mut voters, &mut origin).await.map_err(unsupported)?;
+    let formatted = if has_metadata_version || !config.is_controller { None } else { formatted(log_dir).await? };
+
+    // A sole voter elects itself, so it must not start with the wrong directory or with lost metadata.
     let own = VoterKey { id: config.node_id, directory };
     if config.is_controller
         && let [only] = voters.latest().keys()[..]
@@ -238,16 +279,17 @@ pub async fn open(
     {
         return Err(OpenError::Forgotten { dir });
     }
+
     let restored = Restored { election, log: restored_log };
     let snapshot_store = SnapshotStore {
         files,
         delete_delay: Config::ms(config.numbers.log_segment_delete_delay_ms),
-        look_at: env.mono(),
+        next_retention_check_at: env.mono(),
     };
     let identity = Arc::new(Identity {
         cluster_id: Str::from(properties.cluster_id.as_str()),
         node: config.node_id,
-        voters: Electorate::new(voters.latest(), config, directory),
+        voters: SharedVoterSet::new(voters.latest(), config, directory),
         request_timeout: Config::ms(config.numbers.controller_quorum_request_timeout_ms),
         listener: Str::from(config.controller_listener_name.as_str()),
     });
@@ -259,6 +301,7 @@ pub async fn open(
         identity: Arc::clone(&identity),
         origin: Arc::new(Mutex::new(origin)),
     };
+
     Ok(Opened {
         env: env.clone(),
         compatibility_mode: config.conduct(),
@@ -268,7 +311,7 @@ pub async fn open(
         restored,
         log,
         file,
-        reach,
+        committed_offset_file,
         snapshot_store,
         state,
         formatted,
@@ -296,44 +339,49 @@ async fn formatted(log_dir: &LogDir) -> Result<Option<Vec<MetadataRecord>>, Open
     let bytes = match log_dir.disk().read_all(BOOTSTRAP_FILE).await {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why: error.to_string() }),
+        Err(error) => {
+            let disk_cause = ExitCause::of_io_error(&error);
+            return Err(OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why: error.to_string(), disk_cause });
+        }
     };
-    let damaged = |why: String| OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why };
+    let damaged = |why: String| OpenError::Format { path: BOOTSTRAP_FILE.to_owned(), why, disk_cause: None };
+
     let values =
         snapshots::read(SnapshotId::NOTHING, bytes).map_err(|damage| damaged(damage.to_string()))?.state.records;
     match check_snapshot(Offset::NONE, &values) {
         Ok(true) => Ok(Some(values.iter().map(|value| records::decode_record(Offset::NONE, value)).collect())),
         Ok(false) => Err(damaged("it has no level of metadata.version".to_owned())),
-        Err(what) => Err(OpenError::Unknown { dir: BOOTSTRAP_FILE.to_owned(), what }),
+        Err(what) => Err(OpenError::Unsupported { dir: BOOTSTRAP_FILE.to_owned(), what }),
     }
 }
 
 impl Opened {
-    /// The interface to the quorum. Messages that are posted before the start wait.
+    /// The interface to the quorum. Messages sent before the task starts are queued.
     pub fn handle(&self) -> Handle {
         self.handle.clone()
     }
 
-    /// The records that `kafka-storage format` wrote, if the cluster has yet to begin with them.
+    /// Takes the bootstrap records from `kafka-storage format`, if they have yet to be written to the log.
     pub fn take_formatted(&mut self) -> Option<Vec<MetadataRecord>> {
         self.formatted.take()
     }
 
-    /// Whether an operator has said that the log lacks its latest committed changes.
+    /// Whether an operator has accepted that the log lacks its latest committed changes.
     pub fn has_lost_changes(&self) -> bool {
-        self.reach.as_ref().is_some_and(Reach::has_lost_changes)
+        self.committed_offset_file.as_ref().is_some_and(CommittedOffsetFile::has_lost_changes)
     }
 
-    /// Starts the task. It ends when the process stops it, or when the process must end.
-    pub fn run(self, host: Option<HostCallback>, image: ImageCallback) -> Task<Ended> {
+    /// Starts the task. It ends when it is stopped, or after a fatal error.
+    pub fn run(self, host: Option<ControllerCallback>, image: ImageCallback) -> Task<Ended> {
         let env = self.env;
-        let mut out = Vec::new();
+        let mut effects = Vec::new();
         let backoff = self.config.retry_backoff;
         let random = env.rng("quorum");
-        let patience = self.config.fetch_timeout;
+        let fetch_timeout = self.config.fetch_timeout;
         let start = if self.is_controller { Quorum::of_controller } else { Quorum::new };
-        let machine = start(self.config, self.restored, random, env.now(), &mut out);
+        let machine = start(self.config, self.restored, random, env.now(), &mut effects);
         let machine = if self.compatibility_mode.is_kafka() { machine.like_kafka() } else { machine };
+
         let peers = Peers::new(
             &env,
             (*self.identity).clone(),
@@ -347,7 +395,7 @@ impl Opened {
             machine,
             log: self.log,
             file: self.file,
-            reach: self.reach,
+            committed_offset_file: self.committed_offset_file,
             history: self.voters,
             voters: self.identity.voters.clone(),
             peers,
@@ -357,10 +405,10 @@ impl Opened {
             origin: self.handle.origin,
             feed: Feed::new(host, image, self.state),
             snapshots: self.snapshot_store,
-            patience,
+            stalled_disk_timeout: fetch_timeout,
         });
         driver.report_voters();
-        env.spawn("quorum", driver.run(out))
+        env.spawn("quorum", driver.run(effects))
     }
 }
 
@@ -369,7 +417,7 @@ fn votes_with_others(config: &Config) -> bool {
     config.is_controller && config.voters.len() != 1
 }
 
-fn raft_config(config: &Config, directory: Uuid, voters: &Electorate) -> raft::Config {
+fn raft_config(config: &Config, directory: Uuid, voters: &SharedVoterSet) -> raft::Config {
     let numbers = &config.numbers;
     raft::Config {
         directory,

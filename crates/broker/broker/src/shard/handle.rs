@@ -10,18 +10,17 @@ use protocol::{NodeId, TopicIdPartition, Uuid};
 use runtime::{Env, Post, inbox};
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
-use super::allowance::Allowance;
 use super::checkpoint;
 use super::cleaning::cleaner::Cleaner;
 use super::context::Lifecycle;
 use super::directories::{Directories, Directory, FatalCallback, Storage};
+use super::file_limits::FileLimits;
 use super::gate::Gate;
-use super::mail::{Mail, ShardPost};
-use super::message::{ShardMessage, owner};
+use super::message::{ShardMessage, ShardSender, owner};
 use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
 use super::requests::directories::DirectoryRequest;
-use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, ReplyTo};
+use super::requests::fetch::{DelayedFetch, Fetch, FetchTicket, ReplyTo};
 use super::requests::groups::{GroupReplyTo, GroupRequest};
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
@@ -31,7 +30,7 @@ use crate::controller_link;
 use crate::file_budget::FileBudget;
 use crate::image::Subscriber;
 
-/// The most look-ups by time that are under way. Each has up to a megabyte of its log in memory.
+/// The maximum number of concurrent timestamp lookups. Each holds up to a megabyte of its log in memory.
 const LOOK_UPS_MAX: usize = 16;
 
 /// What the shards are started with.
@@ -44,7 +43,7 @@ pub struct Settings<L = controller_link::Handle> {
     pub lifecycle: L,
     /// Called when a log fails, or cannot be closed.
     pub fatal: FatalCallback,
-    /// Whether this node coordinates transactions. Otherwise those that Kafka left in its directory stay as they are.
+    /// Whether this node coordinates transactions. If not, transaction state that Kafka left on disk stays unchanged.
     pub transactions: bool,
 }
 
@@ -64,19 +63,19 @@ pub struct Shards {
 struct Shared {
     env: Env,
     node: NodeId,
-    posts: Arc<[ShardPost]>,
+    senders: Arc<[ShardSender]>,
     checkpoints: Arc<[Post<checkpoint::Report>]>,
     directories: Arc<Directories>,
     requests: AtomicU64,
     look_ups: Semaphore,
     cleaner: Arc<Cleaner>,
     produce_order: Arc<ProduceOrder>,
-    allowance: Allowance,
+    file_limits: FileLimits,
 }
 
 impl std::fmt::Debug for Shards {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Shards({})", self.shared.posts.len())
+        write!(f, "Shards({})", self.shared.senders.len())
     }
 }
 
@@ -93,9 +92,9 @@ impl Shards {
         Self::start_within(settings, vec![only], None, &room, Arc::new([Arc::default()]))
     }
 
-    /// Like [`start`](Self::start). Each log takes a descriptor from `room`. The logs are in `directories`, about
-    /// which `link` tells the controller. `is_disk_full` has a flag for each: while it is set, files in that directory
-    /// are deleted without delay.
+    /// Like [`start`](Self::start), for several log directories. `link` reports their state to the controller, and each
+    /// log takes a file descriptor permit from `room`. `is_disk_full` has a flag for each directory: while it is set,
+    /// obsolete files there are deleted without delay.
     pub(crate) fn start_within(
         settings: Settings<impl Lifecycle>,
         directories: Vec<Directory>,
@@ -107,20 +106,24 @@ impl Shards {
         let lifecycle: Arc<dyn Lifecycle> = Arc::new(lifecycle);
         let count = usize::try_from(config.numbers.shards).unwrap_or(1).max(1);
         let unready = Arc::new(AtomicUsize::new(count));
-        // The inboxes need no bound: connections limit their requests in flight, and these limit completions and
-        // responses.
-        let (posts, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
-        let posts: Arc<[ShardPost]> = posts.into_iter().map(ShardPost).collect();
-        let directories = Directories::new(&env, &config, directories, link, Arc::clone(&posts), Arc::clone(&fatal));
+
+        // The inboxes need no bound: connections limit their requests in flight, which in turn limits disk completions
+        // and responses.
+        let (senders, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
+        let senders: Arc<[ShardSender]> = senders.into();
+
+        let directories = Directories::new(&env, &config, directories, link, Arc::clone(&senders), Arc::clone(&fatal));
         let directories = Arc::new(directories);
         let checkpoints: Arc<[_]> =
             (0..directories.all.len()).map(|index| checkpoint::start(&env, &directories, index)).collect();
+
         let slots = usize::try_from(config.numbers.max_incremental_fetch_session_cache_slots).unwrap_or(usize::MAX);
-        let sessions = Sessions::of_shards(slots, env.rng("fetch-sessions"), Arc::clone(&posts));
-        let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), posts.to_vec()));
-        let allowance = Allowance::new(FileBudget::of(&config), room, count, is_disk_full);
+        let sessions = Sessions::of_shards(slots, env.rng("fetch-sessions"), Arc::clone(&senders));
+        let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), senders.to_vec()));
+        let file_limits = FileLimits::new(FileBudget::of(&config), room, count, is_disk_full);
         let [leader, follower] = ["leader", "follower"].map(|side| ReplicationThrottle::new(&config, side));
-        // All shards take the descriptors of their logs before the first one gets an image.
+
+        // `Shard::new` reserves descriptors for existing logs, so all shards have theirs before any gets an image.
         for (index, inbox) in inboxes.into_iter().enumerate() {
             let shard = Shard::new(Start {
                 index,
@@ -131,7 +134,7 @@ impl Shards {
                 directories: Arc::clone(&directories),
                 lifecycle: Arc::clone(&lifecycle),
                 fatal: Arc::clone(&fatal),
-                shards: Arc::clone(&posts),
+                shards: Arc::clone(&senders),
                 checkpoints: checkpoints.clone(),
                 unready: Arc::clone(&unready),
                 sessions: sessions.clone(),
@@ -139,52 +142,53 @@ impl Shards {
                 follower_throttle: follower.clone(),
                 cleaner: Arc::clone(&cleaner),
                 transactions,
-                allowance: allowance.clone(),
+                file_limits: file_limits.clone(),
             });
             env.spawn_detached("shard", shard.run(inbox));
         }
+
         let requests = AtomicU64::new(0);
         let look_ups = Semaphore::new(LOOK_UPS_MAX);
         let shared = Shared {
             env,
             node,
-            posts,
+            senders,
             checkpoints,
             directories,
             requests,
             look_ups,
             cleaner,
             produce_order: Arc::default(),
-            allowance,
+            file_limits,
         };
         Self { shared: Arc::new(shared), sessions }
     }
 
     /// Passes every new image to all shards, once a controller has recorded which logs are missing.
     pub fn subscriber(&self) -> Subscriber {
-        let posts = Arc::clone(&self.shared.posts);
+        let senders = Arc::clone(&self.shared.senders);
         let mut gate = Gate::new(self.shared.env.clone(), self.shared.node, Arc::clone(&self.shared.directories));
         Box::new(move |changed| {
             let Some(changed) = gate.admit(changed) else { return };
-            for post in posts.iter() {
-                post.post(ShardMessage::Image(changed.clone()));
+            for shard in senders.iter() {
+                shard.post(ShardMessage::Image(changed.clone()));
             }
         })
     }
 
     pub fn count(&self) -> usize {
-        self.shared.posts.len()
+        self.shared.senders.len()
     }
 
     /// The shard that owns a partition. It depends on the topic's name: a topic that is created again under the same
     /// name goes to the shard that still has to remove the old one.
     pub fn owner(&self, topic: &str, partition: i32) -> usize {
-        if self.shared.posts.len() == 1 { 0 } else { owner(topic, partition, self.shared.posts.len()) }
+        if self.shared.senders.len() == 1 { 0 } else { owner(topic, partition, self.shared.senders.len()) }
     }
 
     /// Sends a message to the shard with this index.
-    pub fn post(&self, index: usize, message: ShardMessage) {
-        self.shared.posts[index].post(message);
+    pub(crate) fn post(&self, index: usize, message: ShardMessage) {
+        self.shared.senders[index].post(message);
     }
 
     /// Passes a request about a group to the shard of its coordinator.
@@ -195,7 +199,7 @@ impl Shards {
         request: GroupRequest,
         reply: GroupReplyTo,
     ) {
-        self.shared.posts[index].0.post(Mail::Coordinate { partition, request, reply });
+        self.shared.senders[index].post(ShardMessage::Coordinate { partition, request, reply });
     }
 
     /// Passes a request about a share-partition to the shard of its share coordinator.
@@ -206,22 +210,22 @@ impl Shards {
         reply: oneshot::Sender<share_state::Response>,
     ) {
         let index = self.owner(SHARE_GROUPS_TOPIC, partition.partition);
-        self.shared.posts[index].0.post(Mail::CoordinateShareState { partition, request, reply });
+        self.shared.senders[index].post(ShardMessage::CoordinateShareState { partition, request, reply });
     }
 
-    /// Gives a fetch to the shard of its ticket.
-    pub(crate) fn keep(&self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
-        self.shared.posts[ticket.shard].0.post(Mail::KeepFetch(ticket, fetch));
+    /// Hands a fetch to the shard named in its ticket, which keeps it until it completes.
+    pub(crate) fn delay_fetch(&self, ticket: FetchTicket, fetch: Box<dyn DelayedFetch>) {
+        self.shared.senders[ticket.shard].post(ShardMessage::DelayFetch(ticket, fetch));
     }
 
-    /// Has the shard with this index read partitions.
+    /// Asks the shard with this index to read the partitions of a fetch.
     pub(crate) fn read(&self, index: usize, fetch: Fetch<ReplyTo>) {
-        self.shared.posts[index].0.post(Mail::ReadPartitions(fetch));
+        self.shared.senders[index].post(ShardMessage::ReadPartitions(fetch));
     }
 
-    /// Ends a kept fetch without a response.
+    /// Drops a delayed fetch without a response.
     pub(crate) fn abandon(&self, ticket: FetchTicket) {
-        self.shared.posts[ticket.shard].0.post(Mail::AbandonFetch(ticket));
+        self.shared.senders[ticket.shard].post(ShardMessage::AbandonFetch(ticket));
     }
 
     pub(crate) fn directories(&self) -> &Directories {
@@ -229,10 +233,10 @@ impl Shards {
     }
 
     pub(crate) fn ask_about_directories(&self, index: usize, request: DirectoryRequest) {
-        self.shared.posts[index].0.post(Mail::Directory(request));
+        self.shared.senders[index].post(ShardMessage::Directory(request));
     }
 
-    /// What the cleaner of compacted logs has done.
+    /// The metrics of the log cleaner.
     pub fn cleaner(&self) -> CleanerVitals {
         self.shared.cleaner.vitals()
     }
@@ -245,35 +249,37 @@ impl Shards {
         &self.sessions
     }
 
-    /// Waits until `count` look-ups by time may begin. They count as under way until the permit is dropped.
+    /// Waits until `count` timestamp lookups may start. They count as running until the permit is dropped.
     pub(crate) async fn may_look_up(&self, count: usize) -> SemaphorePermit<'_> {
         let count = count.min(LOOK_UPS_MAX) as u32;
         self.shared.look_ups.acquire_many(count).await.expect("the semaphore is never closed")
     }
 
-    /// A new number for a request.
+    /// A new id that is unique among this broker's requests.
     pub fn request_id(&self) -> RequestId {
         RequestId(self.shared.requests.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Whether no log is as a crash has left it. A broker opens its logs only after it has registered.
+    /// Whether every log that needed recovery has been recovered. A broker opens its logs only after it has registered.
     pub fn has_recovered(&self) -> bool {
-        self.shared.allowance.has_recovered()
+        self.shared.file_limits.has_recovered()
     }
 
-    /// Stops in good order: the shards refuse requests, flush and close their logs, and write the checkpoints.
+    /// Shuts down cleanly: the shards refuse requests, flush and close their logs, and write the checkpoints.
     /// Afterwards the caller may call [`storage::LogDir::mark_clean`], if they [had recovered](Self::has_recovered) and
     /// [`Settings::fatal`] was not called.
     pub async fn stop(&self) {
         let mut stopped = Vec::new();
-        for post in self.shared.posts.iter() {
+        for shard in self.shared.senders.iter() {
             let (sender, receiver) = oneshot::channel();
-            post.post(ShardMessage::Stop(sender));
+            shard.post(ShardMessage::Stop(sender));
             stopped.push(receiver);
         }
         for receiver in stopped {
             drop(receiver.await);
         }
+
+        // The shards have reported their final offsets, so the last checkpoints can be written.
         for writer in self.shared.checkpoints.iter() {
             let (sender, receiver) = oneshot::channel();
             writer.post(checkpoint::Report::Stop(sender));

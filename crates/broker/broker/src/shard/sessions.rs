@@ -1,8 +1,8 @@
 //! The fetch sessions of this broker (KIP-227), shared by the handlers of Fetch and the shards.
 //!
-//! Handlers begin and respond to fetches. Shards report changes of partitions that had nothing to read, and such a
-//! report wakes the waiting fetch; no task polls idle partitions. [`replication::SessionCache`] decides what a session
-//! contains and which one is evicted.
+//! Handlers start fetches and respond to them. When a partition that had nothing to read changes, its shard reports
+//! that and so wakes the waiting fetch; no task polls idle partitions. [`replication::SessionCache`] decides what a
+//! session contains and which one is evicted.
 
 use std::sync::{Arc, Mutex};
 
@@ -11,10 +11,10 @@ use instrument::inject;
 use protocol::{BrokerEpoch, Monotonic, Offset, Str, Uuid};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
-use replication::{Begun, Held, SessionCache, SessionEntry, SessionId, SessionRequest};
+use replication::{FetchContext, SessionCache, SessionEntry, SessionHandle, SessionId, SessionRequest};
 use runtime::{Post, lock};
 
-use super::mail::ShardPost;
+use super::message::ShardSender;
 use super::requests::fetch::{FetchReply, FetchTicket, ReplyTo};
 
 /// A partition as the client names it: by id (from version 13 on; the name is empty) or by name (the id is zero).
@@ -32,29 +32,30 @@ pub struct Sessions(Arc<Mutex<Inner>>);
 struct Inner {
     cache: SessionCache<SessionKey>,
     random: ChaCha8Rng,
-    /// The fetch of each session that no change has woken.
+    /// For each session, the fetch that is waiting for a change.
     parked: SortedMap<SessionId, Parked>,
-    shards: Arc<[ShardPost]>,
+    shards: Arc<[ShardSender]>,
 }
 
 struct Parked {
     next_epoch: i32,
-    /// A fetch has no address while it is on the way to its shard.
+    /// Where to send the wake-up. `None` while the fetch is on the way to its shard.
     to: Option<ReplyTo>,
-    /// What the fetch still waits for if its session is evicted.
+    /// The session's partitions, by rank. If the session is evicted, only these may still wake the fetch.
     ranks: Option<Arc<SortedSet<u64>>>,
 }
 
 impl Inner {
-    fn park(&mut self, held: Held, to: Option<ReplyTo>) {
-        let ranks = self.cache.ranks(held.id);
-        self.parked.insert(held.id, Parked { next_epoch: held.next_epoch, to, ranks });
+    fn park(&mut self, handle: SessionHandle, to: Option<ReplyTo>) {
+        let ranks = self.cache.ranks(handle.id);
+        self.parked.insert(handle.id, Parked { next_epoch: handle.next_epoch, to, ranks });
     }
 
-    /// A partition does not learn that a session has forgotten it, so it still reports its next change.
+    /// Whether the partition was removed from its session. The partition is not told, so it still reports its next
+    /// change.
     fn is_forgotten(&self, place: SessionEntry) -> bool {
         if self.cache.len(place.session) > 0 {
-            return self.cache.last_asked(place).is_none();
+            return self.cache.last_fetch(place).is_none();
         }
         let ranks = self.parked.get(&place.session).and_then(|parked| parked.ranks.as_ref());
         let mut is_forgotten = ranks.is_some_and(|ranks| !ranks.contains(&place.rank));
@@ -70,12 +71,12 @@ impl std::fmt::Debug for Sessions {
 }
 
 impl Sessions {
-    /// Makes a cache with room for `slots` sessions. Their ids come from `random`.
+    /// Creates a cache for `slots` sessions. Their ids come from `random`.
     pub fn new(slots: usize, random: ChaCha8Rng) -> Self {
         Self::of_shards(slots, random, Arc::default())
     }
 
-    pub(super) fn of_shards(slots: usize, random: ChaCha8Rng, shards: Arc<[ShardPost]>) -> Self {
+    pub(super) fn of_shards(slots: usize, random: ChaCha8Rng, shards: Arc<[ShardSender]>) -> Self {
         Self(Arc::new(Mutex::new(Inner { cache: SessionCache::new(slots), random, parked: SortedMap::new(), shards })))
     }
 
@@ -84,7 +85,7 @@ impl Sessions {
     }
 
     /// See [`SessionCache::begin`].
-    pub fn begin(&self, now: Monotonic, request: &mut SessionRequest<SessionKey>) -> Begun {
+    pub fn begin(&self, now: Monotonic, request: &mut SessionRequest<SessionKey>) -> FetchContext {
         self.with(|inner| inner.cache.begin(now, request, || inner.random.next_u32()))
     }
 
@@ -94,20 +95,20 @@ impl Sessions {
     }
 
     /// Registers a waiting fetch. `reply` receives a message when one of its partitions has something to read.
-    pub fn park(&self, held: Held, reply: Post<FetchReply>) {
-        self.with(|inner| inner.park(held, Some(ReplyTo::Inbox(reply))));
+    pub fn park(&self, handle: SessionHandle, reply: Post<FetchReply>) {
+        self.with(|inner| inner.park(handle, Some(ReplyTo::Inbox(reply))));
     }
 
-    /// Registers a fetch before it looks at its session, so that it misses no later change.
-    pub(crate) fn announce(&self, held: Held) {
-        self.with(|inner| inner.park(held, None));
+    /// Registers a fetch before it reads its session, so that it misses no later change.
+    pub(crate) fn announce(&self, handle: SessionHandle) {
+        self.with(|inner| inner.park(handle, None));
     }
 
-    /// An announced fetch has reached its shard. Returns whether a change has woken it on the way.
-    pub(crate) fn arrive(&self, held: Held, ticket: FetchTicket) -> bool {
+    /// Records that an announced fetch has reached its shard. Returns whether a change has woken it in the meantime.
+    pub(crate) fn arrive(&self, handle: SessionHandle, ticket: FetchTicket) -> bool {
         self.with(|inner| {
-            let Some(parked) = inner.parked.get_mut(&held.id) else { return true };
-            if parked.next_epoch == held.next_epoch {
+            let Some(parked) = inner.parked.get_mut(&handle.id) else { return true };
+            if parked.next_epoch == handle.next_epoch {
                 parked.to = Some(ReplyTo::Keeper(ticket));
             }
             false
@@ -115,15 +116,15 @@ impl Sessions {
     }
 
     /// Removes a fetch that no longer waits.
-    pub fn unpark(&self, held: Held) {
+    pub fn unpark(&self, handle: SessionHandle) {
         self.with(|inner| {
-            if inner.parked.get(&held.id).is_some_and(|parked| parked.next_epoch == held.next_epoch) {
-                inner.parked.remove(&held.id);
+            if inner.parked.get(&handle.id).is_some_and(|parked| parked.next_epoch == handle.next_epoch) {
+                inner.parked.remove(&handle.id);
             }
         });
     }
 
-    /// See [`SessionCache::watched`]. `ends` are the high watermark and the log start.
+    /// See [`SessionCache::watched`]. `ends` are the high watermark and the log start offset.
     pub fn watched(&self, place: SessionEntry, ends: (Offset, Offset), may_rest: bool) {
         self.with(|inner| inner.cache.watched(place, ends.0, ends.1, may_rest));
     }
@@ -135,7 +136,7 @@ impl Sessions {
         }
     }
 
-    /// Notes a change, and returns the fetch that must learn of it.
+    /// Records a change, and returns the fetch to wake, if any.
     pub(super) fn mark(&self, place: SessionEntry, wakes: bool) -> Option<ReplyTo> {
         self.with(|inner| {
             inner.cache.mark(place);
@@ -143,14 +144,14 @@ impl Sessions {
         })
     }
 
-    /// Whether the session lives on without this partition.
+    /// Whether the session still exists, but no longer contains this partition.
     pub(crate) fn has_forgotten(&self, place: SessionEntry) -> bool {
         self.with(|inner| inner.cache.len(place.session) > 0 && inner.is_forgotten(place))
     }
 
-    /// See [`SessionCache::last_asked`].
-    pub fn last_asked(&self, place: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
-        self.with(|inner| inner.cache.last_asked(place))
+    /// See [`SessionCache::last_fetch`].
+    pub fn last_fetch(&self, place: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
+        self.with(|inner| inner.cache.last_fetch(place))
     }
 }
 
@@ -164,16 +165,16 @@ mod tests {
     #[test]
     fn a_change_wakes_a_fetch_before_and_after_it_has_reached_its_shard() {
         let sessions = Sessions::new(8, ChaCha8Rng::seed_from_u64(1));
-        let held = Held { id: 5, next_epoch: 1 };
+        let handle = SessionHandle { id: 5, next_epoch: 1 };
         let place = SessionEntry { session: 5, rank: 0 };
         let ticket = FetchTicket { deadline: Monotonic(9), request: RequestId(1), shard: 0 };
-        sessions.announce(held);
+        sessions.announce(handle);
         assert!(sessions.mark(place, true).is_none());
-        assert!(sessions.arrive(held, ticket));
+        assert!(sessions.arrive(handle, ticket));
 
-        sessions.announce(held);
+        sessions.announce(handle);
         assert!(sessions.mark(place, false).is_none());
-        assert!(!sessions.arrive(held, ticket));
+        assert!(!sessions.arrive(handle, ticket));
         assert!(matches!(sessions.mark(place, true), Some(ReplyTo::Keeper(woken)) if woken == ticket));
     }
 }

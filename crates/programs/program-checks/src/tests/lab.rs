@@ -214,10 +214,7 @@ impl Lab {
     }
 
     fn message(&self, frame: Frame, version: i16, body: &impl Message, [from, to]: [Arc<str>; 2]) -> WireMessage {
-        let mut route = Route::default();
-        route.from = from;
-        route.to = to;
-        route.connection = self.connection;
+        let route = Route { from, to, connection: self.connection, ..Route::default() };
         let body = body.to_chunks(version).expect("it fits");
         WireMessage::new(&Outgoing::new(frame, version, (self.now / MILLISECOND) as i32, &body), route, self.now)
     }
@@ -384,7 +381,17 @@ impl Lab {
         let what = "kill b1".to_owned();
         let start_ns = self.now;
         let end_ns = self.now + 2 * SECOND;
-        self.faults.push(FaultSpan { label, kind, what, start_ns, end_ns, hosts: Vec::new(), partitions: 0, hits: 1 });
+        self.faults.push(FaultSpan {
+            label,
+            kind,
+            action: what,
+            leadership: None,
+            start_ns,
+            end_ns,
+            hosts: Vec::new(),
+            partitions: 0,
+            hits: 1,
+        });
     }
 
     /// A fault strikes a message.

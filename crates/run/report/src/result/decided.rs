@@ -26,7 +26,6 @@ pub struct RunResult {
 
 /// Information that is only reported. The verdict never depends on it, so callers may change it freely.
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct RunNotes {
     /// The command-line options that raise resource limits, which are needed to repeat the run at the same size.
     pub limit_options: Vec<String>,
@@ -100,12 +99,6 @@ impl RunResult {
             parts.evaluation.idle.clear();
             parts
         })
-    }
-
-    /// Sets a verdict that does not follow from the parts. The released `RunResult` needs this, because its verdict is
-    /// a public field.
-    pub(crate) fn overruled(self, verdict: Verdict, why: VerdictReasons) -> Self {
-        Self { verdict, why, ..self }
     }
 
     pub const fn verdict(&self) -> Verdict {

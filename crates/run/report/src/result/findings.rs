@@ -10,18 +10,17 @@ use crate::result::loss_events::LossEventRow;
 use crate::result::not_checked::NotChecked;
 use crate::result::programs::ProgramRow;
 use crate::result::rows::{
-    CheckRow, CoreRow, Crash, LossRow, ProcessCrash, ReachRow, SkippedRow, StuckRow, ViolationRow, first_violation,
+    CheckRow, CoreRow, Crash, LossRow, ReachRow, SkippedRow, StuckRow, ViolationRow, first_violation,
     forbidden_violations,
 };
 
 #[derive(Clone, PartialEq, Debug, Default)]
-#[non_exhaustive]
 pub struct RunFindings {
     pub checks: Vec<CheckRow>,
     /// How often each event in the scenario's `reach` happened.
     pub reached: Vec<ReachRow>,
     /// Processes that panicked, or that exited although no fault explains the exit.
-    pub crashes: Vec<ProcessCrash>,
+    pub crashes: Vec<Crash>,
     /// Processes that stopped as expected: after a disk fault, or because they had to give up their registration.
     pub stops: Vec<Crash>,
     /// Faults of a random plan that were left out.
@@ -62,7 +61,9 @@ impl RunFindings {
         match reason.kind {
             ReasonKind::ByDesign => Exemption::new(slug, items, reason.why).add_to(&mut self.by_design),
             ReasonKind::Exemption => Exemption::new(slug, items, reason.why).add_to(&mut self.exempted),
-            _ => NotChecked::new(slug, items, reason).add_to(&mut self.not_checked),
+            ReasonKind::Unchecked | ReasonKind::Doubtful => {
+                NotChecked::new(slug, items, reason).add_to(&mut self.not_checked)
+            }
         }
     }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::result::decided::RunResult;
 use crate::result::findings::RunFindings;
-use crate::result::rows::{CheckOutcome, CrashKind, ProcessCrash, SloVerdict, ViolationRow, forbidden_violations};
+use crate::result::rows::{CheckOutcome, Crash, CrashKind, SloVerdict, ViolationRow, forbidden_violations};
 use crate::verdict::fingerprint::{Fingerprint, Mark};
 use crate::verdict::marks::find_mark;
 use crate::verdict::reason::Verdict;
@@ -73,7 +73,7 @@ impl Symptom {
         }
     }
 
-    fn of_crash(crash: &ProcessCrash) -> Self {
+    fn of_crash(crash: &Crash) -> Self {
         // The simulator appends the source location to the message of a panic.
         let with_location = crash.message.rsplit_once(" at ").filter(|(_, location)| location.contains(".rs:"));
         let default_site =
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     fn of_crash(kind: CrashKind, message: &str) -> String {
-        let crash = ProcessCrash { kind, at_ns: 0, host: String::new(), message: message.to_owned() };
+        let crash = Crash { kind, at_ns: 0, host: String::new(), message: message.to_owned() };
         Symptom::of_crash(&crash).fingerprint.unwrap().to_string()
     }
 
@@ -221,18 +221,19 @@ mod tests {
 
     #[test]
     fn a_result_has_the_fingerprint_of_its_first_violation_or_else_of_its_verdict() {
-        let why = crate::VerdictReasons(vec![crate::VerdictReason::MissingWork(String::new())]);
-        let result = crate::tests::result().overruled(Verdict::Inconclusive, why.clone());
+        let mut result = crate::tests::result();
+        result.evaluation.idle.push(crate::IdleRow { what: String::new(), missing: String::new(), excuse: None });
+        let mut result = result.revised(|parts| parts);
         assert_eq!(fingerprint(&result).unwrap().to_string(), "inconclusive/no-work: leader-failover");
 
-        let mut result = result.overruled(Verdict::Safety, why);
         result.evaluation.marks.insert(LOSS.to_owned(), Mark::Damaged);
         let unnamed = history_checks::Violation::new("any text");
-        let named_in_other_check = unnamed.clone().with(history_checks::RULE_LABEL, "acks-one/gone");
+        let named_in_other_check = history_checks::Violation { rule: Some("acks-one/gone"), ..unnamed.clone() };
         for (violation, expected) in
             [(named_in_other_check, "acked-durable/gone+damaged"), (unnamed, "acked-durable/unnamed+damaged")]
         {
             result.findings.checks = vec![crate::tests::lost_record_row(violation, &[])];
+            result = result.revised(|parts| parts);
             let json = serde_json::to_value(&result).unwrap();
             assert_eq!(json["fingerprint"], expected);
             assert_eq!(json["checks"][0]["evidence"], serde_json::json!([]));

@@ -83,7 +83,6 @@ pub struct Diagnosis {
 
 /// What a failure is about, besides its partition. It is not stored in `failure.json`.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Scope {
     /// The offset of the affected record in the failure's partition.
     pub offset: Option<i64>,
@@ -135,7 +134,7 @@ impl Diagnosis {
             failure.evidence.push(("cause".to_owned(), format!("{} was violated{when}: {}", first.check, first.claim)));
             failure
                 .evidence
-                .extend(earliest.details().map(|(label, text)| (String::new(), format!("{label}: {text}"))));
+                .extend(earliest.evidence.iter().map(|(label, text)| (String::new(), format!("{label}: {text}"))));
         }
         earliest.at_ns = first.at_ns.or(earliest.at_ns);
 

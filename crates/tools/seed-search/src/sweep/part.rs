@@ -83,15 +83,12 @@ impl Order {
         self.files.iter().map(|file| shell_word(file)).collect::<Vec<_>>().join(" ")
     }
 
-    /// The command that repeats the sweep.
+    /// The command that repeats the sweep. It omits [`Self::corpus`], for which `simctl sweep` has no option.
     pub fn command(&self) -> String {
         let word = if self.command_places.is_some() { "test" } else { "sweep" };
         let mut text = format!("simctl {word} {} --seeds {}{}", self.file_words(), self.seeds, self.options());
         if self.double_run > 0 {
             text.push_str(&format!(" --double-run {}", show_share(self.double_run)));
-        }
-        if let Some(corpus) = &self.corpus {
-            text.push_str(&format!(" --corpus {}", shell_word(corpus)));
         }
         if !self.metrics.is_empty() {
             text.push_str(&format!(" --metric {}", shell_word(&self.metrics.join(","))));
@@ -121,7 +118,6 @@ impl Order {
 /// A hardware profile with costs. It is stored as a list of its two texts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(from = "[String; 2]", into = "[String; 2]")]
-#[non_exhaustive]
 pub struct HardwareProfile {
     pub name: String,
     /// How far it can be trusted.
@@ -152,7 +148,6 @@ impl From<HardwareProfile> for [String; 2] {
 
 /// Why the runs of two journals do not belong into one table.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Difference {
     #[error("the build differs ({one} and {two})")]
     Build { one: String, two: String },

@@ -1,4 +1,4 @@
-//! The configuration of coordinators, from the properties of the node.
+//! Builds the configuration of each kind of coordinator from the broker's properties.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::shard::rules;
 
-/// The configuration of the coordinators of transactions on this node.
+/// The configuration of the transaction coordinators on this node.
 pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::transactions::Config {
     let numbers = &config.numbers;
     coordinator::transactions::Config {
@@ -29,15 +29,16 @@ pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::tran
     }
 }
 
-/// The configuration of the coordinators of groups on this node.
+/// The configuration of the group coordinators on this node.
 pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
     let numbers = &config.numbers;
     let values = BrokerValues::new(image, config);
-    let words = |name| values.value(name).unwrap_or_default().split(',').map(str::trim);
+    let list = |name| values.value(name).unwrap_or_default().split(',').map(str::trim);
     let size = |number: i64| usize::try_from(number).unwrap_or(usize::MAX);
     let bounded =
         |default, min, max| Bounded { default: Config::ms(default), min: Config::ms(min), max: Config::ms(max) };
     let minutes = u64::try_from(numbers.offsets_retention_minutes).unwrap_or(u64::MAX);
+
     coordinator::Config {
         commit_timeout: Config::ms(numbers.offsets_commit_timeout_ms),
         offset_metadata_max: size(numbers.offset_metadata_max_bytes),
@@ -52,7 +53,7 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
         },
         consumer: ConsumerConfig {
             enabled: image.features().get(GROUP_VERSION).is_some_and(|level| *level > 0)
-                && words("group.coordinator.rebalance.protocols").any(|word| word == "consumer"),
+                && list("group.coordinator.rebalance.protocols").any(|word| word == "consumer"),
             session: bounded(
                 numbers.group_consumer_session_timeout_ms,
                 numbers.group_consumer_min_session_timeout_ms,
@@ -69,7 +70,7 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
                 numbers.group_consumer_max_assignment_interval_ms,
             ),
             size_max: size(numbers.group_consumer_max_size),
-            assignors: words("group.consumer.assignors").filter_map(assignor).collect(),
+            assignors: list("group.consumer.assignors").filter_map(assignor).collect(),
             migration: values
                 .value("group.consumer.migration.policy")
                 .and_then(Migration::named)
@@ -83,23 +84,24 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
 pub fn share_group_settings(image: &Image, config: &Config) -> share_groups::Config {
     let values = BrokerValues::new(image, config);
     let time = |name| Config::ms(share::number(&values, name));
-    let mut settings = share_groups::Config::default();
-    settings.session = Bounded {
-        default: time("group.share.session.timeout.ms"),
-        min: time("group.share.min.session.timeout.ms"),
-        max: time("group.share.max.session.timeout.ms"),
+    let settings = share_groups::Config {
+        session: Bounded {
+            default: time("group.share.session.timeout.ms"),
+            min: time("group.share.min.session.timeout.ms"),
+            max: time("group.share.max.session.timeout.ms"),
+        },
+        heartbeat: Bounded {
+            default: time("group.share.heartbeat.interval.ms"),
+            min: time("group.share.min.heartbeat.interval.ms"),
+            max: time("group.share.max.heartbeat.interval.ms"),
+        },
+        assignment_interval: Bounded {
+            default: time("group.share.assignment.interval.ms"),
+            min: time("group.share.min.assignment.interval.ms"),
+            max: time("group.share.max.assignment.interval.ms"),
+        },
+        size_max: usize::try_from(share::number(&values, "group.share.max.size")).unwrap_or(usize::MAX),
     };
-    settings.heartbeat = Bounded {
-        default: time("group.share.heartbeat.interval.ms"),
-        min: time("group.share.min.heartbeat.interval.ms"),
-        max: time("group.share.max.heartbeat.interval.ms"),
-    };
-    settings.assignment_interval = Bounded {
-        default: time("group.share.assignment.interval.ms"),
-        min: time("group.share.min.assignment.interval.ms"),
-        max: time("group.share.max.assignment.interval.ms"),
-    };
-    settings.size_max = usize::try_from(share::number(&values, "group.share.max.size")).unwrap_or(usize::MAX);
     settings
 }
 
@@ -108,11 +110,12 @@ pub fn share_state_settings(image: &Image, config: &Config) -> share_state::Conf
     let values = BrokerValues::new(image, config);
     let number = |name| share::number(&values, name);
     let updates = number("share.coordinator.snapshot.update.records.per.snapshot");
-    let mut settings = share_state::Config::default();
-    settings.write_timeout = Config::ms(number("share.coordinator.write.timeout.ms"));
-    settings.updates_per_snapshot = u32::try_from(updates).unwrap_or(u32::MAX);
-    settings.prune_interval = Config::ms(number("share.coordinator.state.topic.prune.interval.ms"));
-    settings.renewal_interval = Config::ms(number("share.coordinator.cold.partition.snapshot.interval.ms"));
-    settings.batch_max = rules::max_batch(image, config, &Str::from_static(SHARE_GROUPS_TOPIC));
+    let settings = share_state::Config {
+        write_timeout: Config::ms(number("share.coordinator.write.timeout.ms")),
+        updates_per_snapshot: u32::try_from(updates).unwrap_or(u32::MAX),
+        prune_interval: Config::ms(number("share.coordinator.state.topic.prune.interval.ms")),
+        renewal_interval: Config::ms(number("share.coordinator.cold.partition.snapshot.interval.ms")),
+        batch_max: rules::max_batch(image, config, &Str::from_static(SHARE_GROUPS_TOPIC)),
+    };
     settings
 }

@@ -1,7 +1,8 @@
-//! Responds to requests whose watch has ended: the condition is reached, or cannot be reached any more.
+//! Completes delayed requests. Each has a watch in the state machine, which fires when the awaited offset is reached or
+//! can no longer be reached.
 
 use protocol::{ErrorCode, Offset};
-use replication::{Fired, Token};
+use replication::{Completion, Token};
 
 use super::state::HostedPartition;
 use super::waiting::Waiter;
@@ -10,21 +11,24 @@ use crate::shard::requests::fetch::FetchReply;
 use crate::shard::requests::produce::ProduceReply;
 
 impl HostedPartition {
-    pub fn fire(&mut self, ctx: &mut Context, token: Token, why: Fired) {
+    /// Responds to the request whose watch has fired.
+    pub fn complete_delayed_request(&mut self, ctx: &mut Context, token: Token, why: Completion) {
         match self.waiters.remove(&token) {
             Some(Waiter::Produce(wait)) => {
                 let (error, base, end) = match why {
-                    Fired::Reached => (ErrorCode::None, wait.base, wait.end),
-                    Fired::NotEnoughReplicas => (ErrorCode::NotEnoughReplicasAfterAppend, wait.base, wait.end),
-                    // The append is under way, and its records may stay. With acks=1 Kafka's NOT_LEADER_OR_FOLLOWER
-                    // says that nothing was written.
-                    Fired::NotLeader if wait.acks == 1 => {
+                    Completion::Reached => (ErrorCode::None, wait.base, wait.end),
+                    Completion::NotEnoughReplicas => (ErrorCode::NotEnoughReplicasAfterAppend, wait.base, wait.end),
+                    // The append is in progress, so its records may stay in the log. NOT_LEADER_OR_FOLLOWER would be
+                    // wrong, because with acks=1 it means in Kafka that nothing was written.
+                    Completion::NotLeader if wait.acks == 1 => {
                         instrument::sometimes!("acks_one_append_lost_leadership");
                         (ErrorCode::RequestTimedOut, Offset::NONE, Offset::NONE)
                     }
-                    Fired::NotLeader | Fired::Changed => (ErrorCode::NotLeaderOrFollower, Offset::NONE, Offset::NONE),
-                    Fired::Deleted => (ErrorCode::UnknownTopicOrPartition, Offset::NONE, Offset::NONE),
-                    Fired::Storage => (ErrorCode::KafkaStorageError, Offset::NONE, Offset::NONE),
+                    Completion::NotLeader | Completion::Changed => {
+                        (ErrorCode::NotLeaderOrFollower, Offset::NONE, Offset::NONE)
+                    }
+                    Completion::Deleted => (ErrorCode::UnknownTopicOrPartition, Offset::NONE, Offset::NONE),
+                    Completion::Storage => (ErrorCode::KafkaStorageError, Offset::NONE, Offset::NONE),
                 };
                 wait.reply.post(ProduceReply {
                     part: wait.part,
@@ -36,18 +40,18 @@ impl HostedPartition {
                     repeated: wait.repeated,
                 });
             }
-            Some(Waiter::Fetch(wait)) if why == Fired::Reached => self.moved(ctx, wait),
+            Some(Waiter::Fetch(wait)) if why == Completion::Reached => self.wake_fetch(ctx, wait),
             Some(Waiter::Fetch(wait)) => ctx.reply(&wait.reply, FetchReply::Changed),
-            Some(wait @ Waiter::Deletion(_)) if why == Fired::Reached => {
+            Some(wait @ Waiter::Deletion(_)) if why == Completion::Reached => {
                 self.waiters.insert(token, wait);
-                self.deleted(token);
+                self.complete_deletion_when_durable(token);
             }
             Some(Waiter::Deletion(wait)) => wait.respond(match why {
-                Fired::Reached | Fired::NotLeader | Fired::Changed | Fired::NotEnoughReplicas => {
+                Completion::Reached | Completion::NotLeader | Completion::Changed | Completion::NotEnoughReplicas => {
                     Err((ErrorCode::NotLeaderOrFollower, Offset::NONE))
                 }
-                Fired::Deleted => Err((ErrorCode::UnknownTopicOrPartition, Offset::NONE)),
-                Fired::Storage => Err((ErrorCode::KafkaStorageError, Offset::NONE)),
+                Completion::Deleted => Err((ErrorCode::UnknownTopicOrPartition, Offset::NONE)),
+                Completion::Storage => Err((ErrorCode::KafkaStorageError, Offset::NONE)),
             }),
             None => {}
         }

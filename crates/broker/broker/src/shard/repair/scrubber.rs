@@ -1,5 +1,5 @@
-//! The scrubber: verifies the logs of a shard in slow, endless passes. A follower's log is otherwise never read, so its
-//! corruption would stay unnoticed until the other copies are lost.
+//! The scrubber slowly and continuously verifies the logs of a shard. Nothing else reads a follower's log, so its
+//! corruption would go unnoticed until the other copies are lost.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use rand::RngExt;
 use storage::Scrubbed;
 
 use crate::shard::cleaning::request::LogId;
-use crate::shard::mail::Mail;
+use crate::shard::message::ShardMessage;
 use crate::shard::state::{Shard, Slot};
 
 /// A step counts as at least this many bytes, because it opens a file and seeks.
@@ -49,9 +49,9 @@ impl Shard {
             let step = plan.run(hosted.place.disk.clone());
             let log = (id, hosted.opening);
             let env = self.ctx.env.clone();
-            let shard = self.ctx.post.clone();
+            let shard = self.ctx.shard_sender.clone();
             self.ctx.env.spawn_detached("scrub", async move {
-                shard.0.post(Mail::Scrubbed(log, env.in_background(step).await));
+                shard.post(ShardMessage::Scrubbed(log, env.in_background(step).await));
             });
             return;
         }
@@ -60,8 +60,8 @@ impl Shard {
         self.schedule_scrub_pass();
     }
 
-    /// A broker that restarts more often than it completes a pass would never reach its last logs. So the first pass
-    /// begins at a random log if the logs are too large for an hour.
+    /// Chooses where the first pass begins. If a pass takes an hour or more, that is a random log, because a broker
+    /// that always restarts before the end of a pass would otherwise never reach its last logs.
     fn draw_first_partition(&mut self) -> TopicIdPartition {
         let sizes =
             self.slots.values().map(|slot| if let Slot::Open(hosted, _) = slot { hosted.log.size() } else { 0 });
@@ -72,7 +72,7 @@ impl Shard {
         *self.slots.keys().nth(index).expect("the index is in range")
     }
 
-    /// The time that this shard's part of the broker's rate allows for so many bytes.
+    /// How long scrubbing `bytes` takes at this shard's share of the broker's scrub rate.
     fn scrub_time(&self, bytes: u64) -> Duration {
         let rate = self.ctx.config.numbers.log_scrub_bytes_per_second as f64 / self.count as f64;
         Duration::from_secs_f64(bytes as f64 / rate)
@@ -92,6 +92,6 @@ impl Shard {
         }
         instrument::sometimes!("scrubber_found_error");
         hosted.log.finish_scrub(scrubbed);
-        hosted.settle(&mut self.ctx);
+        hosted.process_pending_events(&mut self.ctx);
     }
 }

@@ -12,13 +12,14 @@ use crate::measure::Measured;
 use crate::measure::buckets;
 use crate::measure::delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow};
 use crate::measure::fault_row::{Backlog, FaultContext, GapList};
+use crate::measure::fault_span::FaultSpan;
 use crate::measure::gaps::{Gap, UNSERVED_NS, unpaused};
 use crate::measure::groups::{GroupRow, Stall, rebalances};
 use crate::measure::input::BIN_NS;
 use crate::measure::latency::Latency;
 use crate::measure::phase_row::empty_row;
 use crate::measure::ramp::{RampRow, busy_thread, generator_limit};
-use crate::measure::rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
+use crate::measure::rows::{FaultRow, Gauge, PhaseRow, Window};
 use crate::measure::series::{Bin, bins_from_counts, phase_at};
 use crate::measure::totals::Totals;
 use crate::text::format::{count, duration};
@@ -27,7 +28,6 @@ use share::share;
 
 /// The measurements of a run of the load generator.
 #[derive(Clone, PartialEq, Debug)]
-#[non_exhaustive]
 pub struct Counted {
     pub measured: Measured,
     pub delivery: Delivery,

@@ -4,14 +4,13 @@ use history::hosts::node_id;
 use scenario::{FaultKind, Scenario, Support, timers};
 use serde::{Deserialize, Serialize};
 
+use crate::measure::fault_span::FaultSpan;
 use crate::measure::input::Input;
 use crate::measure::operations::throttles;
-use crate::measure::rows::FaultSpan;
 use crate::measure::scale::Scale;
 
 /// A period that ends when no partition is under-replicated any more.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct OutOfSync {
     /// The label of the fault that preceded the first ISR shrink.
     pub fault: Option<String>,
