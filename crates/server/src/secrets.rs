@@ -6,8 +6,8 @@ use std::sync::Arc;
 use broker::Config;
 use broker::config::secure::{self, FIRST_USERS, NodeSecurity, Protocol};
 use collections::{SortedMap, SortedSet};
-use problem::Severity;
 use problem::secret::is_secret;
+use problem::{NOT_UTF8, SAVE_AS_UTF8, Severity};
 use runtime::credentials::Credentials;
 use security::{Mistake, Properties};
 use transport::Platform;
@@ -116,9 +116,14 @@ pub fn client_property_names(file: &Path) -> Result<Vec<String>, ClientFileError
 pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, ClientFileError> {
     let path = file.display().to_string();
     let platform: Arc<dyn Platform> = Arc::new(tls::Os);
-    let text = platform.read_text(&path).map_err(|error| ClientFileError::Read { path: path.clone(), error })?;
+    let decoded = tls::read_text(&path).map_err(|error| ClientFileError::Read { path: path.clone(), error })?;
     let mut problems = Problems::default();
-    let mut given = Given::new(read_with_secrets(&path, &text, 0, &mut problems));
+    let properties = read_with_secrets(&path, &decoded.text, 0, &mut problems);
+    for property in properties.iter().filter(|property| decoded.is_malformed(&property.value)) {
+        problems.error(Some(property.value_at.clone()), NOT_UTF8).label(SAVE_AS_UTF8);
+    }
+
+    let mut given = Given::new(properties);
     for (property, instead) in OF_LIBRDKAFKA
         .iter()
         .filter(|it| !given.0.contains_key(it.1))
@@ -139,6 +144,6 @@ pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, Clien
     }
     // The caller puts `error:` before the text, so it must begin with one.
     problems.list.retain(|problem| problem.severity == Severity::Error);
-    let report = problems.render(&[Source { path, text }], false);
+    let report = problems.render(&[Source { path, text: decoded.text }], false);
     Err(ClientFileError::Invalid { report: report.trim_start_matches("error: ").trim_end().to_owned() })
 }

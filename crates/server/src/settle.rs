@@ -12,7 +12,7 @@ use broker::{Config, ConfigError};
 use collections::SortedMap;
 use metadata::configs::inherited_from_file;
 use problem::secret::{HIDDEN, is_secret};
-use problem::{Decoded, Place, Severity, decode_text};
+use problem::{Decoded, NOT_UTF8, Place, SAVE_AS_UTF8, Severity, decode_text};
 use runtime::{Address, os};
 
 use crate::arguments::Arguments;
@@ -125,7 +125,7 @@ fn command_line(arguments: &Arguments) -> String {
 
 /// Combines the properties of a file with those of the command line.
 pub fn settle(file: Option<Source>, command_line: &str) -> Read {
-    let file = file.map(|it| (it.path, Decoded { text: it.text, guessed: Vec::new() }));
+    let file = file.map(|it| (it.path, Decoded { text: it.text, has_malformed_bytes: false }));
     settle_file(file, command_line).0
 }
 
@@ -191,12 +191,10 @@ fn gather(
     let mut given = SortedMap::new();
     if let Some((path, decoded)) = file {
         for property in properties::read(&path, &decoded.text, 0, problems) {
-            let guess = [&property.name_at, &property.value_at]
-                .into_iter()
-                .find(|place| place.span.as_ref().is_some_and(|span| decoded.is_guess(span)));
-            if let Some(place) = guess {
-                let problem = problems.warning(Some(place.clone()), "this is not UTF-8 and was read as Latin-1");
-                problem.label("if that is wrong, save the file as UTF-8");
+            if decoded.is_malformed(&property.name) {
+                problems.error(Some(property.name_at.clone()), NOT_UTF8).label(SAVE_AS_UTF8);
+            } else if decoded.is_malformed(&property.value) {
+                problems.error(Some(property.value_at.clone()), NOT_UTF8).label(SAVE_AS_UTF8);
             }
             given.insert(property.name.clone(), property);
         }

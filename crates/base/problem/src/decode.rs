@@ -1,29 +1,41 @@
-//! Decodes the bytes of a file as text, whichever program saved it.
+//! Decodes the bytes of a file as text.
 //!
-//! [`decode_text`] accepts UTF-8 and UTF-16, with or without a byte-order mark. A line that is neither is read as
-//! Latin-1, as Java reads `.properties`, with the letters of Windows-1252 where Latin-1 has none; [`Decoded::guessed`]
-//! tells which lines these are. A lone carriage return ends a line, and a Ctrl-Z after the last line is not part of the
-//! text. [`look_alike`] finds a character that only looks like the one that a file needs.
+//! [`decode_text`] accepts UTF-8, and UTF-16 with a byte-order mark. A malformed byte, such as a Latin-1 letter, becomes
+//! U+FFFD. That is harmless in a comment, but it would change a path or a password, so the caller must reject each value
+//! that [`Decoded::is_malformed`]. [`look_alike`] finds a character that only looks like the one that a file needs.
 
-use std::ops::Range;
+use std::char::REPLACEMENT_CHARACTER;
 
-/// The characters of Windows-1252 in place of the control characters from 0x80 on.
-const WINDOWS: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+use encoding_rs::UTF_8;
 
-/// A decoded text, and which parts of it were guessed.
+/// The title of the error for a malformed value, and its advice.
+pub const NOT_UTF8: &str = "this text is not valid UTF-8";
+pub const SAVE_AS_UTF8: &str = "save the file as UTF-8";
+
+/// The text of a file.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Decoded {
     /// The text. Its lines end with `\n` or `\r\n`.
     pub text: String,
-    /// The lines that were not UTF-8 and were read as Latin-1.
-    pub guessed: Vec<Range<usize>>,
+    /// Whether any bytes were replaced by U+FFFD. A valid file may contain that character too.
+    pub has_malformed_bytes: bool,
 }
 
 impl Decoded {
-    /// Whether letters in this part of the text were guessed.
-    pub fn is_guess(&self, part: &Range<usize>) -> bool {
-        let letters = self.text.get(part.clone()).is_some_and(|text| !text.is_ascii());
-        letters && self.guessed.iter().any(|line| line.start < part.end && part.start < line.end)
+    /// Whether a value that was parsed from the text contains a malformed byte.
+    pub fn is_malformed(&self, value: &str) -> bool {
+        self.has_malformed_bytes && value.contains(REPLACEMENT_CHARACTER)
+    }
+
+    /// Returns the text of a file that has no comments, so that every malformed byte is an error.
+    pub fn into_valid_text(self) -> Result<String, DecodeError> {
+        match self.text.split_once(REPLACEMENT_CHARACTER) {
+            Some((before, _)) if self.has_malformed_bytes => {
+                let column = before.chars().rev().take_while(|letter| *letter != '\n').count() + 1;
+                Err(DecodeError::NotUtf8 { line: before.matches('\n').count() + 1, column })
+            }
+            _ => Ok(self.text),
+        }
     }
 }
 
@@ -32,10 +44,12 @@ impl Decoded {
 pub enum DecodeError {
     #[error("all its {bytes} bytes are 0, which can happen after a power failure or on a full disk")]
     Zeros { bytes: usize },
-    #[error("this is not a text file: line {line} has the control character {code}")]
+    #[error("this is not a text file in UTF-8: line {line} has the control character {code}")]
     ControlCharacter { line: usize, code: u8 },
     #[error("this is not a text file: it has a UTF-16 byte order mark but is not valid UTF-16")]
     BrokenUtf16,
+    #[error("line {line}, column {column} is not valid UTF-8; {SAVE_AS_UTF8}")]
+    NotUtf8 { line: usize, column: usize },
 }
 
 /// Reads the bytes of a file as text.
@@ -43,70 +57,28 @@ pub fn decode_text(bytes: &[u8]) -> Result<Decoded, DecodeError> {
     if !bytes.is_empty() && bytes.iter().all(|byte| *byte == 0) {
         return Err(DecodeError::Zeros { bytes: bytes.len() });
     }
-    let wide = match bytes {
-        [0xff, 0xfe, rest @ ..] => Some(utf16(rest, u16::from_le_bytes)?),
-        [0xfe, 0xff, rest @ ..] => Some(utf16(rest, u16::from_be_bytes)?),
-        // Without a byte-order mark, every second byte of plain letters is 0.
-        [1..=255, 0, 1..=255, 0, ..] => Some(utf16(bytes, u16::from_le_bytes)?),
-        [0, 1..=255, 0, 1..=255, ..] => Some(utf16(bytes, u16::from_be_bytes)?),
-        _ => None,
-    };
-    let mut decoded = lines(wide.as_deref().map_or(bytes, str::as_bytes));
-    while let Some(rest) = decoded.text.trim_end().strip_suffix('\u{1a}') {
-        decoded.text.truncate(rest.len());
+
+    let (text, encoding, has_malformed_bytes) = UTF_8.decode(bytes);
+    // Almost any bytes are valid UTF-16, but a user's file has at least some ASCII characters.
+    let has_no_ascii = || !text.is_empty() && !text.contains(|letter: char| letter.is_ascii());
+    if encoding != UTF_8 && (has_malformed_bytes || has_no_ascii()) {
+        return Err(DecodeError::BrokenUtf16);
     }
-    let is_odd = |letter: char| letter < ' ' && !matches!(letter, '\t' | '\n' | '\r' | '\u{c}');
-    match decoded.text.find(is_odd) {
-        Some(at) => {
-            let line = decoded.text[..at].matches('\n').count() + 1;
-            let code = decoded.text.as_bytes()[at];
-            Err(DecodeError::ControlCharacter { line, code })
-        }
-        None => Ok(decoded),
+
+    let text = normalize_lines(&text);
+    let is_control = |letter: char| letter < ' ' && !matches!(letter, '\t' | '\n' | '\r' | '\u{c}');
+    if let Some(at) = text.find(is_control) {
+        let line = text[..at].matches('\n').count() + 1;
+        return Err(DecodeError::ControlCharacter { line, code: text.as_bytes()[at] });
     }
+    Ok(Decoded { text, has_malformed_bytes })
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, DecodeError> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect::<Result<String, _>>();
-    // A file of this kind contains plain letters, at least in its names.
-    let is_text =
-        |text: &String| rest.is_empty() && (text.is_empty() || text.contains(|letter: char| letter.is_ascii()));
-    text.ok().filter(is_text).ok_or(DecodeError::BrokenUtf16)
-}
-
-/// Decodes line by line, so that a letter of another encoding in one line does not affect the other lines.
-fn lines(bytes: &[u8]) -> Decoded {
-    let mut decoded = Decoded { text: String::with_capacity(bytes.len()), guessed: Vec::new() };
-    let mut lines = bytes.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')).peekable();
-    while let Some(line) = lines.next() {
-        // Files that were concatenated have a byte-order mark where each of them began.
-        let line = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line);
-        let text = &mut decoded.text;
-        match std::str::from_utf8(line) {
-            Ok(line) => text.push_str(line),
-            Err(_) => {
-                let start = text.len();
-                for piece in line.utf8_chunks() {
-                    text.push_str(piece.valid());
-                    text.extend(piece.invalid().iter().map(|byte| latin1(*byte)));
-                }
-                decoded.guessed.push(start..text.len());
-            }
-        }
-        if line.ends_with(b"\r") && lines.peek() != Some(&&b"\n"[..]) {
-            text.pop();
-            text.push('\n');
-        }
-    }
-    decoded
-}
-
-fn latin1(byte: u8) -> char {
-    match byte {
-        0x80..=0x9f => WINDOWS.chars().nth(usize::from(byte - 0x80)).unwrap_or(char::from(byte)),
-        _ => char::from(byte),
-    }
+/// Turns a lone carriage return into a line feed, because it ends a line in Java's properties. Also removes the
+/// byte-order marks that concatenated files have at the start of a line.
+fn normalize_lines(text: &str) -> String {
+    let parts = Vec::from_iter(text.split("\r\n").map(|part| part.replace('\r', "\n")));
+    parts.join("\r\n").replace("\n\u{feff}", "\n")
 }
 
 /// Describes the first character that looks like a plain one, or like nothing, but is another character.
@@ -171,35 +143,32 @@ mod tests {
 
     #[test]
     fn the_encoding_of_a_file_does_not_matter() {
-        let latin: Vec<u8> = PLAIN.chars().map(|letter| letter as u8).collect();
         let marked = format!("\u{feff}{PLAIN}");
         for (how, bytes) in [
             ("UTF-8", PLAIN.as_bytes().to_vec()),
             ("a byte-order mark", marked.as_bytes().to_vec()),
             ("UTF-16, little end first", wide(&marked, u16::to_le_bytes)),
             ("UTF-16, big end first", wide(&marked, u16::to_be_bytes)),
-            ("UTF-16 without a mark", wide(PLAIN, u16::to_le_bytes)),
-            ("the same, big end first", wide(PLAIN, u16::to_be_bytes)),
-            ("Latin-1", latin),
             ("lone carriage returns", PLAIN.replace('\n', "\r").into_bytes()),
         ] {
             assert_eq!(text(&bytes), PLAIN, "{how}");
         }
         assert_eq!(text(PLAIN.replace('\n', "\r\n").as_bytes()), PLAIN.replace('\n', "\r\n"));
-        assert_eq!(text(b"a=1\x1a"), "a=1");
-        assert_eq!(text(b"a=1\r\n\x1a\r\n"), "a=1\r\n");
         assert_eq!(text(format!("a=1\n{marked}").as_bytes()), format!("a=1\n{PLAIN}"));
     }
 
     #[test]
-    fn a_latin1_line_does_not_affect_the_others() {
-        assert_eq!(text(b"Gr\xf6\xc3\x9fe"), "Größe", "one stray byte leaves the letters beside it alone");
-        let decoded =
-            decode_text("a=ü\nb=".as_bytes().iter().copied().chain(*b"\xfc\x80\n").collect::<Vec<_>>().as_slice());
-        let decoded = decoded.expect("text");
-        assert_eq!(decoded.text, "a=ü\nb=ü€\n");
-        let at = |name: &str| decoded.text.find(name).map(|at| at..at + 4).expect(name);
-        assert_eq!((decoded.is_guess(&at("a=")), decoded.is_guess(&at("b="))), (false, true));
+    fn only_the_value_with_a_latin1_byte_is_malformed() {
+        let decoded = decode_text(b"a=\xc3\xbc\nb=\xfc\n").expect("text");
+        assert_eq!(Vec::from_iter(decoded.text.lines().map(|line| decoded.is_malformed(line))), [false, true]);
+        assert_eq!(decoded.into_valid_text(), Err(DecodeError::NotUtf8 { line: 2, column: 3 }));
+    }
+
+    #[test]
+    fn a_valid_file_may_contain_the_replacement_character() {
+        let decoded = decode_text("a=\u{fffd}".as_bytes()).expect("text");
+        assert!(!decoded.is_malformed(&decoded.text));
+        assert_eq!(decoded.into_valid_text().as_deref(), Ok("a=\u{fffd}"));
     }
 
     #[test]
@@ -208,6 +177,8 @@ mod tests {
             (&[0; 64][..], "all its 64 bytes are 0"),
             (b"\x7fELF\x02\x01\x01\x00", "line 1 has the control character 2"),
             (b"name=a\nb=\x00\x00\x00", "line 2 has the control character 0"),
+            (b"a=1\r\n\x1a", "line 2 has the control character 26"),
+            (b"a\0=\x001\0", "not a text file in UTF-8"),
             (b"\xff\xfea", "not valid UTF-16"),
             (b"\xff\xfe\x00\x01binary", "not valid UTF-16"),
         ] {

@@ -40,6 +40,7 @@ use transport::{CommandError, Download, DownloadError, Platform, ReadError, Side
 
 pub use authority::{Authority, random_password};
 pub use buffered::{Acceptor, Session};
+pub use store::read_text;
 
 /// The files and the network of this machine.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +52,7 @@ impl Platform for Os {
     }
 
     fn read_text(&self, file: &str) -> Result<String, ReadError> {
-        store::read_text(file)
+        Ok(read_text(file)?.text)
     }
 
     #[expect(clippy::disallowed_methods, reason = "it is a part of the configuration")]

@@ -34,13 +34,12 @@ pub fn read(path: &str) -> Result<Vec<u8>, ReadError> {
 }
 
 /// The text of a file, by its path or its URL `file:`.
-pub fn read_text(file: &str) -> Result<String, ReadError> {
+pub fn read_text(file: &str) -> Result<problem::Decoded, ReadError> {
     let path = match file.strip_prefix("file:") {
         Some(url) => percent_decode_str(url.strip_prefix("//").unwrap_or(url)).decode_utf8_lossy(),
         None => file.into(),
     };
-    let decoded = problem::decode_text(&read(&path)?).map_err(|error| ReadError::NotText(error.into()))?;
-    Ok(decoded.text)
+    problem::decode_text(&read(&path)?).map_err(|error| ReadError::NotText(error.into()))
 }
 
 /// The keys that can be used. There are none only if no key store is named.

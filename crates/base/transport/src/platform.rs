@@ -28,7 +28,7 @@ pub trait Platform: Send + Sync {
         Err(scope.mistake("ssl.keystore.location", NO_FILES, "start it with `simctl serve`"))
     }
 
-    /// Reads a text file, given as a path or a `file:` URL.
+    /// Reads a text file, given as a path or a `file:` URL. Each malformed byte becomes U+FFFD.
     fn read_text(&self, _file: &str) -> Result<String, ReadError> {
         Err(ReadError::Unsupported)
     }

@@ -1,11 +1,13 @@
 //! Reads a TOML file with a user's commands. No message shows a line of it, since it may have secrets.
 
 use std::io::{self, Read};
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use problem::DecodeError;
+use problem::{DecodeError, Decoded, NOT_UTF8, SAVE_AS_UTF8};
 use scenario::{Problems, Source, code};
+use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 /// How long a command may take unless the file says otherwise.
@@ -43,13 +45,39 @@ pub fn read(path: &Path) -> Result<Source, CommandFileError> {
         Ok(size) if size as u64 == SIZE_MAX => return Err(CommandFileError::TooLarge { path: name }),
         Ok(_) => {}
     }
-    match problem::decode_text(&bytes) {
-        Ok(decoded) => {
-            // A shell takes a carriage return for a part of a word.
-            let text = decoded.text.replace("\r\n", "\n");
-            Ok(Source { path: name, sets_from: text.len(), text })
-        }
-        Err(error) => Err(CommandFileError::Decode { path: name, error }),
+
+    let mut decoded =
+        problem::decode_text(&bytes).map_err(|error| CommandFileError::Decode { path: name.clone(), error })?;
+    // A shell takes a carriage return for a part of a word.
+    decoded.text = decoded.text.replace("\r\n", "\n");
+    let source = Source { path: name, sets_from: decoded.text.len(), text: decoded.text.clone() };
+
+    if decoded.has_malformed_bytes {
+        parse(&source, |table, problems| reject_malformed_entries(table, &decoded, problems))?;
+    }
+    Ok(source)
+}
+
+/// Reports each key and value that is not valid UTF-8. Comments do not matter.
+fn reject_malformed_entries(table: &DeTable<'_>, decoded: &Decoded, problems: &mut Problems) {
+    for (key, value) in table {
+        reject_malformed_text(key.get_ref(), key.span(), decoded, problems);
+        reject_malformed_value(value, decoded, problems);
+    }
+}
+
+fn reject_malformed_value(value: &Spanned<DeValue<'_>>, decoded: &Decoded, problems: &mut Problems) {
+    match value.get_ref() {
+        DeValue::String(text) => reject_malformed_text(text, value.span(), decoded, problems),
+        DeValue::Array(items) => items.iter().for_each(|item| reject_malformed_value(item, decoded, problems)),
+        DeValue::Table(table) => reject_malformed_entries(table, decoded, problems),
+        _ => {}
+    }
+}
+
+fn reject_malformed_text(text: &str, span: Range<usize>, decoded: &Decoded, problems: &mut Problems) {
+    if decoded.is_malformed(text) {
+        problems.error(code::NOT_UTF8, span, format!("{NOT_UTF8}; {SAVE_AS_UTF8}"));
     }
 }
 

@@ -188,7 +188,7 @@ fn read_checking(
         let what_to_do = "`simctl init FILE` writes a first scenario".to_owned();
         return Err(Rejection::unreadable(path, "this file is empty or contains only comments", Some(what_to_do)));
     }
-    syntax::document::guessed(&root, &decoded, &mut problems);
+    syntax::encoding::check_toml(&root, &decoded, &mut problems);
     let families = parse::families::expand(&mut root, &mut changes, &mut problems);
     let themes = generate::themes::extract_themes(&mut root, &changes, &source, &mut problems);
     let mut scenario = parse::interpret::interpret(&mut root, &changes, files, &source, &mut problems)

@@ -549,9 +549,41 @@ fn encodings_do_not_change_a_scenario() {
     }
     let latin = GOOD.replace("is wrong here", "F\u{fc}r").chars().map(|letter| letter as u8).collect::<Vec<u8>>();
     let reading = read("x.toml", &latin, &[]).expect("readable");
-    assert_eq!((reading.scenario.about.as_str(), reading.problems.list[0].code), ("Nothing Für.", "S003"));
+    assert_eq!((reading.scenario.about.as_str(), reading.problems.list[0].code), ("Nothing F\u{fffd}r.", "S003"));
     let empty = read("x.toml", b"# later\n", &[]).expect_err("nothing to run");
     assert!(empty.problems.list[0].title.contains("this file is empty"));
+}
+
+#[test]
+fn a_latin1_byte_in_a_value_is_an_error() {
+    let text = GOOD.replace("\"good\"", "\"g\u{fc}t\"");
+    let latin = Vec::from_iter(text.chars().map(|letter| letter as u8));
+    let rejection = read("x.toml", &latin, &[]).expect_err("a malformed name");
+    let problem = rejection.problems.list.iter().find(|problem| problem.code == code::NOT_UTF8).expect("S003");
+    assert_eq!(problem.severity, problem::Severity::Error);
+    assert_eq!(problem.place.as_ref().map(problem::Place::start), text.find("\"g\u{fc}t"));
+}
+
+#[test]
+fn a_latin1_byte_in_a_named_file_is_an_error_only_in_a_value() {
+    struct OneFile(&'static [u8]);
+
+    impl crate::Files for OneFile {
+        fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
+            Ok((name.to_owned(), self.0.to_vec()))
+        }
+
+        fn settings(&self, _: &crate::Source, _: &mut crate::Problems) -> Vec<crate::Setting> {
+            Vec::new()
+        }
+    }
+
+    let sets = ["hardware.profile=file:disk.toml".to_owned()];
+    let read = |bytes| crate::read_with("x.toml", GOOD.as_bytes(), &sets, Some(&OneFile(bytes)));
+    assert!(read(b"name = \"small\" # Gr\xf6\xdfe\n").is_ok());
+
+    let rejection = read(b"name = \"Gr\xf6\xdfe\"\n").expect_err("a malformed name");
+    assert_eq!((rejection.source.path.as_str(), rejection.problems.list[0].code), ("disk.toml", code::NOT_UTF8));
 }
 
 #[test]

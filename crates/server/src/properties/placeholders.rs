@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
-use problem::{Problem, Severity, decode_text};
+use problem::{Decoded, Problem, SAVE_AS_UTF8, Severity, decode_text};
 use security::Expression;
 
 use super::java;
@@ -189,23 +189,35 @@ fn normalized(path: &str) -> PathBuf {
 }
 
 fn in_file(path: &Path, key: &str) -> Result<String, Unresolved> {
+    let decoded = read_text(path)?;
     // The problems of that file would show its lines.
-    let properties = java::read(&text_of(path)?, 0, &mut Problems::default());
-    properties.into_iter().find(|it| it.name == key).map(|it| it.value).ok_or_else(|| {
+    let properties = java::read(&decoded.text, 0, &mut Problems::default());
+    let Some(property) = properties.into_iter().find(|it| it.name == key) else {
         let cause = format!("the placeholder's file `{}` has no key `{key}`", path.display());
-        unresolved(cause, "add a line with this key to it")
-    })
+        return Err(unresolved(cause, "add a line with this key to it"));
+    };
+
+    if decoded.is_malformed(&property.value) {
+        let line = decoded.text[..property.value_at.start()].matches('\n').count() + 1;
+        let cause = format!("line {line} of the placeholder's file `{}` is not valid UTF-8", path.display());
+        return Err(unresolved(cause, SAVE_AS_UTF8));
+    }
+    Ok(property.value)
 }
 
 fn in_directory(path: &Path, key: &str) -> Result<String, Unresolved> {
     if Path::new(key).file_name().is_none_or(|name| name != key) {
         return Err(unresolved(format!("the placeholder's key `{key}` is not a file name"), "name a file in it"));
     }
-    text_of(&path.join(key))
+
+    let file = path.join(key);
+    read_text(&file)?.into_valid_text().map_err(|error| {
+        unresolved(format!("the placeholder's file `{}` cannot be read: {error}", file.display()), SAVE_AS_UTF8)
+    })
 }
 
 #[expect(clippy::disallowed_methods, reason = "the configuration is read before there is a process that has a seam")]
-fn text_of(path: &Path) -> Result<String, Unresolved> {
+fn read_text(path: &Path) -> Result<Decoded, Unresolved> {
     let unreadable = |why: &dyn std::fmt::Display| {
         let cause = format!("the placeholder's file `{}` cannot be read: {why}", path.display());
         unresolved(cause, "make it readable; relative paths are resolved from the working directory")
@@ -215,5 +227,5 @@ fn text_of(path: &Path) -> Result<String, Unresolved> {
         Ok(known) if known.len() > BYTES_MAX => return Err(unreadable(&"it is larger than 1 MiB")),
         _ => std::fs::read(path).map_err(|error| unreadable(&error))?,
     };
-    Ok(decode_text(&bytes).map_err(|error| unreadable(&error))?.text)
+    decode_text(&bytes).map_err(|error| unreadable(&error))
 }

@@ -238,7 +238,6 @@ fn saved(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("UTF-16, big end first", wide(u16::to_be_bytes)),
         ("lines that end with CR LF", text.replace('\n', "\r\n").into_bytes()),
         ("lines that end with CR", text.replace('\n', "\r").into_bytes()),
-        ("a Ctrl-Z at its end", format!("{text}\u{1a}").into_bytes()),
         ("Latin-1 in a comment", [b"# Gr\xf6\xdfe\n", text.as_bytes()].concat()),
     ]
 }
@@ -265,6 +264,26 @@ fn a_configuration_file_means_the_same_however_it_was_saved() {
     std::fs::write(dir.path().join("zeros.properties"), [0; 512]).expect("a file");
     let (status, errors) = Program::start(dir.path(), &["--config", "zeros.properties"]).end();
     assert!(status.code() == Some(2) && errors.contains("all its 512 bytes are 0"), "{errors}");
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "a test writes what it lets the program read")]
+fn a_latin1_byte_in_a_value_is_an_error_with_its_position() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let provider = "config.providers=file
+config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider
+broker.rack=${file:racks.properties:rack}
+";
+    std::fs::write(dir.path().join("racks.properties"), b"# Gr\xf6\xdfe\nrack=K\xf6ln\n").expect("a file");
+    for (bytes, position) in [
+        (&b"node.id=7\nlog.dirs=gr\xf6\xdfe\n"[..], "server.properties:2:10"),
+        (provider.as_bytes(), "line 2 of the placeholder's file"),
+    ] {
+        std::fs::write(dir.path().join("server.properties"), bytes).expect("a file");
+        let (status, errors) = Program::start(dir.path(), &["--config", "server.properties"]).end();
+        assert_eq!(status.code(), Some(2), "{errors}");
+        assert!(errors.contains("not valid UTF-8") && errors.contains(position), "{errors}");
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use problem::secret;
 use serde_json::Value;
-use transport::{Download, DownloadError, Grant, Side};
+use transport::{Download, DownloadError, Grant, ReadError, Side};
 use ureq::http::StatusCode;
 use ureq::unversioned::resolver::DefaultResolver;
 use ureq::unversioned::transport::{Connector as _, TcpConnector};
@@ -30,6 +30,7 @@ const OF_FORMS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b
 pub fn download(download: &Download<'_>) -> Result<Vec<u8>, DownloadError> {
     if download.url.starts_with("file:") {
         let text = store::read_text(download.url)
+            .and_then(|decoded| decoded.into_valid_text().map_err(|error| ReadError::NotText(error.into())))
             .map_err(|error| DownloadError::File { url: download.url.to_owned(), error })?;
         return Ok(text.into());
     }

@@ -59,7 +59,7 @@ pub fn entry(
             let fix = "set that option in this program's environment, or write the value itself";
             scope.mistake(JAAS_FILE, error.to_string(), fix)
         }
-        FileError::Read(_) | FileError::Parse(_) => mistake(error.to_string()),
+        FileError::Read(_) | FileError::Parse(_) | FileError::NotUtf8 { .. } => mistake(error.to_string()),
     })?;
     // For Java an empty section is none.
     all.retain(|_, modules| !modules.is_empty());
@@ -87,6 +87,8 @@ enum FileError {
     Read(#[from] ReadError),
     #[error(transparent)]
     Parse(#[from] ParseError),
+    #[error("an option in line {line} is not valid UTF-8; save the file as UTF-8")]
+    NotUtf8 { line: usize },
 }
 
 /// `file` is a path or a URL. A `=` before it tells Java to read no other file.
@@ -94,5 +96,15 @@ fn read_file(file: &str, platform: &dyn Platform) -> Result<SortedMap<String, Ve
     let system = |name: &str| platform.java_property(name);
     let file = jaas::expanded(file.strip_prefix('=').unwrap_or(file), &system);
     let text = platform.read_text(&file.ok_or(FileError::UnfilledName)?)?;
-    Ok(jaas::sections(&text, &system)?)
+    let sections = jaas::sections(&text, &system)?;
+
+    // The platform has replaced each malformed byte, which would give a user another name or password.
+    let is_malformed = |text: &str| text.contains(char::REPLACEMENT_CHARACTER);
+    let mut options = sections.values().flatten().flat_map(|module| &module.options);
+    if let Some((name, _)) = options.find(|(name, value)| is_malformed(name) || is_malformed(value.expose())) {
+        let with_name = text.lines().position(|line| is_malformed(line) && line.contains(name.as_str()));
+        let index = with_name.or_else(|| text.lines().position(is_malformed)).unwrap_or_default();
+        return Err(FileError::NotUtf8 { line: index + 1 });
+    }
+    Ok(sections)
 }

@@ -21,8 +21,9 @@ pub mod code {
     pub const UNREADABLE: &str = "S001";
     /// Error: The scenario is not valid TOML, or a file that it refers to has a syntax error.
     pub const SYNTAX: &str = "S002";
-    /// Warning: A file is not UTF-8, and was read as Latin-1.
-    pub const GUESSED_LETTERS: &str = "S003";
+    /// Error: A key or a value is not valid UTF-8.
+    /// Warning: The text of `about` is not valid UTF-8.
+    pub const NOT_UTF8: &str = "S003";
     /// Error: A placeholder in a broker properties file cannot be resolved. Properties that have no effect, or that
     /// `config` overrides, are exempt.
     /// Warning: An unresolved placeholder is in the properties that define the node's roles or the quorum voters.

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use collections::StableSort;
-use problem::{Decoded, toml_error};
+use problem::toml_error;
 use toml::de::{DeTable, DeValue};
 
 use crate::syntax::asked::{Asked, Expected, Listener};
@@ -121,27 +121,6 @@ fn node(value: toml::Spanned<DeValue<'_>>, offset: usize) -> TomlNode {
         DeValue::Table(table) => TomlValue::Table(entries(table, offset)),
     };
     TomlNode { span, value }
-}
-
-/// Warns about the first text with guessed letters, which occurs if the file is not UTF-8. Comments do not matter.
-pub fn guessed(entries: &[Entry], decoded: &Decoded, problems: &mut Problems) {
-    let first = entries.iter().find_map(|entry| {
-        if decoded.is_guess(&entry.key_span) { Some(entry.key_span.clone()) } else { guessed_in(&entry.node, decoded) }
-    });
-    if let Some(span) = first {
-        let problem =
-            problems.warning(code::GUESSED_LETTERS, span, "this text is not valid UTF-8 and was read as Latin-1");
-        problem.label("if it looks wrong, save the file as UTF-8");
-    }
-}
-
-fn guessed_in(node: &TomlNode, decoded: &Decoded) -> Option<Range<usize>> {
-    match &node.value {
-        TomlValue::Text(_) if decoded.is_guess(&node.span) => Some(node.span.clone()),
-        TomlValue::List(list) => list.iter().find_map(|item| guessed_in(item, decoded)),
-        TomlValue::Table(entries) => entries.iter().find_map(|entry| guessed_in(&entry.node, decoded)),
-        _ => None,
-    }
 }
 
 /// Reads one table strictly.

@@ -3,6 +3,7 @@
 pub(crate) mod asked;
 pub(crate) mod diagnostic;
 pub(crate) mod document;
+pub(crate) mod encoding;
 pub(crate) mod formula;
 pub(crate) mod permissions;
 pub mod reach;

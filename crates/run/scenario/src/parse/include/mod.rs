@@ -7,6 +7,7 @@ pub(crate) mod clients;
 mod cluster;
 mod deployment;
 mod files;
+mod format;
 pub(crate) mod java;
 pub(crate) mod placeholders;
 mod rates;
@@ -17,6 +18,7 @@ mod tests;
 use std::ops::Range;
 
 pub use files::{Files, Setting};
+pub(crate) use format::Format;
 
 use crate::derived::omissions::Remarks;
 use crate::model::APACHE_KAFKA;
@@ -100,8 +102,8 @@ pub(crate) fn include(
         let TomlValue::Table(keys) = &mut load.node.value else { continue };
         if let Some((rate, span)) = text(keys, "rate")
             && let Some(name) = rate.strip_prefix(FILE)
-            && let Some(steps) =
-                includer.read(name, &span, |_, source, problems| rates::read(&source.text, length, problems))?
+            && let Some(steps) = includer
+                .read(name, &span, Format::Rates, |_, source, problems| rates::read(&source.text, length, problems))?
         {
             *rate = formula::show_steps(&steps);
         }
@@ -138,21 +140,30 @@ impl Includer<'_> {
         &mut self,
         name: &str,
         span: &Range<usize>,
+        format: Format,
         read: impl FnOnce(&dyn Files, &Source, &mut Problems) -> T,
     ) -> Result<Option<T>, Refused> {
         let opened =
             self.files.ok_or_else(|| "this scenario was loaded without file access".to_owned()).and_then(|files| {
                 let (path, bytes) = files.read(name.trim())?;
-                Ok((files, source(path, problem::decode_text(&bytes).map_err(|why| why.to_string())?.text)))
+                Ok((files, path, problem::decode_text(&bytes).map_err(|why| why.to_string())?))
             });
-        let (files, source) = match opened {
+        let (files, path, decoded) = match opened {
             Ok(opened) => opened,
             Err(why) => {
                 self.problems.error(code::UNREADABLE, span.clone(), format!("`{name}` cannot be read")).label(why);
                 return Ok(None);
             }
         };
+
+        let source = source(path, decoded.text.clone());
         let mut problems = Problems::default();
+        format.check_encoding(&source, &decoded, files, &mut problems);
+        if problems.has_errors() {
+            problems.sort();
+            return Err(Box::new((source, problems)));
+        }
+
         let value = read(files, &source, &mut problems);
         problems.sort();
         if problems.has_errors() {
@@ -172,7 +183,7 @@ impl Includer<'_> {
     fn profile(&mut self, hardware: &mut Vec<Entry>) -> Result<(), Refused> {
         let Some((profile, span)) = text(hardware, "profile") else { return Ok(()) };
         let Some(name) = profile.strip_prefix(FILE) else { return Ok(()) };
-        let entries = self.read(name, &span, |_, source, problems| {
+        let entries = self.read(name, &span, Format::Toml, |_, source, problems| {
             let entries = document::parse(source, problems);
             if entries.is_empty() {
                 problems
@@ -197,7 +208,7 @@ impl Includer<'_> {
     fn avro(&mut self, keys: &mut [Entry]) -> Result<(), Refused> {
         if let Some((schema, span)) = table(keys, "avro").and_then(|avro| text(avro, "schema"))
             && let Some(name) = schema.strip_prefix(FILE)
-            && let Some(text) = self.read(name, &span, |_, source, _| source.text.clone())?
+            && let Some(text) = self.read(name, &span, Format::Data, |_, source, _| source.text.clone())?
         {
             *schema = text;
         }
@@ -212,10 +223,11 @@ impl Includer<'_> {
             }
         }
         let Some((name, span)) = text(load, "lines") else { return Ok(()) };
-        let lines = self.read(name.strip_prefix(FILE).unwrap_or(name), &span, |_, source, problems| {
-            let records = records::read(source, problems).into_iter();
-            Vec::from_iter(records.map(|record| TomlNode { span: span.clone(), value: TomlValue::Text(record) }))
-        })?;
+        let lines =
+            self.read(name.strip_prefix(FILE).unwrap_or(name), &span, Format::Data, |_, source, problems| {
+                let records = records::read(source, problems).into_iter();
+                Vec::from_iter(records.map(|record| TomlNode { span: span.clone(), value: TomlValue::Text(record) }))
+            })?;
         if let Some((node, lines)) = node(load, "lines").zip(lines) {
             node.value = TomlValue::List(lines);
         }
@@ -232,7 +244,7 @@ impl Includer<'_> {
         let mut of_file = None;
         let mut all_settings = Vec::new();
         if let Some((file, span)) = text(load, "properties").map(|(file, span)| (file.clone(), span)) {
-            let entries = self.read(&file, &span, |files, source, problems| {
+            let entries = self.read(&file, &span, Format::Properties, |files, source, problems| {
                 let mut settings = files.settings(source, problems);
                 kind = clients::Kind::of(load, &settings);
                 let at_key = |text: &Spanned<String>| Spanned::new(text.value.clone(), span.clone());
@@ -293,7 +305,7 @@ impl Includer<'_> {
         else {
             return Ok(None);
         };
-        let described = self.read(&name, &span, |files, source, problems| {
+        let described = self.read(&name, &span, Format::Cluster, |files, source, problems| {
             let is_replaced = |name: &str| cluster::replacement(root, name).is_some();
             if deployment::is_yaml(source) {
                 let deployment = deployment::read(source, files, &is_replaced, problems)?;

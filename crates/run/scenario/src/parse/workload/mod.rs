@@ -16,7 +16,7 @@ use collections::SortedSet;
 use protocol::run_time::MILLISECOND;
 
 use crate::model::{Scenario, Work};
-use crate::parse::include::{Files, Includer, Refused, put_below};
+use crate::parse::include::{Files, Format, Includer, Refused, put_below};
 use crate::parse::reader::producer::KAFKA_DELIVERY_TIMEOUT;
 use crate::parse::set::{self, Change};
 use crate::syntax::diagnostic::{Problems, Source, Spanned, closest, code};
@@ -56,7 +56,7 @@ pub(crate) fn document(
     let mut driver = None;
     if let Some(Spanned { value: name, span }) = &workload.driver {
         driver = Includer { files, problems, ignored: Vec::new() }
-            .read(name, span, driver::read)?
+            .read(name, span, Format::Yaml, driver::read)?
             .map(|it| Spanned::new(it, span.clone()));
     }
     let of_driver = driver.as_ref().and_then(|it| Some(Spanned::new(it.value.replicas?, it.span.clone())));

@@ -46,6 +46,15 @@ pub(super) fn read(
         strimzi::read(&documents, problems)?
     };
 
+    // A value may come from another file of a Compose project, such as `.env`, whose encoding has not been checked.
+    let mut settings = deployment.nodes.iter().flat_map(|node| &node.settings);
+    if let Some((name, value)) = settings.find(|(_, value)| value.value.contains(char::REPLACEMENT_CHARACTER)) {
+        problems
+            .error(code::NOT_UTF8, value.span.clone(), format!("the value of `{}` is not valid UTF-8", name.value))
+            .label("save the file that defines it as UTF-8");
+        return None;
+    }
+
     // Only the deployment knows the values of the shell's variables and of config providers. Settings from one file
     // share a position, so each is checked by itself.
     for node in &mut deployment.nodes {
