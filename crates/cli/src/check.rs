@@ -10,7 +10,6 @@ use scenario::cost::Estimate;
 use scenario::units::show_duration;
 use scenario::{Reading, Scenario, Severity, property_names};
 use seed_search::nightly::known::is_known_path;
-use user_files::paths::typed;
 use wording::counted;
 
 use crate::arguments::cluster::ClusterOptions;
@@ -35,7 +34,7 @@ const WARNING_LINES: usize = 22;
   simctl check --properties           the Kafka properties that `config` may set")]
 pub struct CheckArguments {
     /// Scenario files, or scenario names from `simctl list`
-    #[arg(required_unless_present = "properties", value_name = "FILE", value_parser = typed())]
+    #[arg(required_unless_present = "properties", value_name = "FILE")]
     pub files: Vec<PathBuf>,
     #[command(flatten)]
     pub cluster: ClusterOptions,

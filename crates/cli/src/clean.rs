@@ -7,7 +7,6 @@ use local_machine::exit::UNFIT;
 use real_cluster::clean::{CleanError, finish};
 use real_cluster::manifest::{Entries, Manifest};
 use report::document::{Block, Document};
-use user_files::paths::typed;
 use wording::counted;
 
 use crate::shared::error::CommandError;
@@ -24,7 +23,7 @@ This heals the faults of those runs, and deletes their topics, groups and local 
 Active runs are skipped. The exit code is 6 if something could not be removed.")]
 pub struct CleanArguments {
     /// The report folder that the runs used
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    #[arg(long, value_name = "DIR", default_value = "results/runs")]
     pub out: PathBuf,
     /// Print what would be cleaned up; change nothing
     #[arg(long)]

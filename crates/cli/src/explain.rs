@@ -11,7 +11,6 @@ use explain::waits;
 use local_machine::folder;
 use report::{ReadError, columns, command_options, command_places, shell_word, words_of, wrap};
 use scenario::{Plan, Scenario};
-use user_files::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::values::{instant, set};
@@ -33,7 +32,7 @@ use crate::shared::terminal::Terminal;
   simctl explain scenarios/leader-failover.toml              every value, with the defaults")]
 pub struct ExplainArguments {
     /// A scenario file, a name from `simctl list`, or a run's folder or token
-    #[arg(value_name = "FILE|RUN", value_parser = typed())]
+    #[arg(value_name = "FILE|RUN")]
     pub file: PathBuf,
     /// Print the cluster and faults that this seed generates
     #[arg(long, value_name = "N")]
@@ -44,7 +43,7 @@ pub struct ExplainArguments {
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// Write to this file instead of standard output
-    #[arg(short, long, value_name = "FILE", value_parser = typed())]
+    #[arg(short, long, value_name = "FILE")]
     pub out: Option<PathBuf>,
     /// For a run: also show the events within 250 ms of this time
     #[arg(long, value_name = "TIME", value_parser = instant, conflicts_with = "out")]

@@ -13,7 +13,6 @@ use report::layout::{WIDTH, clip};
 use report::{shell_word, words_of, wrap};
 use scenario::Work;
 use seed_search::sweep::groups::distinct;
-use user_files::paths::typed;
 use wording::counted;
 
 use crate::arguments::target::On;
@@ -35,13 +34,13 @@ const HEADING: &str = "Import a running cluster";
 The exit code is 6 if the cluster cannot be read.")]
 pub struct InitArguments {
     /// The file to write; an existing file is never overwritten
-    #[arg(value_name = "FILE", value_parser = typed(), required_unless_present = "from")]
+    #[arg(value_name = "FILE", required_unless_present = "from")]
     pub file: Option<PathBuf>,
     /// Import this cluster; FILE defaults to cluster.toml
     #[arg(long, value_name = "kafka:HOST:PORT", value_parser = cluster, help_heading = HEADING)]
     pub from: Option<On>,
     /// A client.properties with TLS and SASL settings
-    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "from", help_heading = HEADING)]
+    #[arg(long, value_name = "FILE", requires = "from", help_heading = HEADING)]
     pub command_config: Option<PathBuf>,
     /// How long to observe traffic and groups [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = watch, requires = "from", help_heading = HEADING)]

@@ -9,7 +9,6 @@ use history::file::{ReadError, read};
 use report::document::Block;
 use report::{CheckedHistory, count};
 use user_files::input::{self, JOURNAL_MAX, Limited};
-use user_files::paths::typed;
 
 use crate::shared::error::CommandError;
 use crate::shared::terminal::Terminal;
@@ -25,7 +24,7 @@ A history has one JSON object in each line; docs/reference/history.md describes 
 Exit codes: 0 passed, 1 an invariant was violated, 2 not a history, 4 inconclusive.")]
 pub struct JudgeArguments {
     /// The history; `-` is standard input
-    #[arg(value_name = "FILE", value_parser = typed())]
+    #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// Print the result as JSON
     #[arg(long)]

@@ -11,7 +11,6 @@ use report::Verdict;
 use scenario::Scenario;
 use seed_search::nightly::known::is_known_path;
 use sim::catalog::{NamedRule, Tag};
-use user_files::paths::typed;
 
 use crate::shared::error::CommandError;
 use crate::shared::load::load_any;
@@ -32,10 +31,10 @@ pub struct ListArguments {
     #[arg(long, value_name = "TAG")]
     pub tag: Option<String>,
     /// The scenario folder
-    #[arg(default_value = "scenarios", value_name = "DIR", value_parser = typed())]
+    #[arg(default_value = "scenarios", value_name = "DIR")]
     pub folder: PathBuf,
     /// Print this scenario instead
-    #[arg(long, value_name = "NAME", value_parser = typed())]
+    #[arg(long, value_name = "NAME")]
     pub show: Option<PathBuf>,
     /// List the bugs that can be injected instead
     #[arg(long)]

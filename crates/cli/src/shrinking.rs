@@ -17,7 +17,6 @@ use seed_search::shrink::output;
 use seed_search::shrink::runner::{ChildRunner, failure_of};
 use seed_search::shrink::verify::{self, RATE_RUNS, Verification};
 use seed_search::shrink::{Budget, Case, Found, Shrunk, TRIES, file_text};
-use user_files::paths::typed;
 
 use crate::arguments::commands::CommandArguments;
 use crate::arguments::values::{at_least_one, time};
@@ -48,7 +47,7 @@ pub struct ShrinkArguments {
     #[command(flatten)]
     pub subject: SubjectArguments,
     /// The scenario file to write; by default next to the run's folder
-    #[arg(short = 'o', long, value_name = "FILE", value_parser = typed())]
+    #[arg(short = 'o', long, value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// The total CPU time that the search may use
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "4m")]

@@ -10,7 +10,6 @@ use runtime::Address;
 use security::Secret;
 
 use crate::check;
-use user_files::paths;
 
 /// The program that is running.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +47,7 @@ Exit codes: 0 clean shutdown; 1 failed to start, failed later or was killed; 2 i
 )]
 pub struct Arguments {
     /// Kafka's properties, in TOML (*.toml) or as .properties
-    #[arg(long, value_name = "FILE", value_parser = paths::typed())]
+    #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Set a Kafka property; overrides the file
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = setting)]
@@ -57,7 +56,7 @@ pub struct Arguments {
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     pub listen: Option<Address>,
     /// The data directory [default: data]; the short form of `log.dirs`
-    #[arg(long, value_name = "DIR", value_parser = paths::typed())]
+    #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// Run a cluster of N processes on this machine
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]

@@ -30,4 +30,3 @@ pub use arguments::host_and_port;
 pub use arguments::{Arguments, LogFormat, Program, SecurityArguments, parse_arguments};
 pub use program::{serve, serve_with};
 pub use secrets::{ClientFileError, client_credentials, client_property_names};
-pub use user_files::paths;

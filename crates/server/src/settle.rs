@@ -5,7 +5,7 @@
 //! own.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use broker::config::secure::{NodeSecurity, Protocol};
 use broker::{Config, ConfigError};
@@ -23,7 +23,6 @@ use crate::properties::placeholders::Providers;
 use crate::properties::{self, DIRECTORIES, Property};
 use crate::secrets;
 use user_files::input;
-use user_files::paths;
 
 /// The distance between the port for clients and the port of the controller, if the latter is not configured.
 pub const CONTROLLER_PORTS: u16 = 10_000;
@@ -343,22 +342,11 @@ impl Settling {
             let name = &property.name;
             let place = Some(property.value_at.clone());
             if let Some(backslashes) = &property.backslashes
-                && !paths::exists(&property.value)
+                && !Path::new(property.value.trim()).exists()
             {
                 let title = format!("`{name}` would be the directory `{}`", shown(&property.value));
                 let problem = self.problems.error(place, title);
                 problem.label(format!("a single backslash begins an escape; write {}", spelt(&backslashes.meant)));
-                continue;
-            }
-            for dir in property.value.split(',') {
-                let Some(doubt) = paths::doubt(dir) else { continue };
-                let title =
-                    |verb| format!("`{name}` {verb} a directory that is literally named `{}`", shown(dir.trim()));
-                let problem = match paths::exists(dir) {
-                    true => self.problems.warning(place.clone(), title("is")),
-                    false => self.problems.error(place.clone(), title("would be")),
-                };
-                problem.label(doubt.to_string());
             }
         }
         if self.text("log.dirs").is_some_and(|dirs| dirs.split(',').all(|dir| dir.trim().is_empty())) {

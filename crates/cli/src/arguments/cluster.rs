@@ -6,12 +6,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use scenario::quoted;
 use scenario::traced::APACHE_KAFKA;
-use user_files::paths::typed;
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct ClusterOptions {
     /// Simulate the cluster of a server.properties, Compose or Strimzi file
-    #[arg(long, value_name = "FILE", value_parser = typed())]
+    #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// The number of brokers
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=99))]
@@ -20,13 +19,13 @@ pub struct ClusterOptions {
     #[arg(long, value_name = "NAME")]
     pub profile: Option<String>,
     /// The Kafka driver file for an OpenMessaging workload
-    #[arg(long, value_name = "FILE", value_parser = typed())]
+    #[arg(long, value_name = "FILE")]
     pub driver: Option<PathBuf>,
     /// Run another broker: apache-kafka, a Kafka folder or a broker file
-    #[arg(long, value_name = "FILE", value_parser = typed())]
+    #[arg(long, value_name = "FILE")]
     pub broker: Option<PathBuf>,
     /// The broker to which a roll with to = "next" moves the nodes
-    #[arg(long, value_name = "FILE", value_parser = typed())]
+    #[arg(long, value_name = "FILE")]
     pub next_broker: Option<PathBuf>,
     /// Skip the faults that the broker or the target does not support
     #[arg(long)]

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use user_files::paths::typed;
 
 use crate::arguments::nightly::SweepNightlyOptions;
 use crate::arguments::values::time;
@@ -21,10 +20,10 @@ The exit code is that of the whole sweep. If every run passed, it is 4 if a shar
 is missing, and 124 if a shard did not run all of its seeds.")]
 pub struct MergeArguments {
     /// The --out folders of sweeps, their parent folder, or sweep.jsonl files
-    #[arg(required = true, value_name = "DIR", value_parser = typed())]
+    #[arg(required = true, value_name = "DIR")]
     pub folders: Vec<PathBuf>,
     /// The folder for the merged report
-    #[arg(short, long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    #[arg(short, long, value_name = "DIR", default_value = "results/runs")]
     pub out: PathBuf,
     /// Shrink one run per distinct failure, with this CPU time each
     #[arg(long, value_name = "TIME", value_parser = time)]

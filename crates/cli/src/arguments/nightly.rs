@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use chrono::NaiveDate;
 use clap::{ArgGroup, Args};
-use user_files::paths::typed;
 
 use super::values::day;
 
@@ -12,10 +11,10 @@ use super::values::day;
 #[command(group = ArgGroup::new("nightly").multiple(true))]
 pub struct NightlyOptions {
     /// Fail only on failures that this file does not list
-    #[arg(long, value_name = "FILE", value_parser = typed(), group = "nightly")]
+    #[arg(long, value_name = "FILE", group = "nightly")]
     pub known: Option<PathBuf>,
     /// The history of nightly sweeps, a file to read and update
-    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "nightly")]
+    #[arg(long, value_name = "FILE", requires = "nightly")]
     pub nights: Option<PathBuf>,
     /// The date of a nightly sweep, like 2027-01-30 [default: UTC]
     #[arg(long, value_name = "DAY", value_parser = day, requires = "nightly")]

@@ -6,7 +6,6 @@ use std::time::Duration;
 use clap::Args;
 use seed_search::child::{ChildRun, Report};
 use seed_search::seeds::Seeds;
-use user_files::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::target::RealArguments;
@@ -33,7 +32,7 @@ The report is in results/runs/SCENARIO/SEED/: report.html, summary.txt, JSON, CS
 With --set or --plant, the folder is SEED-HASH, where HASH identifies those options.")]
 pub struct RunArguments {
     /// Scenario files, or scenario names from `simctl list`
-    #[arg(required = true, value_name = "FILE", value_parser = typed())]
+    #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// A seed, a range A..B (excluding B), or a list; random by default
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read)]
@@ -44,7 +43,7 @@ pub struct RunArguments {
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for reports
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    #[arg(long, value_name = "DIR", default_value = "results/runs")]
     pub out: PathBuf,
     /// Fail unless the run's trace hash starts with HASH
     #[arg(long, value_name = "trace:HASH", value_parser = trace_prefix)]
@@ -62,7 +61,7 @@ pub struct RunArguments {
     #[arg(long, value_name = "HOSTS", num_args = 0..=1, require_equals = true, default_missing_value = "", value_delimiter = ',')]
     pub trace: Option<Vec<String>>,
     /// Write what the clients sent and read to this file, for `simctl judge`
-    #[arg(long, value_name = "FILE", value_parser = typed())]
+    #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
     /// Print the full report: all tables, checks and code coverage probes
     #[arg(short, long, conflicts_with = "quiet")]

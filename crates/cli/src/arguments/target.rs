@@ -9,7 +9,6 @@ use protocol::Timestamp;
 use real_cluster::options::{self, Cluster, Options};
 use runtime::Address;
 use seed_search::seeds::Shard;
-use user_files::paths::typed;
 
 use super::values::{ValueError, size, time};
 
@@ -62,13 +61,13 @@ pub struct TargetArguments {
     #[arg(long, value_name = "TARGET", value_parser = On::read, help_heading = HEADING)]
     pub on: Option<On>,
     /// Commands that inject and heal faults for `--on kafka:`
-    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
+    #[arg(long, value_name = "FILE", requires = "on", help_heading = HEADING)]
     pub hooks: Option<PathBuf>,
     /// From `--broker`, which other commands have too.
     #[arg(skip)]
     pub broker: Option<PathBuf>,
     /// A client.properties with TLS and SASL for `--on kafka:`
-    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
+    #[arg(long, value_name = "FILE", requires = "on", help_heading = HEADING)]
     pub command_config: Option<PathBuf>,
     /// Topic and group name prefix for `--on kafka:`, like team-a.
     #[arg(long, value_name = "TEXT", value_parser = prefix, requires = "on", help_heading = HEADING)]

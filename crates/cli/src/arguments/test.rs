@@ -8,7 +8,6 @@ use clap::Args;
 use runtime::Address;
 use seed_search::seeds::Seeds;
 use server::host_and_port;
-use user_files::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::commands::CommandArguments;
@@ -29,7 +28,7 @@ The program gets the brokers in $KAFKA_BOOTSTRAP_SERVERS. The report, the progra
 journal for `simctl replay` are in results/runs/SCENARIO/SEED/. See docs/guides/programs.md.")]
 pub struct TestArguments {
     /// A program description, a scenario file, or a name from `simctl list`
-    #[arg(value_name = "FILE", value_parser = typed())]
+    #[arg(value_name = "FILE")]
     pub file: Option<PathBuf>,
     /// The seed of the faults and of the cluster
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -64,7 +63,7 @@ pub struct TestArguments {
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for reports
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    #[arg(long, value_name = "DIR", default_value = "results/runs")]
     pub out: PathBuf,
     /// Also print the output of the programs
     #[arg(long, conflicts_with_all = ["seeds", "repeat"])]

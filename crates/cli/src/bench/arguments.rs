@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use user_files::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::target::TargetArguments;
@@ -33,7 +32,7 @@ Real brokers listen on 127.0.0.1. Their data are in a folder below --out while t
 The exit code is 6 if they cannot be run.")]
 pub struct BenchArguments {
     /// A scenario file, or a name that `simctl list` shows
-    #[arg(value_name = "FILE", default_value = "ramp", value_parser = typed())]
+    #[arg(value_name = "FILE", default_value = "ramp")]
     #[arg(default_value_if("report", "true", BenchArguments::REPORT_SCENARIO))]
     pub file: PathBuf,
     /// Sweep batch size, acks, partitions, record size and codec

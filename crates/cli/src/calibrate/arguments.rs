@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use user_files::paths::typed;
 
 use crate::arguments::target::TargetArguments;
 use crate::arguments::values::time;
@@ -21,10 +20,10 @@ brokers. Each run writes a few GB, at most 16 GiB or --max-bytes, in topics that
 The exit code is 6 if the machine cannot be measured.")]
 pub struct CalibrateArguments {
     /// The profile to write; only a file that this command wrote is replaced
-    #[arg(short, long, value_name = "FILE", value_parser = typed(), default_value = "hardware.toml", hide_default_value = true)]
+    #[arg(short, long, value_name = "FILE", default_value = "hardware.toml", hide_default_value = true)]
     pub out: PathBuf,
     /// A folder on the disk to measure
-    #[arg(long, value_name = "DIR", default_value = ".", value_parser = typed())]
+    #[arg(long, value_name = "DIR", default_value = ".")]
     pub dir: PathBuf,
     /// How long each workload runs
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "600ms")]

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use report::metrics::{Kind, KindError, SLOS};
-use user_files::paths::typed;
 
 /// `simctl compare`.
 #[derive(Args, Debug)]
@@ -16,10 +15,8 @@ use user_files::paths::typed;
   simctl compare before after --program-a old/simctl          also the first event that differs")]
 pub struct CompareArguments {
     /// The baseline: a run folder, a sweep folder, or a sweep.jsonl file
-    #[arg(value_parser = typed())]
     pub a: PathBuf,
     /// The run or sweep after the change
-    #[arg(value_parser = typed())]
     pub b: PathBuf,
     /// Exit with 3 if B is worse than allowed, or 4 if data is missing
     #[arg(long)]
@@ -31,16 +28,16 @@ pub struct CompareArguments {
     #[arg(long)]
     pub no_event: bool,
     /// The simctl executable that produced A, if it is not this one
-    #[arg(long, value_name = "FILE", value_parser = typed())]
+    #[arg(long, value_name = "FILE")]
     pub program_a: Option<PathBuf>,
     /// The simctl executable that produced B, if it is not this one
-    #[arg(long, value_name = "FILE", value_parser = typed())]
+    #[arg(long, value_name = "FILE")]
     pub program_b: Option<PathBuf>,
     /// Print the full tables, including unchanged metrics
     #[arg(short, long)]
     pub verbose: bool,
     /// The folder for reports
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    #[arg(long, value_name = "DIR", default_value = "results/runs")]
     pub out: PathBuf,
 }
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use clap::Args;
 use seed_search::seeds::Seeds;
-use user_files::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::values::{at_least_one, set, time};
@@ -28,7 +27,7 @@ pub struct HuntArguments {
     #[arg(value_name = "NAME")]
     pub names: Vec<String>,
     /// A scenario file, or a name that `simctl list` shows
-    #[arg(long, value_name = "FILE", default_value = "swarm", value_parser = typed())]
+    #[arg(long, value_name = "FILE", default_value = "swarm")]
     pub scenario: PathBuf,
     /// The most seeds to try per bug, or a seed range
     #[arg(long, value_name = "N|A..B", default_value = "2000", value_parser = Seeds::read_many)]
@@ -54,7 +53,7 @@ pub struct HuntArguments {
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for the table and the plot
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    #[arg(long, value_name = "DIR", default_value = "results/runs")]
     pub out: PathBuf,
     /// The CPU time limit of each run (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]

@@ -6,7 +6,6 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use pages::curves::Series;
 use report::metrics::Kind;
-use user_files::paths::typed;
 
 use crate::arguments::values::{instant, set};
 
@@ -30,7 +29,7 @@ Without --load and --group, rates and counts are sums, and latency is that of th
 A dashed line is a lower bound, because some records never finished.")]
 pub struct PlotArguments {
     /// Folders of runs or sweeps, or result.json files, from this or an earlier release
-    #[arg(required = true, value_name = "RUN", value_parser = typed())]
+    #[arg(required = true, value_name = "RUN")]
     pub runs: Vec<PathBuf>,
     /// The series to draw [default: throughput,p99,e2e-p99,lag,consumers]
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = series(), hide_possible_values = true)]
@@ -64,7 +63,7 @@ pub struct PlotArguments {
     #[arg(long, value_name = "TEXT")]
     pub title: Option<String>,
     /// The SVG file, or - for standard output
-    #[arg(short, long, value_name = "FILE", default_value = "plot.svg", value_parser = typed())]
+    #[arg(short, long, value_name = "FILE", default_value = "plot.svg")]
     pub out: PathBuf,
 }
 

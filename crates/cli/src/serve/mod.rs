@@ -12,7 +12,6 @@ use report::Style;
 use scenario::{Reading, Rejection, Scenario};
 use serde_json::{Value, json};
 use sim::control::{Request, add_open_phase};
-use user_files::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::commands::CommandArguments;
@@ -37,7 +36,7 @@ pub struct ServeArguments {
     #[command(flatten)]
     pub security: server::SecurityArguments,
     /// Simulate a cluster (3 brokers by default) with an HTTP fault API
-    #[arg(long, help_heading = HEADING, value_name = "SCENARIO", value_parser = typed())]
+    #[arg(long, help_heading = HEADING, value_name = "SCENARIO")]
     #[arg(num_args = 0..=1, default_missing_value = DEFAULT_SCENARIO)]
     #[arg(conflicts_with_all = ["data", "log", "log_format", "metrics", "secure", "add_scram"])]
     pub control: Option<PathBuf>,
@@ -52,7 +51,7 @@ pub struct ServeArguments {
     #[arg(long, help_heading = HEADING, requires = "control", value_name = "N", default_value_t = 1)]
     pub seed: u64,
     /// Write the report and the journal below this folder
-    #[arg(long, help_heading = HEADING, requires = "control", value_name = "DIR", value_parser = typed())]
+    #[arg(long, help_heading = HEADING, requires = "control", value_name = "DIR")]
     pub out: Option<PathBuf>,
     /// Print the full report when the cluster stops
     #[arg(short, long, help_heading = HEADING, requires = "control")]

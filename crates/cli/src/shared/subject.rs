@@ -13,7 +13,6 @@ use scenario::traced::is_broker_set;
 use scenario::{Rejection, Scenario};
 use seed_search::token::{PREFIX, Token, build_name, digest};
 use sim::Detail;
-use user_files::paths::typed;
 
 use super::load::{load_any, load_of_token, load_stored, simulation_options};
 use super::named_brokers;
@@ -24,7 +23,7 @@ use crate::arguments::values::set;
 #[derive(Args, Clone, Debug, Default)]
 pub struct SubjectArguments {
     /// A run's folder or token, or a scenario with --seed
-    #[arg(value_name = "RUN", value_parser = typed())]
+    #[arg(value_name = "RUN")]
     pub run: PathBuf,
     /// The seed, if RUN is a scenario
     #[arg(long, value_name = "N")]

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use seed_search::seeds::Seeds;
-use user_files::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::values::set;
@@ -30,7 +29,7 @@ A size is enough if every run meets the SLOs in `slo` of [expect], and the lag d
 Exit codes: 0 a size is enough, 1 an invariant was violated, 3 none is enough, 4 inconclusive.")]
 pub struct SizeArguments {
     /// A scenario with SLOs, or a name that `simctl list` shows
-    #[arg(value_name = "FILE", value_parser = typed())]
+    #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// What to size: consumers (the default), partitions or brokers
     #[arg(long, value_name = "WORD", hide_possible_values = true)]

@@ -6,7 +6,6 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use report::metrics::Kind;
 use seed_search::seeds::{Seeds, Shard};
-use user_files::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::nightly::SweepNightlyOptions;
@@ -33,7 +32,7 @@ sweep.json and junit.xml beside it. summary.txt and report.html show the failure
 their cause, the faults that had an effect, and the rare code paths that were never reached.")]
 pub struct SweepArguments {
     /// Scenario files, or built-in scenarios from `simctl list`
-    #[arg(required = true, value_name = "FILE", value_parser = typed())]
+    #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// A seed count, a range like 1..101 (end excluded), or a list: 5,9,12
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many)]
@@ -42,7 +41,7 @@ pub struct SweepArguments {
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
     /// The folder for reports and tables
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    #[arg(long, value_name = "DIR", default_value = "results/runs")]
     pub out: PathBuf,
     /// Stop after this many runs have not passed
     #[arg(long, value_name = "N|all", value_parser = at_most, default_value = "20")]

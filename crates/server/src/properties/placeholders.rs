@@ -23,8 +23,7 @@ pub fn is_of_providers(name: &str) -> bool {
     name.strip_prefix(PROVIDERS).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
-/// Whether `${WORD}` may be meant as text. A directory may have any name, which `paths::doubt` judges, and a mapping
-/// rule names a group so.
+/// Whether `${WORD}` may be meant as text. A directory may have any name, and a mapping rule names a group so.
 fn may_have_braces(name: &str) -> bool {
     DIRECTORIES.contains(&name) || name.ends_with("ssl.principal.mapping.rules")
 }

@@ -240,15 +240,13 @@ fn single_backslashes_in_paths_are_refused() {
 }
 
 #[test]
-fn unexpanded_directories_are_refused() {
+fn directories_are_taken_literally() {
     for dir in
         ["~/kafka-logs", "$HOME/kafka-logs", "${HOME}/kafka-logs", "\"/var/lib/kafka\"", "/data # the large disk"]
     {
-        let said = said("server.properties", &format!("node.id=1\nlog.dirs={dir}\n"), "");
-        assert!(said.contains("literally named") && said.contains("server.properties:2:10"), "{dir}: {said}");
+        let config = good(file("server.properties", &format!("node.id=1\nlog.dirs={dir}\n")), "");
+        assert_eq!(config.given.get("log.dirs").map(String::as_str), Some(dir));
     }
-    let said = said("server.toml", "log.dirs = '~/kafka-logs'\n", "");
-    assert!(said.contains("literally named"), "{said}");
 }
 
 #[test]

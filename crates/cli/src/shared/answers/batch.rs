@@ -11,7 +11,6 @@ use report::{KafkaRiskTally, SimulationMode, Usage, Verdict};
 use scenario::{Conduct, Reading, Scenario};
 use seed_search::child::ChildRun;
 use seed_search::run_summary::RunSummary;
-use user_files::paths::typed;
 
 use crate::arguments::values::{at_least_one, time};
 use crate::shared::error::CommandError;
@@ -22,7 +21,7 @@ use crate::shared::{estimate, named_brokers, output};
 #[derive(Args, Debug)]
 pub struct BatchArguments {
     /// The folder for reports
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    #[arg(long, value_name = "DIR", default_value = "results/runs")]
     pub out: PathBuf,
     /// The number of parallel runs; by default one per core
     #[arg(long, value_name = "N", value_parser = at_least_one)]

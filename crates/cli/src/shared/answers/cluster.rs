@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use scenario::{Allow, Effective, PhaseRate, Problems, RateSource, RateStep, Reading, Scenario, Source, code, quoted};
-use user_files::paths::typed;
 use wording::counted;
 
 use crate::arguments::cluster::ClusterOptions;
@@ -17,7 +16,7 @@ use crate::shared::other_broker;
 #[derive(Args, Debug)]
 pub struct ClusterArguments {
     /// A scenario with the cluster, topics and workloads; by default three brokers
-    #[arg(value_name = "FILE", value_parser = typed())]
+    #[arg(value_name = "FILE")]
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub options: ClusterOptions,
