@@ -2,6 +2,8 @@
 
 use collections::StableSort;
 use history::Seconds;
+use textwrap::core::Fragment;
+use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr;
 use wording::grouped;
 
@@ -98,20 +100,40 @@ pub fn words_of(text: &str) -> Vec<String> {
 /// Puts words into lines of at most `width` columns. The first line begins with `head`, the others are indented by
 /// its width.
 pub fn wrap(head: &str, words: &[String], separator: &str, width: usize) -> Vec<String> {
-    // Where a line is broken, it ends with the visible part of the separator, such as a comma.
-    let line_end = separator.trim_end();
-    let mut lines = Vec::new();
-    let mut line = head.to_owned() + words.first().map_or("", String::as_str);
-    for word in words.iter().skip(1) {
-        if separator.width() + word.width() > width.saturating_sub(line.width() + line_end.width()) {
-            lines.push((line + line_end).trim_end().to_owned());
-            line = " ".repeat(head.width()) + word;
-        } else {
-            line = line + separator + word;
-        }
+    let words = Vec::from_iter(words.iter().map(|text| Word { text, separator }));
+    let lines = wrap_first_fit(&words, &[width as f64 - head.width() as f64]);
+    let indent = " ".repeat(head.width());
+
+    let mut wrapped = Vec::new();
+    for (index, words) in lines.iter().enumerate() {
+        let start = if index == 0 { head } else { &indent };
+        let line = start.to_owned() + &Vec::from_iter(words.iter().map(|word| word.text)).join(separator);
+        let is_last = index + 1 == lines.len();
+        wrapped.push(if is_last { line } else { (line + separator).trim_end().to_owned() });
     }
-    lines.push(line);
-    lines
+    wrapped
+}
+
+/// A word or a phrase that [`wrap`] keeps in one line.
+#[derive(Debug)]
+struct Word<'a> {
+    text: &'a str,
+    separator: &'a str,
+}
+
+impl Fragment for Word<'_> {
+    fn width(&self) -> f64 {
+        self.text.width() as f64
+    }
+
+    fn whitespace_width(&self) -> f64 {
+        self.separator.width() as f64
+    }
+
+    /// Where a line is broken, it ends with the visible part of the separator, such as a comma.
+    fn penalty_width(&self) -> f64 {
+        self.separator.trim_end().width() as f64
+    }
 }
 
 /// Returns the rate at which to cut off an axis whose `peak` is far above the usual offered rate, or `None` if the axis
@@ -167,5 +189,8 @@ mod tests {
     fn wrapped_words_are_indented() {
         let words: Vec<String> = ["alpha", "beta", "gamma"].map(str::to_owned).to_vec();
         assert_eq!(wrap("  x ", &words, "  ", 16), ["  x alpha  beta", "    gamma"]);
+        assert_eq!(wrap("x ", &words, ", ", 14), ["x alpha, beta,", "  gamma"]);
+        assert_eq!(wrap("x ", &words, ", ", 13), ["x alpha,", "  beta,", "  gamma"]);
+        assert_eq!(wrap("x ", &[], ", ", 1), ["x "]);
     }
 }

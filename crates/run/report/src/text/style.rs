@@ -1,4 +1,6 @@
 //! The colours of text in a terminal.
+//!
+//! `anstyle` would change the output, because it writes bold red as two escape sequences.
 
 /// How a report is shown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
