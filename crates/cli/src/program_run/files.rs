@@ -3,13 +3,12 @@
 #![expect(clippy::disallowed_types, reason = "these are real folders, and the id must differ between runs")]
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Component, Path, PathBuf};
 
 use local_machine::folder;
-use tempfile::TempDir;
+use user_files::temporary::{LockedFolder, remove_abandoned};
 
 /// The environment variable that gives a program the path of [`RunFiles::empty`].
 pub const VARIABLE: &str = "WAVETANK_RUN_DIR";
@@ -18,9 +17,7 @@ const LINKS_MAX: usize = 2_000;
 
 /// The temporary folders of one run. They are deleted on drop, so [`Self::keep`] must copy what the report needs.
 pub struct RunFiles {
-    root: TempDir,
-    /// Tells other runs that the root is in use. The lock ends with this process.
-    _lock: Option<File>,
+    root: LockedFolder,
     /// Unique to the run, and valid as the name of a database, schema or table.
     pub id: String,
     /// A folder that is empty at first.
@@ -35,18 +32,18 @@ impl RunFiles {
     /// how a program behaves, so runs with the same `key` get the same paths unless those are in use.
     pub fn new(working: Option<&Path>, key: u64) -> io::Result<Self> {
         let name = format!("wavetank-{key:016x}");
-        let (root, lock) = match claim(&name) {
-            Some((root, lock)) => (root, Some(lock)),
-            // Even the length of a path can move a garbage collection.
-            None => (tempfile::Builder::new().prefix("wavetank-").rand_bytes(16).tempdir()?, None),
-        };
+        remove_abandoned(&name);
+        // If another run has that name, choose one of the same length. Even the length of a path can move a
+        // garbage collection.
+        let root = LockedFolder::create(&name, 0).or_else(|_| LockedFolder::create("wavetank-", 16))?;
+
         let empty = root.path().join("files");
         std::fs::create_dir(&empty)?;
         let working = working.map(|working| link_all(working, root.path().join("root"))).transpose()?;
         // The id has a constant length, because its length shifts the memory addresses in the program's process.
         let date = std::time::SystemTime::UNIX_EPOCH.elapsed().map_err(io::Error::other)?;
         let id = format!("wavetank_{:016x}_{:07}", date.as_nanos() as u64, std::process::id());
-        Ok(Self { root, _lock: lock, id, empty, working })
+        Ok(Self { root, id, empty, working })
     }
 
     /// Creates an empty folder for a supporting program. Databases are large, so [`Self::keep`] leaves it out.
@@ -85,27 +82,6 @@ impl RunFiles {
     }
 }
 
-/// Creates and locks the temporary folder with this name. It replaces one that a killed run has left behind. `None` if
-/// another run or another user has the folder.
-fn claim(name: &str) -> Option<(TempDir, File)> {
-    let path = std::env::temp_dir().join(name);
-    let lock = || File::open(&path).ok().filter(|folder| folder.try_lock().is_ok());
-
-    // A folder without `files` may belong to a run that is about to lock it.
-    if let Ok(found) = path.symlink_metadata()
-        && found.is_dir()
-        && found.uid() == rustix::process::geteuid().as_raw()
-        && path.join("files").exists()
-        && let Some(abandoned) = lock()
-        && abandoned.metadata().ok()?.ino() == path.symlink_metadata().ok()?.ino()
-    {
-        std::fs::remove_dir_all(&path).ok()?;
-    }
-
-    let root = tempfile::Builder::new().prefix(name).rand_bytes(0).tempdir().ok()?;
-    Some((root, lock()?))
-}
-
 /// Sets an environment variable of a program, and also replaces `placeholder` with the value in its other variables.
 pub fn export(env: &mut BTreeMap<String, String>, variable: &str, placeholder: &str, value: &str) {
     for own in env.values_mut() {
@@ -141,6 +117,7 @@ fn link_all(working: &Path, mut copy: PathBuf) -> io::Result<PathBuf> {
 #[cfg(test)]
 mod tests {
     use local_machine::folder::{read, save};
+    use tempfile::TempDir;
 
     use super::*;
 
@@ -177,11 +154,10 @@ mod tests {
     #[test]
     fn the_folder_of_a_killed_run_is_replaced() {
         let key = u64::from(std::process::id()) << 32;
-        let mut killed = RunFiles::new(None, key).unwrap();
-        let path = killed.empty.clone();
+        // A killed run leaves its files behind, without a lock.
+        let path = RunFiles::new(None, key).unwrap().empty.clone();
+        std::fs::create_dir_all(&path).unwrap();
         save(&path.join("db"), b"rows").unwrap();
-        killed.root.disable_cleanup(true);
-        drop(killed);
 
         let next = RunFiles::new(None, key).unwrap();
         assert!(next.empty == path && !path.join("db").exists());

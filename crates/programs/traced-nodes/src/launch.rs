@@ -1,6 +1,6 @@
 //! The folders, the machine and the command of a node.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -9,8 +9,8 @@ use std::sync::Arc;
 use runtime::Address;
 use scenario::hardware::disk_of;
 use scenario::{Scenario, traced};
-use tempfile::TempDir;
 use tracer::{CHECKPOINT_PATH, Checkpoint, Machine, Mount};
+use user_files::temporary::{LockedFolder, remove_abandoned};
 
 use crate::addresses::Addresses;
 use crate::broker::{Broker, WarmJvm};
@@ -25,47 +25,30 @@ const WARM_UP_HOST: &str = "b1";
 /// These keep the user and the computer out of a JVM's run.
 pub(crate) const JAVA_OPTIONS: &str = "-XX:-UsePerfData -Djava.io.tmpdir=/wavetank -Duser.home=/wavetank";
 
-const FOLDER_PREFIX: &str = "wavetank-nodes-";
-const LOCK_FILE: &str = "lock";
+/// Not `wavetank-nodes-`: releases up to 0.0.6 lock those folders differently, so one in use would seem abandoned.
+const FOLDER_PREFIX: &str = "wavetank-hosts-";
 
 /// The temporary folder of a run, with a folder for each node.
 pub(crate) struct RunFolder {
     /// It is canonical, so that the paths which the kernel reports begin with it.
     path: PathBuf,
-    _folder: TempDir,
-    _lock: File,
+    _folder: LockedFolder,
 }
 
 impl RunFolder {
     pub fn create(addresses: &Addresses) -> io::Result<Self> {
-        remove_abandoned_folders();
-        let folder = TempDir::with_prefix(FOLDER_PREFIX)?;
+        remove_abandoned(FOLDER_PREFIX);
+        let folder = LockedFolder::create(FOLDER_PREFIX, 6)?;
         let path = folder.path().canonicalize()?;
-        // The lock has its name only once it is held.
-        let lock = File::create(path.join("new"))?;
-        lock.lock()?;
-        fs::rename(path.join("new"), path.join(LOCK_FILE))?;
 
         fs::write(path.join("hosts"), addresses.hosts_file())?;
         fs::write(path.join("nsswitch.conf"), "hosts: files\npasswd: files\ngroup: files\n")?;
         fs::write(path.join("mounts"), "disk / ext4 rw 0 0\n")?;
-        Ok(Self { path, _folder: folder, _lock: lock })
+        Ok(Self { path, _folder: folder })
     }
 
     pub fn of_node(&self, host: &str) -> PathBuf {
         self.path.join(host)
-    }
-}
-
-/// A run that was killed has left its data behind.
-fn remove_abandoned_folders() {
-    for entry in std::env::temp_dir().read_dir().into_iter().flatten().flatten() {
-        let path = entry.path();
-        if entry.file_name().to_string_lossy().starts_with(FOLDER_PREFIX)
-            && File::open(path.join(LOCK_FILE)).is_ok_and(|lock| lock.try_lock().is_ok())
-        {
-            drop(fs::remove_dir_all(path));
-        }
     }
 }
 
