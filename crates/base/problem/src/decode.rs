@@ -1,8 +1,9 @@
 //! Decodes the bytes of a file as text.
 //!
-//! [`decode_text`] accepts UTF-8, and UTF-16 with a byte-order mark. A malformed byte, such as a Latin-1 letter, becomes
-//! U+FFFD. That is harmless in a comment, but it would change a path or a password, so the caller must reject each value
-//! that [`Decoded::is_malformed`]. [`look_alike`] finds a character that only looks like the one that a file needs.
+//! [`decode_text`] accepts UTF-8, and UTF-16 with a byte-order mark. A malformed byte, such as a Latin-1 letter,
+//! becomes U+FFFD. That is harmless in a comment, but it would change a path or a password, so the caller must check
+//! each value with [`Decoded::is_malformed`]. [`look_alike`] finds a character that only looks like the one that a file
+//! needs.
 
 use std::char::REPLACEMENT_CHARACTER;
 

@@ -69,7 +69,11 @@ fn reject_malformed_entries(table: &DeTable<'_>, decoded: &Decoded, problems: &m
 fn reject_malformed_value(value: &Spanned<DeValue<'_>>, decoded: &Decoded, problems: &mut Problems) {
     match value.get_ref() {
         DeValue::String(text) => reject_malformed_text(text, value.span(), decoded, problems),
-        DeValue::Array(items) => items.iter().for_each(|item| reject_malformed_value(item, decoded, problems)),
+        DeValue::Array(items) => {
+            for item in items {
+                reject_malformed_value(item, decoded, problems);
+            }
+        }
         DeValue::Table(table) => reject_malformed_entries(table, decoded, problems),
         _ => {}
     }

@@ -565,28 +565,6 @@ fn a_latin1_byte_in_a_value_is_an_error() {
 }
 
 #[test]
-fn a_latin1_byte_in_a_named_file_is_an_error_only_in_a_value() {
-    struct OneFile(&'static [u8]);
-
-    impl crate::Files for OneFile {
-        fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
-            Ok((name.to_owned(), self.0.to_vec()))
-        }
-
-        fn settings(&self, _: &crate::Source, _: &mut crate::Problems) -> Vec<crate::Setting> {
-            Vec::new()
-        }
-    }
-
-    let sets = ["hardware.profile=file:disk.toml".to_owned()];
-    let read = |bytes| crate::read_with("x.toml", GOOD.as_bytes(), &sets, Some(&OneFile(bytes)));
-    assert!(read(b"name = \"small\" # Gr\xf6\xdfe\n").is_ok());
-
-    let rejection = read(b"name = \"Gr\xf6\xdfe\"\n").expect_err("a malformed name");
-    assert_eq!((rejection.source.path.as_str(), rejection.problems.list[0].code), ("disk.toml", code::NOT_UTF8));
-}
-
-#[test]
 fn a_value_with_a_pasted_blank_behind_it_is_explained() {
     for blank in ["\u{2009}", "\u{a0}", "\u{202f}"] {
         let (said, codes) = problems_with("\"8s\"", &format!("\"8{blank}\""));

@@ -32,7 +32,11 @@ pub(crate) fn check_toml(entries: &[Entry], decoded: &Decoded, problems: &mut Pr
 fn check_toml_value(node: &TomlNode, decoded: &Decoded, problems: &mut Problems) {
     match &node.value {
         TomlValue::Text(text) if decoded.is_malformed(text) => reject(node.span.clone(), problems),
-        TomlValue::List(items) => items.iter().for_each(|item| check_toml_value(item, decoded, problems)),
+        TomlValue::List(items) => {
+            for item in items {
+                check_toml_value(item, decoded, problems);
+            }
+        }
         TomlValue::Table(entries) => check_toml(entries, decoded, problems),
         _ => {}
     }
@@ -55,7 +59,11 @@ fn check_yaml_value(node: &Node, decoded: &Decoded, problems: &mut Problems) {
                 reject(node.span.clone(), problems);
             }
         }
-        Value::List(items) => items.iter().for_each(|item| check_yaml_value(item, decoded, problems)),
+        Value::List(items) => {
+            for item in items {
+                check_yaml_value(item, decoded, problems);
+            }
+        }
         Value::Map(entries) => {
             for (key, value) in entries {
                 if decoded.is_malformed(&key.value) {

@@ -2,7 +2,8 @@
 
 use problem::Decoded;
 
-use super::{Files, deployment};
+use super::deployment::is_yaml;
+use super::files::Files;
 use crate::syntax::diagnostic::{Problems, Source};
 use crate::syntax::{document, encoding, yaml};
 
@@ -43,7 +44,7 @@ impl Format {
                 }
             }
             Self::Cluster => {
-                let format = if deployment::is_yaml(source) { Self::Yaml } else { Self::Properties };
+                let format = if is_yaml(source) { Self::Yaml } else { Self::Properties };
                 format.check_encoding(source, decoded, files, problems);
             }
             Self::Rates => encoding::check_numbers(decoded, problems),

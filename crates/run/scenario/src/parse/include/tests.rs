@@ -13,8 +13,8 @@ timeline.phases = [{ name = "steady", for = "1s" }]
 expect = {}
 "#;
 
-/// Every file has this text.
-struct OneFile<'a>(&'a str);
+/// Every file has these bytes.
+struct OneFile<'a>(&'a [u8]);
 
 impl Files for OneFile<'_> {
     fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
@@ -29,7 +29,7 @@ impl Files for OneFile<'_> {
 
 fn read(scenario: &str, sets: &[&str], file: &str) -> Result<Reading, Box<Rejection>> {
     let sets = Vec::from_iter(sets.iter().map(|set| (*set).to_owned()));
-    crate::read_with("base.toml", scenario.as_bytes(), &sets, Some(&OneFile(file)))
+    crate::read_with("base.toml", scenario.as_bytes(), &sets, Some(&OneFile(file.as_bytes())))
 }
 
 fn with_sets(sets: &[&str]) -> Result<Reading, Box<Rejection>> {
@@ -73,6 +73,26 @@ fn every_kafka_property_is_modelled_irrelevant_or_named() {
     }
     silent.retain(|name| ignored_property(name, "7").is_some());
     assert!(silent.is_empty(), "{silent:?}");
+}
+
+#[test]
+fn a_latin1_byte_in_a_named_file_is_an_error_only_in_a_value() {
+    let scenario = format!("{BASE}cluster.brokers = 3\n");
+    let read =
+        |set: &str, file| crate::read_with("base.toml", scenario.as_bytes(), &[set.to_owned()], Some(&OneFile(file)));
+    let cases: [(&str, &[u8], &[u8]); 3] = [
+        ("hardware.profile=file:f", b"name = 'small' # Gr\xf6\xdfe\n", b"name = 'gro\xdf'\n"),
+        ("cluster.properties=f", b"# Gr\xf6\xdfe\nnum.partitions=3\n", b"broker.rack=K\xf6ln\n"),
+        ("load.w.lines=file:f", b"K\xc3\xb6ln\n", b"K\xf6ln\n"),
+    ];
+
+    for (set, accepted, malformed) in cases {
+        if let Err(rejection) = read(set, accepted) {
+            panic!("{set}: {}", rejection.problems.render(&rejection.source, false));
+        }
+        let rejection = read(set, malformed).expect_err(set);
+        assert_eq!((rejection.source.path.as_str(), codes(&rejection.problems)), ("f", vec![code::NOT_UTF8]));
+    }
 }
 
 #[test]
@@ -228,7 +248,7 @@ fn a_delivery_timeout_that_a_driver_does_not_ask_for_is_named() {
         let workload = include_bytes!("../../../../../../examples/workloads/steady.yaml");
         let driver = format!("driverClass: kafka.Driver\nproducerConfig: |\n  {property}\n");
         let sets = ["driver=d.yaml", set].map(str::to_owned);
-        let scenario = crate::read_with("w.yaml", workload, &sets, Some(&OneFile(&driver))).unwrap().scenario;
+        let scenario = crate::read_with("w.yaml", workload, &sets, Some(&OneFile(driver.as_bytes()))).unwrap().scenario;
         scenario.omissions().iter().any(|it| it.sentence().contains("delivery.timeout.ms=20000"))
     };
     assert!(is_named("acks=all", "topics=1"));
