@@ -5,14 +5,14 @@
 //! own.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use broker::config::secure::{NodeSecurity, Protocol};
 use broker::{Config, ConfigError};
 use collections::SortedMap;
 use metadata::configs::inherited_from_file;
 use problem::secret::{HIDDEN, is_secret};
-use problem::{Decoded, Place, Severity, decode_text};
+use problem::{Decoded, NOT_UTF8, Place, SAVE_AS_UTF8, Severity, decode_text};
 use runtime::{Address, os};
 
 use crate::arguments::Arguments;
@@ -23,7 +23,6 @@ use crate::properties::placeholders::Providers;
 use crate::properties::{self, DIRECTORIES, Property};
 use crate::secrets;
 use user_files::input;
-use user_files::paths;
 
 /// The distance between the port for clients and the port of the controller, if the latter is not configured.
 pub const CONTROLLER_PORTS: u16 = 10_000;
@@ -125,7 +124,7 @@ fn command_line(arguments: &Arguments) -> String {
 
 /// Combines the properties of a file with those of the command line.
 pub fn settle(file: Option<Source>, command_line: &str) -> Read {
-    let file = file.map(|it| (it.path, Decoded { text: it.text, guessed: Vec::new() }));
+    let file = file.map(|it| (it.path, Decoded { text: it.text, has_malformed_bytes: false }));
     settle_file(file, command_line).0
 }
 
@@ -191,12 +190,10 @@ fn gather(
     let mut given = SortedMap::new();
     if let Some((path, decoded)) = file {
         for property in properties::read(&path, &decoded.text, 0, problems) {
-            let guess = [&property.name_at, &property.value_at]
-                .into_iter()
-                .find(|place| place.span.as_ref().is_some_and(|span| decoded.is_guess(span)));
-            if let Some(place) = guess {
-                let problem = problems.warning(Some(place.clone()), "this is not UTF-8 and was read as Latin-1");
-                problem.label("if that is wrong, save the file as UTF-8");
+            if decoded.is_malformed(&property.name) {
+                problems.error(Some(property.name_at.clone()), NOT_UTF8).label(SAVE_AS_UTF8);
+            } else if decoded.is_malformed(&property.value) {
+                problems.error(Some(property.value_at.clone()), NOT_UTF8).label(SAVE_AS_UTF8);
             }
             given.insert(property.name.clone(), property);
         }
@@ -345,22 +342,11 @@ impl Settling {
             let name = &property.name;
             let place = Some(property.value_at.clone());
             if let Some(backslashes) = &property.backslashes
-                && !paths::exists(&property.value)
+                && !Path::new(property.value.trim()).exists()
             {
                 let title = format!("`{name}` would be the directory `{}`", shown(&property.value));
                 let problem = self.problems.error(place, title);
                 problem.label(format!("a single backslash begins an escape; write {}", spelt(&backslashes.meant)));
-                continue;
-            }
-            for dir in property.value.split(',') {
-                let Some(doubt) = paths::doubt(dir) else { continue };
-                let title =
-                    |verb| format!("`{name}` {verb} a directory that is literally named `{}`", shown(dir.trim()));
-                let problem = match paths::exists(dir) {
-                    true => self.problems.warning(place.clone(), title("is")),
-                    false => self.problems.error(place.clone(), title("would be")),
-                };
-                problem.label(doubt.to_string());
             }
         }
         if self.text("log.dirs").is_some_and(|dirs| dirs.split(',').all(|dir| dir.trim().is_empty())) {

@@ -549,9 +549,19 @@ fn encodings_do_not_change_a_scenario() {
     }
     let latin = GOOD.replace("is wrong here", "F\u{fc}r").chars().map(|letter| letter as u8).collect::<Vec<u8>>();
     let reading = read("x.toml", &latin, &[]).expect("readable");
-    assert_eq!((reading.scenario.about.as_str(), reading.problems.list[0].code), ("Nothing Für.", "S003"));
+    assert_eq!((reading.scenario.about.as_str(), reading.problems.list[0].code), ("Nothing F\u{fffd}r.", "S003"));
     let empty = read("x.toml", b"# later\n", &[]).expect_err("nothing to run");
     assert!(empty.problems.list[0].title.contains("this file is empty"));
+}
+
+#[test]
+fn a_latin1_byte_in_a_value_is_an_error() {
+    let text = GOOD.replace("\"good\"", "\"g\u{fc}t\"");
+    let latin = Vec::from_iter(text.chars().map(|letter| letter as u8));
+    let rejection = read("x.toml", &latin, &[]).expect_err("a malformed name");
+    let problem = rejection.problems.list.iter().find(|problem| problem.code == code::NOT_UTF8).expect("S003");
+    assert_eq!(problem.severity, problem::Severity::Error);
+    assert_eq!(problem.place.as_ref().map(problem::Place::start), text.find("\"g\u{fc}t"));
 }
 
 #[test]
