@@ -110,9 +110,10 @@ fn reads(view: ProgramView<'_>) -> Vec<TopicRead> {
     let mut rows = SortedMap::new();
     for (log, fetched) in view.fetches.of(view.index) {
         let log = &view.traffic.logs[log];
-        let row = rows.entry(log.topic()).or_insert_with(|| {
-            let row = TopicRead { topic: log.topic().to_owned(), is_read_committed: true, ..TopicRead::default() };
-            row
+        let row = rows.entry(log.topic()).or_insert_with(|| TopicRead {
+            topic: log.topic().to_owned(),
+            is_read_committed: true,
+            ..TopicRead::default()
         });
         add(&mut row.partitions, log.partition.partition);
         row.is_read_committed &= !fetched.reads_uncommitted;

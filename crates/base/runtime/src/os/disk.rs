@@ -85,6 +85,7 @@ impl RawDisk for OsDisk {
         std::path::absolute(&*self.root).ok()?.into_os_string().into_string().ok()
     }
 
+    #[expect(clippy::disallowed_methods, reason = "this is the runtime of the operating system")]
     fn boot_id(&self) -> Option<String> {
         Some(std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?.trim().to_owned())
     }

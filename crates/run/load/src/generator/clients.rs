@@ -266,13 +266,12 @@ impl Maker<'_> {
 }
 
 fn writer(config: &ClientConfig, log: usize) -> Writer {
-    let writer = Writer {
+    Writer {
         name: config.client_id.to_string(),
         log,
         is_durable: config.acks == Acks::All,
         is_idempotent: config.is_idempotent(),
         is_one_by_one: config.max_in_flight_requests_per_connection == 1,
         ..Writer::default()
-    };
-    writer
+    }
 }

@@ -25,7 +25,10 @@ type Files = BTreeMap<String, Chunks>;
 
 /// Clones share their state.
 #[derive(Clone, Default)]
-pub struct NodeDisks(Arc<Mutex<SortedMap<HostId, Broker>>>);
+pub struct NodeDisks {
+    brokers: Arc<Mutex<SortedMap<HostId, Broker>>>,
+    moved_damage: Arc<Mutex<SortedMap<HostId, MovedDamage>>>,
+}
 
 /// A broker with several directories.
 #[derive(Clone)]
@@ -37,7 +40,6 @@ struct Broker {
     is_repaired: bool,
     /// By the name of a log: the directory in which the broker last had it.
     placed: BTreeMap<String, String>,
-    moved_damage: MovedDamage,
 }
 
 /// Where the files are that are shown as a log.
@@ -58,14 +60,8 @@ struct View {
 impl NodeDisks {
     pub fn add(&self, host: HostId, layout: Layout) {
         if layout.all().count() > 1 {
-            let broker = Broker {
-                layout,
-                offline: SortedSet::new(),
-                is_repaired: false,
-                placed: BTreeMap::new(),
-                moved_damage: MovedDamage::default(),
-            };
-            lock(&self.0).entry(host).or_insert(broker);
+            let broker = Broker { layout, offline: SortedSet::new(), is_repaired: false, placed: BTreeMap::new() };
+            lock(&self.brokers).entry(host).or_insert(broker);
         }
     }
 
@@ -97,24 +93,24 @@ impl NodeDisks {
 
     /// The hosts whose last process keeps a directory offline that is repaired.
     pub fn to_restart(&self) -> Vec<HostId> {
-        let brokers = lock(&self.0);
+        let brokers = lock(&self.brokers);
         brokers.iter().filter(|(_, it)| it.is_repaired && !it.offline.is_empty()).map(|(host, _)| *host).collect()
     }
 
     /// The directory in which a broker last had the log of this name.
     pub fn directory_of(&self, host: HostId, log: &str) -> Option<String> {
-        lock(&self.0).get(&host)?.placed.get(log).cloned()
+        lock(&self.brokers).get(&host)?.placed.get(log).cloned()
     }
 
     fn change(&self, host: HostId, change: impl FnOnce(&mut Broker)) {
-        if let Some(broker) = lock(&self.0).get_mut(&host) {
+        if let Some(broker) = lock(&self.brokers).get_mut(&host) {
             change(broker);
         }
     }
 
     /// The files of a host. `read` gives those of one disk.
     pub fn files(&self, world: &World, host: HostId, read: impl Fn(&str) -> Files) -> Files {
-        let Some(broker) = lock(&self.0).get(&host).cloned() else { return read(DEVICE) };
+        let Some(broker) = lock(&self.brokers).get(&host).cloned() else { return read(DEVICE) };
         let mut files = View::new(world, host, &broker, broker.layout.all()).merge(read);
         let mark = |device: &String| world.files_where(host, device, |path| path == CLEAN_MARK).remove(CLEAN_MARK);
         if broker.layout.for_replicas.iter().any(|device| mark(device).as_ref() != files.get(CLEAN_MARK)) {
@@ -124,7 +120,10 @@ impl NodeDisks {
     }
 
     pub fn damage(&self, world: &World, host: HostId) -> Vec<Damage> {
-        let Some(broker) = lock(&self.0).get(&host).cloned() else { return world.damage(host, DEVICE) };
+        let Some(broker) = lock(&self.brokers).get(&host).cloned() else {
+            let read = |damage: &Damage| read_damage(world, host, DEVICE, &damage.path, damage);
+            return self.add_copies(host, world.damage(host, DEVICE), read);
+        };
         let view = View::new(world, host, &broker, broker.layout.all());
         let mut all = Vec::new();
         for device in &view.devices {
@@ -135,23 +134,30 @@ impl NodeDisks {
                 }
             }
         }
-        let mut moved = broker.moved_damage;
-        all.extend(moved.follow(&all, |damage| view.read(world, host, damage)));
-        self.change(host, |broker| broker.moved_damage = moved);
-        all
+        self.add_copies(host, all, |damage| view.read(world, host, damage))
     }
 
-    /// A fault has changed bytes, which a move may copy before the next survey.
+    /// Adds the earlier damage whose bytes were copied to the damage that the world has `marked`.
+    fn add_copies(
+        &self,
+        host: HostId,
+        mut marked: Vec<Damage>,
+        read: impl Fn(&Damage) -> Option<Found>,
+    ) -> Vec<Damage> {
+        let copies = lock(&self.moved_damage).entry(host).or_default().follow(&marked, read);
+        marked.extend(copies);
+        marked
+    }
+
+    /// A fault has changed bytes, which a move or a repair may copy before the next survey.
     pub fn note_damage(&self, world: &World, host: HostId) {
-        if lock(&self.0).contains_key(&host) {
-            self.damage(world, host);
-        }
+        self.damage(world, host);
     }
 
     /// Adds the files that a running process uses to its survey.
     pub fn survey(&self, world: &World, host: HostId, survey: &mut HostSnapshot) {
         survey.damaged.extend(self.damage(world, host).into_iter().map(|damage| damage.path));
-        let Some(broker) = lock(&self.0).get(&host).cloned() else {
+        let Some(broker) = lock(&self.brokers).get(&host).cloned() else {
             for file in world.list_files(host, DEVICE) {
                 survey.files.push(FileSnapshot::new(file.path, file.id, file.size));
             }
@@ -218,11 +224,7 @@ impl View {
     fn read(&self, world: &World, host: HostId, damage: &Damage) -> Option<Found> {
         let (log, file) = damage.path.split_once('/')?;
         let Source { device, dir } = self.logs.get(log)?;
-        let path = format!("{dir}/{file}");
-        let content = world.files_where(host, device, |it| it == path).remove(&path)?;
-        let from = usize::try_from(damage.from).ok()?;
-        let to = usize::try_from(damage.to).ok()?.min(content.len());
-        (from < to).then(|| Found { device: device.clone(), bytes: content.slice(from, to).to_vec() })
+        read_damage(world, host, device, &format!("{dir}/{file}"), damage)
     }
 
     fn merge(&self, read: impl Fn(&str) -> Files) -> Files {
@@ -249,6 +251,14 @@ impl View {
         }
         files
     }
+}
+
+/// The bytes that the file `path` has at the positions of a damage; `None` if it has none there.
+fn read_damage(world: &World, host: HostId, device: &str, path: &str, damage: &Damage) -> Option<Found> {
+    let content = world.files_where(host, device, |it| it == path).remove(path)?;
+    let from = usize::try_from(damage.from).ok()?;
+    let to = usize::try_from(damage.to).ok()?.min(content.len());
+    (from < to).then(|| Found { device: device.to_owned(), bytes: content.slice(from, to).to_vec() })
 }
 
 /// The name of the log whose future log this directory is.

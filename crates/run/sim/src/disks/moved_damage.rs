@@ -1,5 +1,5 @@
-//! A move copies the files of a log byte by byte, and with them what a fault has changed. The world marks such bytes
-//! only on the disk that the fault has struck.
+//! A move copies the files of a log byte by byte, and with them what a fault has changed. So does a repair with the
+//! corrupt batches that are not committed yet. The world marks such bytes only in the file that the fault has struck.
 
 use runtime::Damage;
 
@@ -22,14 +22,16 @@ struct Known {
 pub(super) struct MovedDamage(Vec<Known>);
 
 impl MovedDamage {
-    /// Takes what the world has `marked` now. Returns the earlier damage whose bytes a move has copied.
+    /// Takes what the world has `marked` now. Returns the earlier damage whose bytes were copied.
     pub fn follow(&mut self, marked: &[Damage], read: impl Fn(&Damage) -> Option<Found>) -> Vec<Damage> {
         let mut copied = Vec::new();
         for mut known in std::mem::take(&mut self.0) {
             if !marked.contains(&known.damage) {
                 let Some(found) = read(&known.damage) else { continue };
                 known.has_moved |= found.device != known.first.device;
-                if !known.has_moved || found.bytes != known.first.bytes {
+                // On the same disk, only a flipped bit proves a copy. Other damage may equal the bytes that replace it.
+                let is_flipped_bit = known.damage.word == "bit_rot" && known.damage.path.ends_with(".log");
+                if !(known.has_moved || is_flipped_bit) || found.bytes != known.first.bytes {
                     continue;
                 }
                 copied.push(known.damage.clone());
@@ -52,14 +54,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn damage_follows_only_the_same_bytes_to_another_disk() {
-        let copies = |later: &[(&str, u8)]| {
-            let damage = Damage { path: "orders-0/0.log".to_owned(), from: 7, to: 8, word: "bit_rot" };
+    fn damage_follows_only_the_same_bytes_into_a_copy() {
+        let copies_of = |word, later: &[(&str, u8)]| {
+            let damage = Damage { path: "orders-0/0.log".to_owned(), from: 7, to: 8, word };
             let found = |device: &str, byte| Some(Found { device: device.to_owned(), bytes: vec![byte] });
             let mut moved = MovedDamage::default();
             assert_eq!(moved.follow(&[damage], |_| found("a", 1)), []);
             Vec::from_iter(later.iter().map(|(device, byte)| moved.follow(&[], |_| found(device, *byte)).len()))
         };
+        let copies = |later| copies_of("fsync_lie", later);
+        assert_eq!(copies_of("bit_rot", &[("a", 1), ("a", 2)]), [1, 0], "a repair has kept it, and then removed it");
         assert_eq!(copies(&[("b", 1), ("a", 1), ("a", 2), ("a", 1)]), [1, 1, 0, 0]);
         assert_eq!(copies(&[("b", 2)]), [0], "it was copied before the fault");
         assert_eq!(copies(&[("a", 1), ("b", 1)]), [0, 0], "it was written anew");

@@ -82,13 +82,12 @@ fn subject_of(load: &Load) -> Option<Subject> {
 }
 
 fn ending_of<'a>(scenario: &Scenario, faults: &'a [FaultSpan]) -> Ending<'a> {
-    let ending = Ending {
+    Ending {
         faults,
         keep: scenario.expect.keep,
         consumer_session: Duration::from_nanos(timers::ms(scenario, "group.consumer.session.timeout.ms")),
         ..Ending::default()
-    };
-    ending
+    }
 }
 
 /// After the healing: waits until the cluster is whole, and then until the programs have caught up or their time is up.

@@ -84,7 +84,7 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
 pub fn share_group_settings(image: &Image, config: &Config) -> share_groups::Config {
     let values = BrokerValues::new(image, config);
     let time = |name| Config::ms(share::number(&values, name));
-    let settings = share_groups::Config {
+    share_groups::Config {
         session: Bounded {
             default: time("group.share.session.timeout.ms"),
             min: time("group.share.min.session.timeout.ms"),
@@ -101,8 +101,7 @@ pub fn share_group_settings(image: &Image, config: &Config) -> share_groups::Con
             max: time("group.share.max.assignment.interval.ms"),
         },
         size_max: usize::try_from(share::number(&values, "group.share.max.size")).unwrap_or(usize::MAX),
-    };
-    settings
+    }
 }
 
 /// The configuration of the share coordinators on this node.
@@ -110,12 +109,11 @@ pub fn share_state_settings(image: &Image, config: &Config) -> share_state::Conf
     let values = BrokerValues::new(image, config);
     let number = |name| share::number(&values, name);
     let updates = number("share.coordinator.snapshot.update.records.per.snapshot");
-    let settings = share_state::Config {
+    share_state::Config {
         write_timeout: Config::ms(number("share.coordinator.write.timeout.ms")),
         updates_per_snapshot: u32::try_from(updates).unwrap_or(u32::MAX),
         prune_interval: Config::ms(number("share.coordinator.state.topic.prune.interval.ms")),
         renewal_interval: Config::ms(number("share.coordinator.cold.partition.snapshot.interval.ms")),
         batch_max: rules::max_batch(image, config, &Str::from_static(SHARE_GROUPS_TOPIC)),
-    };
-    settings
+    }
 }
