@@ -93,7 +93,7 @@ pub enum Observation {
     /// The broker has completed a controlled shutdown.
     BrokerStopped,
     /// The process gave up for this reason.
-    Fatal { why: crate::FatalError },
+    Fatal { why: crate::fatal::FatalError },
 
     /// A node of the quorum changed its role, epoch, leader or vote.
     QuorumState { role: QuorumRole, epoch: LeaderEpoch, leader: NodeId, voted: NodeId },

@@ -234,7 +234,7 @@ impl Publisher {
         };
 
         self.high_watermark = self.high_watermark.max(high_watermark);
-        self.write();
+        self.write_requested_snapshot();
     }
 
     /// Replaces the image with the content of a snapshot.
@@ -305,7 +305,7 @@ impl Publisher {
 
     /// If a snapshot was requested, hands the image to its writer. A snapshot must not contain part of a metadata
     /// transaction, so the writer waits while one is open.
-    fn write(&mut self) {
+    fn write_requested_snapshot(&mut self) {
         let last = self.image.offset();
         let epoch = self.image.epoch();
         if self.image.in_transaction() || last.is_none() {

@@ -17,7 +17,7 @@ use super::requests::produce::{ProducePart, ProduceReply};
 
 /// The maximum number of partitions served in one slice, however fast the machine is.
 const SLICE_PARTITIONS_MAX: usize = 4096;
-/// This many partitions of a request are served even if the slice is used up, unless their batches are large.
+/// This many partitions of a request are served even after the time slice, unless their batches are large.
 pub const GUARANTEED_PARTITIONS: usize = 4;
 pub const LARGE_BATCH_BYTES: usize = 64 << 10;
 

@@ -184,7 +184,7 @@ pub struct PendingFetch {
     pub params: FetchParams,
     /// The share-partitions of the fetch, except those that have failed.
     pub partitions: SortedSet<LoadId>,
-    /// The share-partitions that it tries next.
+    /// The share-partitions from which this fetch tries to acquire records next.
     pub to_read: VecDeque<LoadId>,
     /// The share-partition that it is reading.
     pub reading: Option<LoadId>,

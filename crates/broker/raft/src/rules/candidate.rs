@@ -12,16 +12,16 @@ use crate::role::{Candidate, Role, Tally};
 impl Quorum {
     pub(crate) fn become_candidate(&mut self, now: Now, out: &mut Effects) {
         let epoch = self.election.epoch.next();
-        self.enter_candidate(now, Election { epoch, leader: None, voted: Some(self.config.key()) }, out);
+        self.start_collecting_votes(now, Election { epoch, leader: None, voted: Some(self.config.key()) }, out);
     }
 
     /// Continues the election of the current epoch, after a restarted node has found its own vote in `quorum-state`.
     pub(crate) fn resume_candidate(&mut self, now: Now, out: &mut Effects) {
         instrument::sometimes!("quorum_candidate_again");
-        self.enter_candidate(now, self.election, out);
+        self.start_collecting_votes(now, self.election, out);
     }
 
-    fn enter_candidate(&mut self, now: Now, election: Election, out: &mut Effects) {
+    fn start_collecting_votes(&mut self, now: Now, election: Election, out: &mut Effects) {
         assert!(self.can_start_election(), "an observer stands for election");
         instrument::sometimes!("quorum_candidate");
         let deadline = self.draw_election_deadline(now);

@@ -50,7 +50,7 @@ pub struct RepairPeer {
 /// What the driver must do.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RepairAction {
-    /// Stop asking readers to wait, and tell the operator.
+    /// The repair has timed out: fail reads of the corrupt records with a final error, and tell the operator.
     DeclareOverdue,
     /// Try these peers in order. The `number` of the attempt selects the segment, so that none blocks the others.
     Attempt {

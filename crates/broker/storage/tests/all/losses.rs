@@ -84,6 +84,7 @@ fn a_failed_fsync_may_lose_writes_without_a_reboot() {
 fn a_truncation_can_keep_the_removed_batches_in_backups() {
     let source = SourceReplica::plain();
     let mut replica = Replica::copy_of(&source, 3 * BATCH_BYTES);
+    replica.reopen();
     let disk = replica.driver.disk.clone();
     disk.set_short_write_interval(Some(2));
     let to = source.batches[0].0;

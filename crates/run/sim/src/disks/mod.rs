@@ -75,6 +75,16 @@ impl NodeDisks {
             Fact::DirectoryOffline { directory, .. } => {
                 self.change(host, |broker| _ = broker.offline.insert(directory.clone()))
             }
+            Fact::ReplicaCorrupt { partition, is_corrupt } => {
+                let name = format!("{}-{}", partition.topic, partition.partition);
+                let mut moved_damage = lock(&self.moved_damage);
+                let logs = &mut moved_damage.entry(host).or_default().logs_in_repair;
+                if *is_corrupt {
+                    logs.insert(name);
+                } else {
+                    logs.remove(&name);
+                }
+            }
             Fact::ReplicaPlaced { partition, directory, .. } => {
                 let name = format!("{}-{}", partition.topic, partition.partition);
                 self.change(host, |broker| _ = broker.placed.insert(name, directory.clone()));

@@ -151,7 +151,8 @@ impl HostedPartition {
                     self.record_follower_fetch(ctx, fetch, part);
                     if self.is_throttled(ctx, follower) {
                         ctx.env.report(Fact::FollowerThrottled { partition: self.name.clone(), follower });
-                        // No watch is placed, so the partition is read again only when the request's wait ends.
+                        // New records do not wake the fetch, so the partition is read again only after its maximum
+                        // wait.
                         data.read.end = FetchEnd::Waits;
                         return None;
                     }

@@ -93,7 +93,7 @@ pub struct HostedPartition {
     /// Whether the log may have lost records before it was opened. This is cleared once the replica is in the ISR while
     /// the partition has a leader.
     pub is_in_doubt: bool,
-    /// The state of the log that the broker's heartbeats report to the controller.
+    /// How far the log reaches. Heartbeats report it in a tagged field, so that elections can compare logs.
     pub log_report: Option<LogReport>,
     /// Transactional batches that wait until their coordinator has confirmed them.
     pub verifications: Verifications,
