@@ -155,6 +155,9 @@ pub fn start_with(
         _ => None,
     };
     machine.has_lost_changes = startup.has_lost_changes;
+    if startup.has_lost_changes {
+        tracing::warn!("metadata changes are lost: skipping producer ids and leader epochs, and comparing all logs");
+    }
     if let Some(formatted) = startup.formatted {
         machine.bootstrap = bootstrap::opening(formatted, config.numbers.min_insync_replicas);
     }

@@ -37,6 +37,8 @@ const WAIT: Timer = Timer::of(
 #[derive(Debug)]
 pub(super) struct ComparedLogs {
     max_wait: Duration,
+    /// Whether metadata changes were lost, so that the last in-sync replica may lack committed records.
+    pub(super) distrusts_isrs: bool,
     /// The reports in the last heartbeat of each broker that has sent one to this controller.
     reports: SortedMap<NodeId, LogReports>,
     /// The time of the last change of each partition without a leader. Any change may bring another candidate.
@@ -53,6 +55,7 @@ impl ComparedLogs {
         let leaderless = state.partitions.iter().filter(|(_, partition)| partition.leader.is_none());
         let mut logs = Self {
             max_wait,
+            distrusts_isrs: false,
             reports: SortedMap::new(),
             waiting_since: leaderless.map(|(id, _)| (*id, now)).collect(),
             unfenced_at: SortedMap::new(),
@@ -150,7 +153,8 @@ impl LogComparison<'_> {
     /// Kafka's brokers report nothing, and are elected by Kafka's rules.
     fn must_compare(&self, candidate: &Candidate) -> bool {
         // If the candidate could lead before its first heartbeat here, the previous controller was waiting.
-        let is_unknown = self.partition.leader.is_none() && !self.logs.reports.contains_key(&candidate.node);
+        let is_unknown = self.partition.leader.is_none()
+            && (self.logs.distrusts_isrs || !self.logs.reports.contains_key(&candidate.node));
         is_unknown || self.report_of(candidate.node).is_some_and(|report| report.is_in_doubt || candidate.is_unclean)
     }
 

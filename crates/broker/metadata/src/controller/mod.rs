@@ -277,7 +277,7 @@ impl Controller {
             }
         }
         if work.config.has_lost_changes {
-            work.skip_lost_ids_and_epochs();
+            work.make_up_for_lost_changes();
         }
         work.finish(None, out);
     }

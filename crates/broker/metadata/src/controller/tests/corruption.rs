@@ -71,7 +71,7 @@ fn a_corrupt_replica_is_better_than_no_leader() {
 }
 
 #[test]
-fn a_controller_that_has_lost_changes_skips_the_ids_and_epochs_that_they_may_have_used() {
+fn a_controller_that_has_lost_changes_skips_ids_and_epochs_and_trusts_no_isr() {
     let mut cluster = Cluster::new(2);
     let id = cluster.topic_on("orders", &[1, 2]);
     cluster.controller.config.has_lost_changes = true;
@@ -82,5 +82,5 @@ fn a_controller_that_has_lost_changes_skips_the_ids_and_epochs_that_they_may_hav
     let state = &cluster.controller.state;
     assert!(*state.next_producer_id.get() >= 1 << 32);
     assert_eq!(state.partitions.get(&id).expect("the partition stays").leader_epoch, LeaderEpoch(1_000_000));
-    assert_eq!(cluster.state(id), (1, vec![1, 2]));
+    assert_eq!(cluster.state(id).0, -1, "the logs are compared first");
 }

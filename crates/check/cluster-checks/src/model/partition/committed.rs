@@ -197,3 +197,21 @@ impl CommittedLog {
         self.leaders.last_key_value().map(|(_, (node, _))| *node)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_may_have_another_epoch_only_if_a_leader_has_lost_its_epochs() {
+        let committed = HeldBatch { last: Offset(23), epoch: LeaderEpoch(1), crc: 7, producer: None };
+        let with_other_epoch = HeldBatch { epoch: LeaderEpoch(3), ..committed };
+        let mut log = CommittedLog::default();
+        assert!(!log.is_copy_of(with_other_epoch, committed));
+
+        log.has_lost_epochs = true;
+
+        assert!(log.is_copy_of(with_other_epoch, committed));
+        assert!(!log.is_copy_of(HeldBatch { crc: 8, ..with_other_epoch }, committed));
+    }
+}
