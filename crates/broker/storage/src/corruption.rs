@@ -42,7 +42,8 @@ pub(crate) struct Corruption {
     pub rebuild_from: Option<Offset>,
     /// Offsets whose records may belong to an aborted transaction, because a corrupt batch may hide the abort marker.
     pub undecided_offsets: Option<Range<Offset>>,
-    /// The offset from which a follower must fetch again, because the batch there may have a raised base offset.
+    /// The offset from which a follower must fetch again, because the batch there may have a wrong base offset or
+    /// epoch.
     pub unconfirmed_from: Option<Offset>,
     /// Whether another replica has shown that the leader epoch checkpoint is wrong.
     pub has_wrong_epochs: bool,

@@ -82,6 +82,12 @@ impl Loader<'_> {
         if is_first_contradiction || is_wrong {
             self.mark_suspect(loading.segment.base, loading.walk.position, flaw).await?;
         }
+        // A follower finds a divergence by the epoch of its last batch. If that is uncertain, it fetches the batch
+        // again.
+        let is_uncommitted_last_batch = following_epoch.is_none() && span.base >= self.how.high_watermark;
+        if is_first_contradiction && is_uncommitted_last_batch && !self.how.clean {
+            self.corruption.unconfirmed_from.get_or_insert(span.base);
+        }
         if !is_wrong {
             self.epochs_contradicted |= is_durable;
             return Ok(());

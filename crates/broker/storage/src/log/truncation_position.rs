@@ -96,7 +96,12 @@ impl Log {
 
             match verified {
                 Verified::Valid(position, StoredBatch { span, .. }) if span.last >= to => {
-                    return self.shorten_segment(position, to.min(span.base), newest);
+                    // An emptied segment is not repaired. If it is corrupt, the gap before this batch may come from a
+                    // raised base offset, so the log must not claim the offsets in that gap.
+                    let base = self.active_segment().base;
+                    let is_emptied_while_corrupt = position == 0 && self.corruption.segments.contains(&base);
+                    let end = if is_emptied_while_corrupt { base } else { to.min(span.base) };
+                    return self.shorten_segment(position, end, newest);
                 }
                 Verified::Valid(_, StoredBatch { span, .. }) => {
                     if newest.is_none_or(|newest| span.max_timestamp > newest.timestamp) {

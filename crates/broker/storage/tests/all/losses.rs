@@ -8,7 +8,8 @@ use storage::{Leniency, MergedSource, OpenHow, Opening, RepairError, SourceTrust
 
 use crate::support::driver::{DIR, Driver};
 use crate::support::replica::{
-    BASE_OFFSET_LOW_BYTE, BATCH_BYTES, BUG_VARIABLE, END, RECORD_BYTE, Replica, SourceReplica, segment_path,
+    BASE_OFFSET_LOW_BYTE, BATCH_BYTES, BUG_VARIABLE, END, RECORD_BYTE, Replica, SourceReplica, epoch_checkpoint_path,
+    segment_path,
 };
 use crate::support::{NOW, Random};
 
@@ -100,6 +101,32 @@ fn a_truncation_can_keep_the_removed_batches_in_backups() {
         content.extend(disk.read_file(&backup).unwrap());
     }
     assert!(content == source.bytes_below(END));
+}
+
+#[test]
+fn a_truncation_does_not_turn_batches_with_raised_base_offsets_into_a_gap() {
+    let mut replica = Replica::copy_of(&SourceReplica::plain(), 2 * BATCH_BYTES);
+    replica.flip_bit(12, BASE_OFFSET_LOW_BYTE, 5);
+    replica.flip_bit(12, BATCH_BYTES + BASE_OFFSET_LOW_BYTE, 6);
+    replica.driver.disk.write_durably(&format!("{DIR}/corrupt-{:020}", 12), &[]);
+    replica.config.compacted = true;
+    replica.open(after_crash());
+
+    replica.driver.log.truncate(Offset(END));
+    replica.run_until_idle();
+
+    assert_eq!(replica.driver.log.log_end_offset(), Offset(12));
+}
+
+#[test]
+fn an_uncommitted_last_batch_is_fetched_again_if_the_epoch_checkpoint_contradicts_it() {
+    let mut replica = Replica::copy_of(&log_of(&[(0, "key", None)]), 1 << 20);
+    replica.close();
+    replica.driver.disk.write_durably(&epoch_checkpoint_path(), b"0\n1\n3 0\n");
+
+    replica.open(after_crash());
+
+    assert_eq!(replica.driver.log.unconfirmed_from(), Some(Offset::ZERO));
 }
 
 #[test]
