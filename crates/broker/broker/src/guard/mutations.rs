@@ -1,8 +1,8 @@
 //! Enforces `controller_mutation_rate` (KIP-599), the quota for the partitions that a client creates and deletes.
 //!
-//! The quota is a token bucket that can go into debt. A request in a strict version is refused while the bucket is in
-//! debt, and is otherwise accepted without throttling. A request in an older version is always accepted, and is
-//! throttled until the debt is paid off.
+//! The quota is a token bucket whose number of tokens can become negative. A request in a strict version is refused
+//! while that number is negative, and is otherwise accepted without throttling. A request in an older version is always
+//! accepted, and is throttled until the bucket has refilled to zero.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -31,14 +31,14 @@ pub fn charge_and_handle(call: &Call<'_>, quota: &Quota, image: &Image, default_
             return Ok(());
         }
 
-        // Charging nothing yields the throttle time for the existing debt.
+        // Recording no mutations returns the throttle time that earlier requests have caused.
         throttle_time.set(quota.record_mutations(0.0));
         if is_strict && !throttle_time.get().is_zero() {
             return Err(ErrorCode::ThrottlingQuotaExceeded);
         }
 
-        let debt = quota.record_mutations(partitions as f64);
-        throttle_time.set(if is_strict { Duration::ZERO } else { debt });
+        let refill_time = quota.record_mutations(partitions as f64);
+        throttle_time.set(if is_strict { Duration::ZERO } else { refill_time });
         Ok(())
     };
 

@@ -174,7 +174,7 @@ impl FetchInProgress {
             let fetch = Fetch {
                 request: self.watches.request,
                 // A request with watches repeats the same reads later, so it keeps a copy. One that waits for its
-                // session selects its partitions anew.
+                // session selects its partitions again.
                 parts: if is_first_read && uses_watches { parts.clone() } else { std::mem::take(parts) },
                 max_bytes,
                 min_bytes: self.min_bytes,
