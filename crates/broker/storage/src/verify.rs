@@ -128,10 +128,14 @@ impl CorruptRange {
         position - self.positions.start <= u64::from(self.offsets.start.0.leading_zeros() / 8)
     }
 
-    /// The first header, if its size and offsets match the range exactly, so that the range is a single corrupt batch.
+    /// The first header, if its size is that of the range, so that the range is a single corrupt batch.
+    pub(crate) fn sole_header(&self) -> Option<BatchSpan> {
+        self.header.filter(|span| u64::from(span.size) == self.positions.end - self.positions.start)
+    }
+
+    /// The [sole header](Self::sole_header), if its offsets are also those of the range.
     pub(crate) fn matching_header(&self) -> Option<BatchSpan> {
-        let bytes = self.positions.end - self.positions.start;
-        self.header.filter(|span| u64::from(span.size) == bytes && (span.base..span.end()) == self.offsets)
+        self.sole_header().filter(|span| (span.base..span.end()) == self.offsets)
     }
 }
 

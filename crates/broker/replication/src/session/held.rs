@@ -211,8 +211,8 @@ impl<K: Clone + Ord> Session<K> {
         self.update_entry(rank, |entry| {
             let PartitionResponse { high_watermark, log_start_offset, .. } = response;
             let offsets = ReportedOffsets { high_watermark, log_start_offset };
-            if response.is_error {
-                // Forget the offsets, so that the first response after the error includes the partition.
+            if response.is_error || response.is_diverging {
+                // The fetcher does not learn the offsets from this response, so the next one must include them.
                 entry.reported = ReportedOffsets::UNKNOWN;
             } else if entry.reported != offsets {
                 entry.reported = offsets;

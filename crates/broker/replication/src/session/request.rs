@@ -67,6 +67,8 @@ pub struct PartitionToRead<K> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PartitionResponse {
     pub is_error: bool,
+    /// Whether the result has a diverging epoch. The fetcher then ignores the result's offsets.
+    pub is_diverging: bool,
     /// Whether the result has records, a diverging epoch, or a preferred read replica.
     pub has_data: bool,
     pub high_watermark: Offset,

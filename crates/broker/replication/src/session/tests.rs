@@ -68,6 +68,7 @@ impl Leader {
 fn partition_response(high_watermark: i64) -> PartitionResponse {
     PartitionResponse {
         is_error: false,
+        is_diverging: false,
         has_data: false,
         high_watermark: Offset(high_watermark),
         log_start_offset: Offset::ZERO,
@@ -189,6 +190,9 @@ fn incremental_response_includes_a_partition_only_for_changed_offsets_data_or_an
         (partition_response(5), true),
         (partition_response(6), true),
         (data, true),
+        (partition_response(6), false),
+        (PartitionResponse { is_diverging: true, ..data }, true),
+        (partition_response(6), true),
     ] {
         assert_eq!(leader.cache.record_response(entry, partition_response), is_included, "{partition_response:?}");
     }
@@ -547,7 +551,7 @@ impl LeaderAndFollower {
                 on_leader.watched.push(entry);
             }
             let reported =
-                PartitionResponse { is_error: !current, has_data, high_watermark, log_start_offset: Offset::ZERO };
+                PartitionResponse { is_error: !current, has_data, high_watermark, ..partition_response(0) };
             if self.leader.cache.record_response(entry, reported) || matches!(fetch_context, FetchContext::Full(_)) {
                 answers.push((key, response));
                 if current {

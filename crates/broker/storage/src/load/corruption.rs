@@ -45,8 +45,9 @@ impl Loader<'_> {
 
         let position = loading.walk.position;
         let max_offset = loading.segment.base.plus(i32::MAX.into());
-        let mut verifier =
-            Verifier::new(position..loading.file_len, loading.walk.end..loading.next_base.unwrap_or(max_offset));
+        let clean_end = self.clean_shutdown_end().filter(|end| *end > loading.walk.end);
+        let limit = loading.next_base.or(clean_end).unwrap_or(max_offset);
+        let mut verifier = Verifier::new(position..loading.file_len, loading.walk.end..limit);
         verifier.feed(unread);
         verifier.reject(bad.into());
         let path = loading.segment.path(self.dir);
@@ -74,6 +75,10 @@ impl Loader<'_> {
             loading.indexed_newest.filter(|newest| newest.offset >= loading.walk.end && end > loading.walk.end)
         {
             loading.segment.time_index.note(newest.offset.min(end.plus(-1)), newest.timestamp, false);
+        }
+        // `end` is the base offset of the next batch, which may be corrupt too.
+        if let Some(span) = range.sole_header() {
+            self.note_raised_base(loading, loading.walk.end.plus(span.end().0 - span.base.0), end);
         }
         loading.walk.end = end;
         loading.walk.position = range.positions.end;

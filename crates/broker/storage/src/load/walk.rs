@@ -66,9 +66,7 @@ impl Loader<'_> {
                 Ok(span) if indexed_last.take().is_some_and(|last| last != span.last) => return Ok(false),
                 Ok(span) => {
                     has_gap |= span.base > expected_base;
-                    if self.may_be_raised(loading, expected_base, span.base) {
-                        self.corruption.unconfirmed_from.get_or_insert(expected_base);
-                    }
+                    self.note_raised_base(loading, expected_base, span.base);
                     self.recovery.batches += u64::from(checks_crcs);
                     self.track_batch(loading, &span, position);
                 }
@@ -158,12 +156,14 @@ impl Loader<'_> {
         Ok(span)
     }
 
-    /// Whether a flipped bit may have raised a batch's base offset from `expected` to `base`. At the end of a compacted
-    /// log, only another replica can tell that from a gap that this one has copied.
-    fn may_be_raised(&self, loading: &LoadingSegment, expected: Offset, base: Offset) -> bool {
-        inject!(raised_offset_is_compaction_gap, return false);
+    /// Marks the log as unconfirmed if a flipped bit may have raised a batch's base offset from `expected` to `base`.
+    /// At the end of a compacted log, only another replica can tell that from a gap that this one has copied.
+    pub(super) fn note_raised_base(&mut self, loading: &LoadingSegment, expected: Offset, base: Offset) {
+        inject!(raised_offset_is_compaction_gap, return);
         let is_one_bit_higher = base > expected && (base.0 ^ expected.0).count_ones() == 1;
-        is_one_bit_higher && loading.next_base.is_none() && !loading.is_trusted && base >= self.how.known_end()
+        if is_one_bit_higher && loading.next_base.is_none() && !loading.is_trusted && base >= self.how.known_end() {
+            self.corruption.unconfirmed_from.get_or_insert(expected);
+        }
     }
 
     /// Adds a valid batch to the segment's indexes, and records its leader epoch and abort marker.

@@ -218,6 +218,21 @@ fn a_raised_base_offset_at_the_end_of_a_compacted_log_is_fetched_again() {
 }
 
 #[test]
+fn a_raised_base_offset_after_a_corrupt_batch_does_not_lengthen_the_log() {
+    for has_crashed in [false, true] {
+        let mut replica = Replica::copy_of(&SourceReplica::plain(), 1 << 20);
+        let opening = if has_crashed { after_crash() } else { replica.close() };
+        replica.flip_bit(0, 6 * BATCH_BYTES + BASE_OFFSET_LOW_BYTE - 5, 4);
+        replica.flip_bit(0, 7 * BATCH_BYTES + BASE_OFFSET_LOW_BYTE, 7);
+
+        replica.open(opening);
+
+        let log = &replica.driver.log;
+        assert!(log.unconfirmed_from().unwrap_or(log.log_end_offset()) <= Offset(END), "crashed: {has_crashed}");
+    }
+}
+
+#[test]
 fn a_lost_first_segment_is_repaired_if_the_log_starts_within_a_batch() {
     let source = SourceReplica::plain();
     let mut replica = Replica::copy_of(&source, 2 * BATCH_BYTES);

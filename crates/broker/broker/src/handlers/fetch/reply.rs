@@ -197,6 +197,7 @@ fn summarize_for_session(response: &PartitionData) -> PartitionResponse {
     inject!(session_omits_divergence, is_diverging = false);
     PartitionResponse {
         is_error: response.error_code != 0,
+        is_diverging,
         has_data: has_records || is_diverging || response.preferred_read_replica >= 0,
         high_watermark: Offset(response.high_watermark),
         log_start_offset: Offset(response.log_start_offset),
