@@ -14,9 +14,9 @@ use report::symptom::{LOSS, Symptom};
 use report::{Style, Verdict, command_places, times};
 use seed_search::child::{ChildOutcome, ChildRun, limit_with_programs};
 use seed_search::shrink::output;
-use seed_search::shrink::runner::{ChildRunner, failure_of};
+use seed_search::shrink::runner::{ChildRunner, cpu_with_children, failure_of};
 use seed_search::shrink::verify::{self, RATE_RUNS, Verification};
-use seed_search::shrink::{Budget, Case, Found, Shrunk, TRIES, file_text};
+use seed_search::shrink::{Budget, Case, Found, Runner, Shrunk, Strength, TRIES, file_text};
 
 use crate::arguments::commands::CommandArguments;
 use crate::arguments::values::{at_least_one, time};
@@ -49,7 +49,7 @@ pub struct ShrinkArguments {
     /// The scenario file to write; by default next to the run's folder
     #[arg(short = 'o', long, value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// The total CPU time that the search may use
+    /// The total CPU time that the command may use
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "4m")]
     pub budget: Duration,
     /// The number of parallel runs; by default one per core
@@ -74,6 +74,7 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
 
 /// Shrinks a run, writes the smallest scenario to a file, and verifies that the file fails in the same way.
 pub fn shrink_run(arguments: &ShrinkArguments, terminal: &mut Terminal, print: Print) -> Result<Shrunk, CommandError> {
+    let cpu_before = cpu_with_children();
     let subject = Subject::find(&arguments.subject).map_err(CommandError::usage)?;
     let out = reports_folder(&subject);
     let file = arguments.output.clone().unwrap_or_else(|| default_file(&subject, &out));
@@ -129,7 +130,8 @@ pub fn shrink_run(arguments: &ShrinkArguments, terminal: &mut Terminal, print: P
         // Runs in simulated time do not sleep.
         at_once = pool::jobs(arguments.jobs);
     }
-    let runner = ChildRunner { child: ChildRun { limit, ..child.clone() }, at_once, has_repeatable_programs };
+    let runner =
+        ChildRunner { child: ChildRun { limit, ..child.clone() }, at_once, has_repeatable_programs, cpu_before };
 
     let mut on_smaller = |case: &Case| {
         // Runs with programs take minutes, so the full output prints each step instead of a progress line.
@@ -139,8 +141,8 @@ pub fn shrink_run(arguments: &ShrinkArguments, terminal: &mut Terminal, print: P
             terminal.progress(&format!("smallest so far: {}", case.size_in_words()));
         }
     };
-    let Found { best, spent, has_stopped_early } =
-        seed_search::shrink::search(first, line.cpu(), Budget::Cpu(arguments.budget), &runner, &mut on_smaller)?;
+    let Found { best, runs, has_stopped_early, strength } =
+        seed_search::shrink::search(first, Budget::Cpu(arguments.budget), &runner, &mut on_smaller)?;
 
     let end = if has_stopped_early {
         "stopped early; shrink the result again to continue"
@@ -151,13 +153,14 @@ pub fn shrink_run(arguments: &ShrinkArguments, terminal: &mut Terminal, print: P
         print(terminal, &format!("shrunk to {}\n{}\n{before}", best.size_in_words(), kept_symptoms(&best)));
     }
     print(terminal, &row("after", &best.sizes()));
-    print(terminal, &format!("\nsearch {} runs, CPU {}: {end}", spent.runs, times::short(spent.cpu)));
+    print(terminal, &format!("\nsearch {runs} runs, CPU {}: {end}", times::short(runner.cpu_used())));
     if arguments.keep_harm && harm.is_none() {
         print(terminal, "note   --keep-harm had no effect: no check of what clients see failed in this run");
     }
 
     child.seed = best.failure.seed;
-    let scenario = file_text(&best.plan, &comments(&best, &subject, &child));
+    let rates = strength.as_ref().map(Strength::describe).unwrap_or_default();
+    let scenario = file_text(&best.plan, &[&comments(&best, &subject, &child)[..], &rates].concat());
     folder::save(&file, scenario.as_bytes())?;
     print(terminal, &format!("wrote  {}", file.display()));
 
@@ -176,6 +179,9 @@ pub fn shrink_run(arguments: &ShrinkArguments, terminal: &mut Terminal, print: P
     let Some(verified) = verified else { return Err(CommandError::Reported(report_not_reproduced(&child, terminal))) };
 
     print(terminal, &paragraph("       ", &verified.facts.join("; ")));
+    if !rates.is_empty() {
+        print(terminal, &paragraph("rate   ", &rates.join(" ")));
+    }
     if let Some(diagnosis) = &verified.line.diagnosis {
         let style = terminal.style(false);
         let text = if is_brief { brief_text(diagnosis, style) } else { diagnosis.text(style) };

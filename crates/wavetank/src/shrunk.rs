@@ -1,9 +1,8 @@
 //! Shrinks a run that failed, with runs in this process.
 
 use std::convert::Infallible;
-use std::time::Duration;
 
-use shrink::{Budget, Candidate, Case, Failure, Found, Runner, Trial};
+use shrink::{Budget, Candidate, Case, Failure, Found, Runner, Strength, Trial};
 
 use crate::error::Error;
 use crate::runs::{Report, Scenario};
@@ -11,7 +10,8 @@ use crate::runs::{Report, Scenario};
 impl Scenario {
     /// Finds a small scenario that fails like this one with this seed, as `simctl shrink` does. It tries fewer faults,
     /// brokers, loads and less time, and keeps each scenario whose earliest failure breaks the same rule of the same
-    /// check. For a missed SLO only faults are dropped and shortened.
+    /// check. For a missed SLO only faults are dropped and shortened. It then changes the result until most other
+    /// seeds fail too, and states their rate at the top of [`Shrunk::text`].
     ///
     /// The search ends when nothing smaller fails, or after `max_runs` runs. The run that is to be shrunk is always
     /// made, and counts as the first. One more run checks the result. The same arguments give the same result.
@@ -88,17 +88,19 @@ pub(crate) fn smallest(scenario: &Scenario, seed: u64, max_runs: usize, run: Run
     };
     let first = Case::first(scenario.plan(seed), failure);
     let runner = InProcess { run, has_programs: !scenario.programs().is_empty() };
-    let Ok(Found { best, spent, has_stopped_early }) =
-        shrink::search(first, Duration::ZERO, Budget::Runs(max_runs), &runner, &mut |_| {});
+    let Ok(Found { best, runs, has_stopped_early, strength }) =
+        shrink::search(first, Budget::Runs(max_runs), &runner, &mut |_| {});
 
     let seed = best.failure.seed;
-    let text = shrink::file_text(&best.plan, &[format!("Fails with seed {seed}.")]);
+    let mut comments = vec![format!("Fails with seed {seed}.")];
+    comments.extend(strength.iter().flat_map(Strength::describe));
+    let text = shrink::file_text(&best.plan, &comments);
     let scenario = Scenario::parse(&text, &[])?;
     let again = Failure::of(run(&scenario, seed)?.result());
     if again.is_none_or(|again| !again.repeats(&best.failure)) {
         return Err(Error::NotRepeatable { seed });
     }
-    Ok(Shrunk { scenario, seed, text, check: best.failure.symptom.check, runs: spent.runs, has_stopped_early })
+    Ok(Shrunk { scenario, seed, text, check: best.failure.symptom.check, runs, has_stopped_early })
 }
 
 /// Makes one run after the other, and measures no CPU time.
@@ -114,8 +116,8 @@ impl Runner for InProcess<'_> {
         let report = Scenario::parse(candidate.text, &[]).and_then(|scenario| (self.run)(&scenario, candidate.seed));
         // A smaller plan may be one that cannot start or end. The search goes on with the next.
         let Ok(report) = report else { return Ok(Trial::default()) };
-        let has_passed = report.passed() || report.result().why().lacks_only_work();
-        Ok(Trial { failure: Failure::of(report.result()), has_passed, cpu: Duration::ZERO })
+        let lacks_only_work = report.result().why().lacks_only_work();
+        Ok(Trial { failure: Failure::of(report.result()), has_passed: report.passed(), lacks_only_work })
     }
 
     fn has_programs(&self) -> bool {

@@ -43,6 +43,7 @@ pub use render::plot::cluster as cluster_plot;
 pub use render::terminal::findings::CheckedHistory;
 pub use render::terminal::{closing, failure_text, key_metrics_line, screen, story_time, summary, summary_with};
 pub use render::{chart, svg};
+pub use result::anchors::{Anchors, FaultAnchors, PrecedingEvent};
 pub use result::decided::{RunNotes, RunResult};
 pub use result::evaluation::{Evaluation, SloOutage};
 pub use result::exemption::Exemption;

@@ -12,8 +12,8 @@ use report::measure::{FaultSpan, Totals};
 use report::metrics::{self, Amount, Amounts, MetricValues};
 use report::symptom::{CRASH, Symptom, fingerprint, later_fingerprints, symptoms};
 use report::{
-    CaseRow, CheckOutcome, Contention, Cost, Fingerprint, KafkaRisk, ProgramClock, RunResult, SloRow, SloVerdict,
-    Verdict, rules,
+    Anchors, CaseRow, CheckOutcome, Contention, Cost, Fingerprint, KafkaRisk, ProgramClock, RunResult, SloRow,
+    SloVerdict, Verdict, rules,
 };
 use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
@@ -123,6 +123,9 @@ pub struct RunSummary {
     pub unmet_slos: Vec<Fingerprint>,
     /// The faults before the first symptom; none if there is no symptom.
     pub struck: Vec<Struck>,
+    /// Empty if there is no symptom.
+    #[serde(default, skip_serializing_if = "Anchors::is_empty")]
+    pub anchors: Anchors,
     /// The explanation of the failure, if the run wrote a report.
     pub diagnosis: Option<Diagnosis>,
     /// What checks have not evaluated, each as `check: reason`.
@@ -267,6 +270,7 @@ impl RunSummary {
             fingerprint: fingerprint(result),
             doubts: doubts(result),
             why,
+            anchors: if symptoms.is_empty() { Anchors::default() } else { result.notes.anchors.clone() },
             symptoms,
             later_rules: later_fingerprints(result),
             unmet_slos: unmet_slos(result),

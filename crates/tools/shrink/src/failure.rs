@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use protocol::run_time::Time;
-use report::RunResult;
 use report::symptom::{SLO, Symptom, symptoms};
+use report::{Anchors, RunResult};
 
 /// A run that violated a guarantee, crashed or missed an SLO.
 #[derive(Clone, Debug)]
@@ -22,6 +22,7 @@ pub struct Failure {
     pub simulated: Duration,
     /// The number of acknowledged operations of clients.
     pub acked: u64,
+    pub anchors: Anchors,
 }
 
 /// A fault that began.
@@ -57,6 +58,7 @@ impl Failure {
             origin: result.measurements.windows.first().map_or(Time::ZERO, |setup| Time(setup.end_ns)),
             simulated: Duration::from_nanos(result.measurements.counters.virtual_ns),
             acked: result.measurements.measured.phases.iter().map(|row| row.acked).sum(),
+            anchors: result.notes.anchors.clone(),
         })
     }
 

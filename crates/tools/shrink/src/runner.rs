@@ -18,10 +18,9 @@ pub struct Candidate<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct Trial {
     pub failure: Option<Failure>,
-    /// Also if only work is missing: in a smaller plan a load may have none, and a fault no effect.
     pub has_passed: bool,
-    /// What it counts for in a budget of CPU time.
-    pub cpu: Duration,
+    /// Whether it is inconclusive only because a load had no work, or a fault no effect.
+    pub lacks_only_work: bool,
 }
 
 /// Runs plans for a search.
@@ -45,6 +44,11 @@ pub trait Runner: Sync {
             }
         }
         Ok(())
+    }
+
+    /// All CPU time that the search and its runs have used, including the run of the first case.
+    fn cpu_used(&self) -> Duration {
+        Duration::ZERO
     }
 
     /// Whether a user's programs take part.

@@ -8,9 +8,11 @@ use std::time::Duration;
 use collections::{SortedMap, SortedSet};
 use scenario::Scenario;
 
-use crate::budget::{Budget, SearchCost};
+use crate::budget::{Budget, Spending};
 use crate::case::Case;
+use crate::rate::Strength;
 use crate::runner::{Candidate, Runner};
+use crate::strengthen::Strengthening;
 use crate::text::parse;
 use crate::{cluster, faults, time};
 
@@ -29,43 +31,52 @@ type IsBetter<'a> = &'a dyn Fn(&Case, &Case) -> bool;
 /// The result of a search.
 #[derive(Clone, Debug)]
 pub struct Found {
-    /// The smallest case.
     pub best: Case,
-    /// With the run of the first case.
-    pub spent: SearchCost,
-    /// Whether the budget or an interrupt ended the search.
+    /// The number of runs, with that of the first case.
+    pub runs: usize,
+    /// Whether the budget or an interrupt ended the search for a smaller case.
     pub has_stopped_early: bool,
+    /// `None` if seeds do not control the runs, as with programs on the wall clock.
+    pub strength: Option<Strength>,
 }
 
-/// Searches until nothing smaller fails, or the budget is used up. `first_cpu` is what the run of `first` took, and
-/// `on_smaller` gets each case that is smaller.
+/// Searches until nothing smaller fails, and then until nearly every seed fails. `on_smaller` gets each case that is
+/// smaller.
 pub fn search<R: Runner>(
     first: Case,
-    first_cpu: Duration,
     budget: Budget,
     runner: &R,
     on_smaller: &mut dyn FnMut(&Case),
 ) -> Result<Found, R::Error> {
+    let is_repeatable = !runner.has_programs() || runner.has_repeatable_programs();
+    let first_plan = first.plan.clone();
     let mut search = Search {
         short: first.failure.simulated / 5,
         best: first,
-        spent: SearchCost::one_run(first_cpu),
-        limit: budget,
+        spending: Spending::new(runner, budget.percent(if is_repeatable { 60 } else { 80 })),
         runner,
         seeds: 1,
         tried: SortedMap::new(),
         on_smaller,
     };
-    search.run(budget)?;
-    Ok(Found { has_stopped_early: search.must_stop(), best: search.best, spent: search.spent })
+    search.run()?;
+    let has_stopped_early = search.must_stop();
+
+    let Search { mut best, mut spending, .. } = search;
+    let mut strength = None;
+    if is_repeatable {
+        spending.limit = budget;
+        let mut strengthening = Strengthening::new(best, &first_plan, &mut spending);
+        strength = Some(strengthening.run()?);
+        best = strengthening.best;
+    }
+    Ok(Found { best, runs: spending.runs, has_stopped_early, strength })
 }
 
 struct Search<'a, R> {
     /// The smallest case so far.
     best: Case,
-    spent: SearchCost,
-    /// The part of the budget that the present steps may use.
-    limit: Budget,
+    spending: Spending<'a, R>,
     /// The simulated time that a case may take to count as small: a fifth of that of the first one.
     short: Duration,
     runner: &'a R,
@@ -87,13 +98,13 @@ struct Job<'a> {
 /// The result of a [`Job`].
 #[derive(Default)]
 struct Attempt {
-    spent: SearchCost,
+    runs: usize,
     /// `None` unless it failed like the case before.
     case: Option<Case>,
 }
 
 impl<R: Runner> Search<'_, R> {
-    fn run(&mut self, budget: Budget) -> Result<(), R::Error> {
+    fn run(&mut self) -> Result<(), R::Error> {
         if self.runner.has_programs() {
             return self.with_programs();
         }
@@ -104,14 +115,15 @@ impl<R: Runner> Search<'_, R> {
         }
         self.apply(&faults::within_budget)?;
         // A part of the budget is kept for the details.
-        self.limit = budget.three_quarters();
+        let budget = self.spending.limit;
+        self.spending.limit = budget.percent(75);
         for seeds in [1, 3] {
             self.seeds = seeds;
             self.outline()?;
         }
         self.with_more_seeds(2)?;
         self.seeds = 2;
-        self.limit = budget;
+        self.spending.limit = budget;
         self.details()?;
         self.outline()?;
         // Other timeouts and fewer clients may have made room for less time.
@@ -216,7 +228,7 @@ impl<R: Runner> Search<'_, R> {
     }
 
     fn must_stop(&self) -> bool {
-        self.limit.is_used_up(self.spent) || self.runner.is_interrupted()
+        self.spending.runs_left() == 0
     }
 
     /// Goes through the plans of a step once. After one that fails, it goes on at the same place among the new plans.
@@ -250,7 +262,7 @@ impl<R: Runner> Search<'_, R> {
         runner.in_order(jobs.len(), &work, &mut |number, attempt: Attempt| {
             let job = &jobs[number];
             self.tried.entry(job.text.to_owned()).or_default().insert(job.seed);
-            self.spent.add(attempt.spent);
+            self.spending.count_runs(attempt.runs);
             if let Some(case) = attempt.case
                 && is_better(&case, &before)
             {
@@ -287,21 +299,22 @@ fn attempt<R: Runner>(runner: &R, before: &Case, job: &Job<'_>) -> Result<Attemp
     let Some(plan) = parse(job.text) else { return Ok(Attempt::default()) };
     let candidate = Candidate { text: job.text, seed: job.seed, is_control: false };
     let trial = runner.run(candidate)?;
-    let mut spent = SearchCost::one_run(trial.cpu);
+    let mut runs = 1;
     let Some(failure) = trial.failure.filter(|failure| before.is_reproduced_by(failure)) else {
-        return Ok(Attempt { spent, case: None });
+        return Ok(Attempt { runs, case: None });
     };
     let is_guarded = plan.cluster == before.plan.cluster
         && plan.early_end == before.plan.early_end
         && plan.faults.iter().all(|fault| fault.within_budget);
     if runner.has_planted_bug() && !is_guarded {
         let control = runner.run(Candidate { is_control: true, ..candidate })?;
-        spent.add(SearchCost::one_run(control.cpu));
-        if !control.has_passed {
-            return Ok(Attempt { spent, case: None });
+        runs += 1;
+        // In a smaller plan, a load may have no work, and a fault no effect. Strengthening requires a real pass.
+        if !control.has_passed && !control.lacks_only_work {
+            return Ok(Attempt { runs, case: None });
         }
     }
-    Ok(Attempt { spent, case: Some(Case { plan, failure, kept_harm: before.kept_harm.clone() }) })
+    Ok(Attempt { runs, case: Some(Case { plan, failure, kept_harm: before.kept_harm.clone() }) })
 }
 
 #[cfg(test)]
@@ -339,6 +352,7 @@ expect.safety = "all"
             origin: Time::ZERO,
             simulated: Duration::ZERO,
             acked: 0,
+            anchors: report::Anchors::default(),
         }
     }
 
@@ -360,7 +374,7 @@ expect.safety = "all"
     fn a_fault_that_only_the_harm_needs_is_kept_on_request() {
         for (kept_harm, faults) in [(None, 0), (Some(loss()), 1)] {
             let first = Case { kept_harm, ..Case::first(parse(PLAN).unwrap(), failure(PLAN)) };
-            let found = search(first, Duration::ZERO, Budget::Runs(40), &FakeRunner, &mut |_| {}).unwrap();
+            let found = search(first, Budget::Runs(40), &FakeRunner, &mut |_| {}).unwrap();
             assert_eq!(found.best.plan.faults.len(), faults);
         }
     }

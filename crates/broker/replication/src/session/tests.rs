@@ -550,8 +550,7 @@ impl LeaderAndFollower {
                 self.leader.cache.watched(entry, high_watermark, Offset::ZERO, true);
                 on_leader.watched.push(entry);
             }
-            let reported =
-                PartitionResponse { is_error: !current, has_data, high_watermark, ..partition_response(0) };
+            let reported = PartitionResponse { is_error: !current, has_data, high_watermark, ..partition_response(0) };
             if self.leader.cache.record_response(entry, reported) || matches!(fetch_context, FetchContext::Full(_)) {
                 answers.push((key, response));
                 if current {

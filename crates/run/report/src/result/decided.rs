@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 
+use crate::result::anchors::Anchors;
 use crate::result::mechanism::MechanismRow;
 use crate::result::origins::LatencyOrigins;
 use crate::result::parts::RunParts;
@@ -38,6 +39,8 @@ pub struct RunNotes {
     pub origins: LatencyOrigins,
     /// The name of each probe (a counted rare branch in the code), with the number of times that it was reached.
     pub sometimes: Vec<(String, u64)>,
+    /// Only for a simulated run. It is not stored.
+    pub anchors: Anchors,
 }
 
 impl Deref for RunResult {

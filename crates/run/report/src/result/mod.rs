@@ -3,6 +3,7 @@
 //! `parts` holds the values that the stages of `crate::conclusion` return, and `decided` adds the verdict. The other
 //! modules define the parts and their rows.
 
+pub(crate) mod anchors;
 pub(crate) mod bound;
 pub(crate) mod decided;
 pub(crate) mod evaluation;

@@ -25,7 +25,7 @@ impl Scenario {
     }
 
     /// Sets the assignment of an internal topic, or of a topic of this scenario.
-    pub(crate) fn set_assignment(&mut self, topic: &str, assignment: Assignment) {
+    pub fn set_assignment(&mut self, topic: &str, assignment: Assignment) {
         match topic {
             OFFSETS_TOPIC => self.cluster.offsets_assignment = assignment,
             TRANSACTIONS_TOPIC => self.cluster.transactions_assignment = assignment,

@@ -57,7 +57,7 @@ pub(crate) const WITH_PARTITIONS: &[ApiKey] =
 
 impl Content {
     /// Each content with its word.
-    pub(crate) const WORDS: &'static [(&'static str, Self)] = &[
+    pub const WORDS: &'static [(&'static str, Self)] = &[
         ("error", Self::Error),
         ("records", Self::Records),
         ("diverging_epoch", Self::DivergingEpoch),

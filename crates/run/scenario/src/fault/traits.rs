@@ -167,6 +167,11 @@ impl Action {
         self.traits().has_duration
     }
 
+    /// Whether the fault may stop a process, and so takes `restart_after`.
+    pub fn may_stop_process(&self) -> bool {
+        self.traits().stops_process != StopsProcess::Never
+    }
+
     /// The hosts that stop serving. A host that is only cut off does not count.
     pub fn downs(&self) -> &[Spanned<NodeTerm>] {
         match self.target() {

@@ -1,6 +1,7 @@
 //! Faults that follow an event: `on = "truncated(orders/0) + 20ms"`.
 
 use std::fmt;
+use std::str::FromStr;
 
 use crate::fault::keys::Keys;
 use crate::syntax::diagnostic::{Spanned, code};
@@ -37,6 +38,17 @@ impl fmt::Display for TriggerEvent {
         match self {
             Self::Reached(event) => event.fmt(f),
             Self::Struck(label) => write!(f, "{STRUCK}({label})"),
+        }
+    }
+}
+
+impl FromStr for TriggerEvent {
+    type Err = ParseError;
+
+    fn from_str(text: &str) -> Result<Self, ParseError> {
+        match text.strip_prefix(STRUCK).and_then(|rest| rest.strip_circumfix('(', ')')) {
+            Some(label) => Ok(Self::Struck(label.to_owned())),
+            None => reach::read(text).map(Self::Reached),
         }
     }
 }
@@ -95,12 +107,7 @@ pub(super) fn split_delay(text: &str) -> Result<(&str, u64), ParseError> {
 /// Reads an event and the time after it.
 pub(crate) fn event(text: &str) -> Result<(TriggerEvent, u64), ParseError> {
     let (event, delay) = split_delay(text)?;
-    let label = event.strip_prefix(STRUCK).and_then(|rest| rest.strip_prefix('(')?.strip_suffix(')'));
-    let event = match label {
-        Some(label) => TriggerEvent::Struck(label.to_owned()),
-        None => TriggerEvent::Reached(reach::read(event)?),
-    };
-    Ok((event, delay))
+    Ok((event.parse()?, delay))
 }
 
 #[cfg(test)]

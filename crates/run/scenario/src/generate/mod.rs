@@ -28,6 +28,7 @@ pub(crate) mod files;
 mod focus;
 pub(crate) mod messages;
 mod plan;
+mod rounds;
 mod service;
 pub(super) mod swarm;
 pub(crate) mod targets;

@@ -9,7 +9,7 @@ use crate::generate::focus::narrow::restrict_to_focus;
 use crate::generate::focus::placement;
 use crate::generate::targets::Targets;
 use crate::generate::themes::THEMES;
-use crate::generate::{configs, events, service, swarm};
+use crate::generate::{configs, events, rounds, service, swarm};
 use crate::model::Scenario;
 use crate::model::chaos::Chaos;
 use crate::syntax::units::Distribution;
@@ -70,6 +70,7 @@ impl Scenario {
             // that the plan equals its own file.
             security.mechanism = security.sasl().unwrap_or(::security::sasl::Mechanism::Plain);
         }
+        rounds::repeat_faults(&mut scenario);
         adapt(&mut scenario);
         let is_traced = scenario.traced_broker().is_some();
         if is_traced {

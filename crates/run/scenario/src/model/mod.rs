@@ -80,6 +80,8 @@ pub struct Scenario {
     pub phases: Vec<Phase>,
     /// `faults` of `[timeline]`, in order of the file.
     pub faults: Vec<FaultLine>,
+    /// `repeat_faults` of `[timeline]`: the interval at which all faults are injected again. A plan has none.
+    pub repeat_faults: Option<u64>,
     /// `max_concurrent` of `[timeline]`: how many of the faults that are `within_budget` may be active at a time.
     pub max_concurrent: Option<u32>,
     /// `core_first` of `[timeline]`: after the last phase a random core of sufficient nodes is healed while the

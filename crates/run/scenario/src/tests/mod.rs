@@ -229,7 +229,7 @@ fn each_mistake_has_a_code_and_a_suggestion() {
             code::NOT_TOGETHER,
             "`range` or `cooperative-sticky`",
         ),
-        ("for = \"15s\"", "for = \"0s\"", code::OUT_OF_RANGE, "a phase must be longer than zero"),
+        ("for = \"15s\"", "for = \"0s\"", code::OUT_OF_RANGE, "this time must be longer than zero"),
         ("name = \"steady\"", "name = \"warmup\"", code::NAMED_TWICE, "duplicate phase name `warmup`"),
         ("pause = [\"writers\"]", "pause = [\"writer\"]", code::NO_SUCH_LOAD, "did you mean `writers`?"),
         ("at = \"steady\", kill", "at = \"stedy\", kill", code::NO_SUCH_PHASE, "did you mean `steady`?"),

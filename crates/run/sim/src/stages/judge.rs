@@ -324,8 +324,10 @@ impl Stage<'_> {
         for (sum, responses) in checked_responses.iter_mut().zip(self.recorder.checked_responses().counts) {
             *sum += responses;
         }
+        let anchors = take(&mut watch.anchors).finish(&watch.cluster);
         let cluster = &mut watch.cluster;
         Observed {
+            anchors,
             checked_responses,
             active_controllers: take(&mut cluster.active_controllers),
             gauges: cluster.gauges.over_time().to_vec(),

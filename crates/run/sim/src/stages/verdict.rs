@@ -50,6 +50,7 @@ pub(crate) struct UnmeasuredRun {
 
 /// What the watch has seen of the cluster.
 pub(super) struct Observed {
+    pub anchors: report::Anchors,
     pub active_controllers: ActiveControllers,
     pub gauges: Vec<Gauge>,
     pub elections: Vec<u64>,
@@ -111,6 +112,7 @@ impl UnmeasuredRun {
             result = result.interrupted();
         }
         result.notes.contention = self.was_machine_busy.then_some(Contention::BusyMachine);
+        result.notes.anchors = observed.anchors;
         for probe in probe::PROBES {
             result.notes.sometimes.push((probe.name.to_owned(), probe::times(probe.name).unwrap_or(0)));
         }

@@ -95,6 +95,7 @@ impl<'a> Target<'a> for Driver<'a> {
     }
 
     fn after_begin(&mut self, index: usize) {
+        self.with_watch(|watch| watch.anchors.record_fault(&self.timeline.faults[index].span, &watch.cluster));
         self.update_resting();
         self.processes_begin(index);
         self.plan_relocations(index);

@@ -1,6 +1,7 @@
 //! [`Watch`] receives every event of the world and passes it on: to the checkers, and to what faults, reports and
 //! failure timelines need. It never looks into a process.
 
+mod anchors;
 mod broker_usage;
 mod changes;
 mod cluster;
@@ -31,7 +32,7 @@ use report::trace_line;
 use runtime::cause::Cause;
 use runtime::observation::ProcessEnd;
 use runtime::{Damage, Fact, Observation};
-use scenario::{Reach, ReachKind};
+use scenario::{EventTerm, Reach, ReachKind, TriggerEvent};
 
 use crate::control::log::Log;
 use crate::delayed_plants;
@@ -40,6 +41,7 @@ use crate::duplicate_brokers::{DuplicateBrokers, Origin};
 use crate::goals::Goals;
 use crate::programs::observed::Observed;
 use crate::triggers::{NamedEvent, Triggers, event_of};
+use anchors::AnchorRecorder;
 pub(crate) use broker_usage::BrokerSampler;
 use changes::Changes;
 use cluster::ClusterState;
@@ -84,6 +86,7 @@ pub struct Watch {
     pub goals: Goals,
     /// Faults that wait for an event.
     pub triggers: Triggers,
+    pub(crate) anchors: AnchorRecorder,
     /// What commands read, if the run takes any.
     pub(crate) log: Option<Log>,
     /// Rare events, for the failure timelines.
@@ -128,6 +131,7 @@ impl Watch {
             removals: Removals::default(),
             goals: Goals::new(reach),
             triggers: Triggers::default(),
+            anchors: AnchorRecorder::default(),
             log: None,
             milestones: Vec::new(),
             fencings: Vec::new(),
@@ -386,6 +390,10 @@ impl Watch {
     fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at: Time) {
         self.goals.hit(kind, partition, at);
         self.triggers.hit(kind, partition, node, at);
+        let scope = if kind.has_scope() { partition } else { None };
+        let topic = scope.map(|partition| partition.topic.to_string());
+        let term = EventTerm { kind, topic, partition: scope.map(|partition| partition.partition) };
+        self.anchors.record_event(&TriggerEvent::Reached(term), node, at, &self.cluster);
         if let Some(log) = &mut self.log {
             log.hit(kind, partition, node, at);
         }
@@ -408,7 +416,10 @@ impl Watch {
         self.cluster.observe(event, &mut changes);
         match &event.what {
             Observation::Truncated { from, to, .. } if to < from => changes.push((ReachKind::Truncated, event.node)),
-            Observation::FaultStruck { label, .. } => self.triggers.observe_injection(label, at),
+            Observation::FaultStruck { label, .. } => {
+                self.triggers.observe_injection(label, at);
+                self.anchors.record_event(&TriggerEvent::Struck(label.to_string()), NodeId::NONE, at, &self.cluster);
+            }
             _ => {}
         }
         self.processes.registrations.observe(event);

@@ -10,7 +10,7 @@ pub mod verify;
 use explain::diagnosis::Diagnosis;
 use report::Fingerprint;
 use serde::Serialize;
-pub use shrink::{Budget, Case, Found, TRIES, file_text, search};
+pub use shrink::{Budget, Case, Found, Runner, Strength, TRIES, file_text, search};
 
 /// A shrunk scenario that was written and verified.
 #[derive(Clone, Debug, Serialize)]

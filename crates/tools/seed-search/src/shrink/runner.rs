@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use local_machine::{interrupt, pool};
+use local_machine::{interrupt, machine, pool};
 use protocol::run_time::Time;
 use shrink::{Candidate, Failure, Runner, StartedFault, Trial};
 
@@ -17,6 +17,13 @@ pub struct ChildRunner {
     /// How many runs are active at a time.
     pub at_once: usize,
     pub has_repeatable_programs: bool,
+    /// The value of [`cpu_with_children`] when the command began to shrink.
+    pub cpu_before: Duration,
+}
+
+/// The CPU time of this process, and of all its child processes that have ended.
+pub fn cpu_with_children() -> Duration {
+    machine::cpu_of(std::process::id()).unwrap_or_default() + machine::children_cpu()
 }
 
 impl Runner for ChildRunner {
@@ -29,8 +36,8 @@ impl Runner for ChildRunner {
         }
         let outcome = child.run()?;
         let failure = outcome.line.as_ref().and_then(failure_of);
-        let has_passed = outcome.code == 0 || outcome.line.as_ref().is_some_and(|line| line.lacks_only_work);
-        Ok(Trial { failure, has_passed, cpu: outcome.cpu() })
+        let lacks_only_work = outcome.line.as_ref().is_some_and(|line| line.lacks_only_work);
+        Ok(Trial { failure, has_passed: outcome.code == 0, lacks_only_work })
     }
 
     fn in_order<T: Send>(
@@ -40,6 +47,10 @@ impl Runner for ChildRunner {
         step: &mut dyn FnMut(usize, T) -> bool,
     ) -> io::Result<()> {
         pool::in_order(count, self.at_once, work, step)
+    }
+
+    fn cpu_used(&self) -> Duration {
+        cpu_with_children().saturating_sub(self.cpu_before)
     }
 
     fn has_programs(&self) -> bool {
@@ -76,5 +87,6 @@ pub fn failure_of(line: &RunSummary) -> Option<Failure> {
         origin: Time(line.origin_ns),
         simulated: Duration::from_nanos(line.virtual_ns),
         acked: line.acked,
+        anchors: line.anchors.clone(),
     })
 }

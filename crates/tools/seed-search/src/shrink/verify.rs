@@ -1,7 +1,6 @@
 //! Runs the file of a shrunk case, to see that it fails like the case.
 
 use std::io;
-use std::time::Duration;
 
 use local_machine::{interrupt, pool};
 use shrink::Case;
@@ -23,8 +22,7 @@ pub struct Verification {
     pub facts: Vec<String>,
 }
 
-/// Runs the file twice, once without the injected bug, and with other seeds. `None` unless the first two runs repeat
-/// that of the case.
+/// Runs the file twice, and once without the injected bug. `None` unless the first two runs repeat that of the case.
 pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verification>> {
     let first = ChildRun { report: Report::Always, ..child.clone() }.run()?;
     if let Some(why) = first.write_error() {
@@ -43,16 +41,6 @@ pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verification>> 
             Some(line) if line.lacks_only_work => format!("it does not fail without the injected bug ({})", line.why),
             _ => "it does NOT pass without the injected bug".to_owned(),
         });
-    }
-    if second.cpu() < Duration::from_secs(1) && !interrupt::is_requested() {
-        let mut failed = 0;
-        for seed in (1_000..).filter(|seed| *seed != child.seed).take(RATE_RUNS) {
-            let outcome = ChildRun { seed, ..child.clone() }.run()?;
-            if outcome.line.is_some_and(|other| fails_like(&other, case)) {
-                failed += 1;
-            }
-        }
-        facts.push(format!("{failed} of {RATE_RUNS} other seeds fail in the same way"));
     }
     Ok(Some(Verification { line, turn: None, facts }))
 }

@@ -15,6 +15,8 @@ use crate::syntax::formula;
 use crate::syntax::toml_text::{list, quoted};
 use crate::syntax::units::{self, ParseError, show_duration};
 
+const MAX_REPEATED_FAULTS: u64 = 2_000;
+
 keys! {
     static TIMELINE: Scenario = "Timeline";
 
@@ -22,6 +24,9 @@ keys! {
     "phases": rows(read_phase, show_phase) => field!(phases), required;
     /// The [faults](docs/reference/faults.md#faults) that are injected, and when.
     "faults": rows(|node, _, cx| fault::read(node, cx.problems, cx.source), |it| it.to_toml()) => field!(faults);
+    /// Injects all faults again at this interval until the phases end. The repetitions stay within the fault budget,
+    /// and need not have an effect. `simctl shrink` may set this key.
+    "repeat_faults": parsed("time", parse_length, show_duration).optional() => field!(repeat_faults), unset("never");
     /// How many faults with `within_budget` can be active at a time.
     "max_concurrent": integer(1..=99).optional() => field!(max_concurrent), unset("no limit");
     /// Whether the final recovery has [two steps](docs/reference/random-faults.md#chaos-random-faults).
@@ -76,6 +81,12 @@ pub(super) fn read(mut fields: Fields<'_>, scenario: &mut Scenario, cx: &mut Con
     fields.finish(cx.problems);
     number_labels(&mut scenario.faults);
 
+    let length = scenario.phase_starts().pop().unwrap_or(0);
+    let rounds = scenario.repeat_faults.map_or(0, |interval| length / interval);
+    if rounds.saturating_mul(scenario.faults.len() as u64) > MAX_REPEATED_FAULTS {
+        let title = format!("`repeat_faults` would inject more than {MAX_REPEATED_FAULTS} faults");
+        cx.problems.error(code::OUT_OF_RANGE, fields.span.clone(), title).label("use a longer interval");
+    }
     if fields.value("phases").is_some_and(|phases| !matches!(phases, TomlValue::List(list) if !list.is_empty())) {
         cx.problems
             .error(code::OUT_OF_RANGE, fields.span, "the timeline has no phases")
@@ -135,7 +146,7 @@ fn show_phase(mut phase: Phase) -> String {
 
 fn parse_length(text: &str) -> Result<u64, ParseError> {
     match units::duration(text)? {
-        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a phase must be longer than zero")),
+        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "this time must be longer than zero")),
         length => Ok(length),
     }
 }

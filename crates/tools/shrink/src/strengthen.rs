@@ -1,0 +1,223 @@
+//! Turns a shrunk plan, which may fail on a single seed, into one that fails on nearly every seed.
+//!
+//! A seed holds for one build, so only such a plan is a regression test. The search tries one change at a time on new
+//! seeds, and keeps it if more of them fail in the same way. With an injected bug, the plan must also pass without it.
+
+use collections::SortedSet;
+use protocol::run_time::MILLISECOND;
+use scenario::Scenario;
+
+use crate::budget::Spending;
+use crate::case::Case;
+use crate::failure::Failure;
+use crate::rate::{Rate, Strength};
+use crate::runner::{Candidate, Runner};
+use crate::text::parse;
+use crate::{anchors, margins};
+
+/// The number of seeds with which a change is tried. Expensive runs get fewer.
+const MAX_TRIALS: usize = 40;
+const MIN_TRIALS: usize = 4;
+
+/// The number of seeds for the rates that the file states.
+const FINAL_TRIALS: usize = 20;
+const CONTROL_TRIALS: usize = 10;
+
+/// A margin must remove this share of the passing seeds, so that chance alone seldom makes the plan larger.
+const MIN_GAIN: f64 = 0.1;
+
+type Step<'a> = &'a dyn Fn(&Case) -> Vec<Scenario>;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Keep {
+    /// For anchors. One anchor often helps only together with another.
+    UnlessWorse,
+    IfBetter,
+}
+
+pub(crate) struct Strengthening<'a, 'r, R> {
+    pub best: Case,
+    /// The plan before it was shrunk.
+    first: &'a Scenario,
+    spending: &'a mut Spending<'r, R>,
+    /// The measured rate of `best`.
+    rate: Rate,
+    /// Whether `best` passes without the injected bug, if there is one.
+    passes_control: bool,
+    trials: usize,
+    next_seed: u64,
+    tried: SortedSet<String>,
+}
+
+impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
+    pub fn new(best: Case, first: &'a Scenario, spending: &'a mut Spending<'r, R>) -> Self {
+        let trials = (spending.runs_left() / 12).clamp(MIN_TRIALS, MAX_TRIALS);
+        let tried = SortedSet::from_iter([best.plan.resolved()]);
+        Self { best, first, spending, rate: Rate::default(), passes_control: true, trials, next_seed: 1_000, tried }
+    }
+
+    /// Changes the plan until all seeds fail, no change helps, or the budget is used up. Then measures the result.
+    pub fn run(&mut self) -> Result<Strength, R::Error> {
+        let plan = self.best.plan.clone();
+        self.rate = self.count_failures(&[plan.resolved()], self.trials, 0.0)?.0;
+        self.passes_control = self.check_control(&plan)?;
+
+        while self.apply_all_steps()? {}
+
+        // The rate of the chosen plan is too high by chance, so it is measured again. A low rate needs more seeds.
+        let text = self.best.plan.resolved();
+        let trials = if self.rate.share() < 0.25 { 10 * FINAL_TRIALS } else { FINAL_TRIALS };
+        let mut passes_without_bug = None;
+        if self.spending.runner.has_planted_bug() {
+            passes_without_bug = Some(self.count_passes(&text, CONTROL_TRIALS.min(self.trials))?);
+        }
+        Ok(Strength { fails: self.count_failures(&[text], trials, 0.0)?.0, passes_without_bug })
+    }
+
+    /// Returns whether the plan has changed.
+    fn apply_all_steps(&mut self) -> Result<bool, R::Error> {
+        let before = self.best.plan.clone();
+        if !self.passes_control {
+            self.apply(&margins::optional_faults, Keep::IfBetter)?;
+        }
+        self.apply(&anchors::with_assignments, Keep::UnlessWorse)?;
+        self.apply(&anchors::after_events, Keep::UnlessWorse)?;
+
+        // More load, more time or slower hardware would miss an SLO for other reasons.
+        if !self.best.failure.is_of_slo() {
+            let first = self.first;
+            self.apply(&margins::more_traffic, Keep::IfBetter)?;
+            self.apply(&|case| margins::restored(case, first), Keep::IfBetter)?;
+            self.apply(&margins::slower_hardware, Keep::IfBetter)?;
+            self.apply(&margins::wider_faults, Keep::IfBetter)?;
+            self.apply(&anchors::with_roles, Keep::UnlessWorse)?;
+            self.apply(&margins::more_rounds, Keep::IfBetter)?;
+            self.apply(&margins::other_times, Keep::IfBetter)?;
+            self.apply(&margins::other_durations, Keep::IfBetter)?;
+        }
+        self.apply(&anchors::with_roles, Keep::UnlessWorse)?;
+        self.apply(&anchors::with_message_conditions, Keep::IfBetter)?;
+        Ok(self.best.plan != before)
+    }
+
+    fn is_finished(&self) -> bool {
+        let runs_to_measure = (FINAL_TRIALS + CONTROL_TRIALS).min(2 * self.trials);
+        let is_strong = self.rate.hits == self.rate.runs && self.passes_control;
+        is_strong || self.spending.runs_left() < runs_to_measure + self.trials
+    }
+
+    /// Tries each plan of a step once. A plan that is kept is the base for the remaining ones.
+    fn apply(&mut self, step: Step<'_>, keep: Keep) -> Result<(), R::Error> {
+        let mut index = 0;
+        let mut plans = step(&self.best);
+        while let Some(plan) = plans.get(index)
+            && !self.is_finished()
+        {
+            if self.try_plan(plan, keep)? {
+                plans = step(&self.best);
+            } else {
+                index += 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes `plan` the best one if enough seeds fail.
+    fn try_plan(&mut self, plan: &Scenario, keep: Keep) -> Result<bool, R::Error> {
+        let text = plan.resolved();
+        if !margins::is_short(plan, self.first) || !self.tried.insert(text.clone()) {
+            return Ok(false);
+        }
+        let Some(plan) = parse(&text) else { return Ok(false) };
+        if !self.passes_control && !self.check_control(&plan)? {
+            return Ok(false);
+        }
+
+        // An anchor that describes the failed run correctly also fails with the seed of that run.
+        let mut failure = None;
+        if keep == Keep::UnlessWorse {
+            failure = self.run_with_own_seed(&text)?;
+            if failure.is_none() && self.rate.share() < 0.5 {
+                return Ok(false);
+            }
+        }
+
+        let share = self.rate.share();
+        let needed = if keep == Keep::IfBetter && self.passes_control {
+            share + (1.0 - share) * MIN_GAIN
+        } else {
+            share - self.rate.standard_error()
+        };
+        // Every other seed has slower links, so that the plan does not depend on the timing of this build.
+        let mut slower = plan.clone();
+        slower.hardware.link.latency = Some(margins::link_latency(&plan) + MILLISECOND / 8);
+        let (rate, new_failure) = self.count_failures(&[text, slower.resolved()], self.trials, needed)?;
+
+        let Some(failure) = new_failure.or(failure) else { return Ok(false) };
+        if rate.runs < self.trials || rate.share() < needed || self.passes_control && !self.check_control(&plan)? {
+            return Ok(false);
+        }
+        self.best = Case { plan, failure, kept_harm: self.best.kept_harm.take() };
+        self.rate = rate;
+        self.passes_control = true;
+        Ok(true)
+    }
+
+    fn run_with_own_seed(&mut self, text: &str) -> Result<Option<Failure>, R::Error> {
+        let candidate = Candidate { text, seed: self.best.failure.seed, is_control: false };
+        let mut failure = None;
+        self.spending.run_all(&[candidate], &mut |_, trial| {
+            failure = trial.failure.filter(|failure| self.best.is_reproduced_by(failure));
+            true
+        })?;
+        Ok(failure)
+    }
+
+    /// Runs `texts` in turn with new seeds, and stops once a rate of `needed` has become unlikely. Also returns the
+    /// first failure of the first text.
+    fn count_failures(
+        &mut self,
+        texts: &[String],
+        trials: usize,
+        needed: f64,
+    ) -> Result<(Rate, Option<Failure>), R::Error> {
+        let candidates = self.with_new_seeds(texts, trials, false);
+        let mut rate = Rate::default();
+        let mut first_failure = None;
+        self.spending.run_all(&candidates, &mut |index, trial| {
+            let failure = trial.failure.filter(|failure| self.best.is_reproduced_by(failure));
+            rate.add(failure.is_some());
+            if first_failure.is_none() && index % texts.len() == 0 {
+                first_failure = failure;
+            }
+            rate.may_reach(needed)
+        })?;
+        Ok((rate, first_failure))
+    }
+
+    /// Whether the plan passes without the injected bug. An inconclusive run is no pass.
+    fn check_control(&mut self, plan: &Scenario) -> Result<bool, R::Error> {
+        if !self.spending.runner.has_planted_bug() {
+            return Ok(true);
+        }
+        let rate = self.count_passes(&plan.resolved(), self.trials.div_ceil(3))?;
+        Ok(rate.runs > 0 && rate.hits == rate.runs)
+    }
+
+    fn count_passes(&mut self, text: &str, trials: usize) -> Result<Rate, R::Error> {
+        let texts = [text.to_owned()];
+        let candidates = self.with_new_seeds(&texts, trials, true);
+        let mut rate = Rate::default();
+        self.spending.run_all(&candidates, &mut |_, trial| {
+            rate.add(trial.has_passed);
+            true
+        })?;
+        Ok(rate)
+    }
+
+    fn with_new_seeds<'t>(&mut self, texts: &'t [String], count: usize, is_control: bool) -> Vec<Candidate<'t>> {
+        let seeds = self.next_seed..self.next_seed + count as u64;
+        self.next_seed = seeds.end;
+        seeds.zip(texts.iter().cycle()).map(|(seed, text)| Candidate { text, seed, is_control }).collect()
+    }
+}
