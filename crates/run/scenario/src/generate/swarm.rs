@@ -3,6 +3,7 @@
 //! Each key of `[swarm]` has its own random stream, so adding a key does not change the values of the others.
 
 use crate::generate::dice::Dice;
+use crate::model::internal_topic::InternalTopic;
 use crate::model::swarm::{Choice, GeneratedValue, SwarmLine};
 use crate::model::{GroupAssignor, IDEMPOTENT_IN_FLIGHT, Scenario, Work};
 use crate::parse::reader::variation::put;
@@ -117,6 +118,18 @@ fn make_consistent(scenario: &mut Scenario) {
         let topic_min_isr = topic.config.get("min.insync.replicas").and_then(|text| text.parse::<u32>().ok());
         if topic_min_isr.or(broker_min_isr).is_some_and(|min_isr| min_isr > replicas) {
             topic.config.insert("min.insync.replicas".to_owned(), replicas.to_string());
+        }
+    }
+
+    // The same holds for the internal topics.
+    let config = &mut scenario.cluster.config;
+    for topic in InternalTopic::ALL {
+        let mut limit = scenario.cluster.brokers;
+        for name in [topic.replicas_property()].into_iter().chain(topic.min_isr_property()) {
+            if let Some(number) = config.get(&name).and_then(|text| text.parse().ok()) {
+                limit = limit.min(number);
+                config.insert(name, limit.to_string());
+            }
         }
     }
 

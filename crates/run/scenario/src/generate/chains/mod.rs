@@ -7,6 +7,7 @@
 //! 2. A fault makes the cluster change a leader, an ISR or an assignment.
 //! 3. One or two further faults wait for the events of that change.
 
+mod anchored;
 mod chain;
 mod cluster;
 mod directories;
@@ -25,6 +26,7 @@ use crate::generate::dice::Dice;
 use crate::generate::targets::Targets;
 use crate::model::Timers;
 use crate::model::chaos::Chaos;
+use anchored::{failovers_in_a_row, node_fails_while_message_is_held};
 use chain::Chain;
 pub(super) use chain::Step;
 use cluster::{
@@ -69,6 +71,8 @@ const fn transactional_kind(weight: u64, draw: ChainGenerator) -> WeightedKind {
 
 const KINDS: &[WeightedKind] = &[
     kind(4, leader_failover),
+    kind(10, failovers_in_a_row),
+    kind(14, node_fails_while_message_is_held),
     kind(4, isr_rejoin),
     kind(3, admin_operation_during_outage),
     kind(5, disturbed_rebalance),
