@@ -142,7 +142,7 @@ pub(crate) fn link_latency(plan: &Scenario) -> u64 {
 
 /// Links or disks are slower, so that each step of the protocol leaves a wider window.
 pub(crate) fn slower_hardware(case: &Case) -> Vec<Scenario> {
-    let slower = |time: u64| Some((time * 10).max(MILLISECOND).min(MAX_LATENCY).max(time));
+    let slower = |time: u64| Some((time * 10).clamp(MILLISECOND, MAX_LATENCY).max(time));
     let disk = disk_of(&case.plan, "");
     vec![
         case.with(|plan| plan.hardware.link.latency = slower(link_latency(&case.plan))),
