@@ -49,11 +49,13 @@ pub fn search<R: Runner>(
     on_smaller: &mut dyn FnMut(&Case),
 ) -> Result<Found, R::Error> {
     let is_repeatable = !runner.has_programs() || runner.has_repeatable_programs();
+    // A limit on runs is usually small, so strengthening then gets only what the reduction leaves.
+    let percent_to_reduce = if matches!(budget, Budget::Runs(_)) { 100 } else { 60 };
     let first_plan = first.plan.clone();
     let mut search = Search {
         short: first.failure.simulated / 5,
         best: first,
-        spending: Spending::new(runner, budget.percent(if is_repeatable { 60 } else { 80 })),
+        spending: Spending::new(runner, budget.percent(percent_to_reduce)),
         runner,
         seeds: 1,
         tried: SortedMap::new(),
