@@ -1,4 +1,7 @@
 //! Signed tokens (RFC 7519), and what a listener demands of them.
+//!
+//! `jsonwebtoken` 12 does not behave like Kafka: it cannot parse a header with the algorithm `ES512` or `none`, and it
+//! takes the last value of a repeated claim, where Kafka refuses the token. It also has no provider for `ring`.
 
 mod invalid;
 mod issued;

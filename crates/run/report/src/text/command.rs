@@ -30,7 +30,8 @@ pub fn options_mark(sets: &[String], plant: Option<&str>) -> Option<String> {
 
 /// Quotes a word for a shell, unless all its characters are safe without quotes.
 ///
-/// `shlex` would also quote every `key=value`, which would change [`options_mark`] and so the names of stored results.
+/// `shlex` 2.0 also quotes every word with `=`, `,` or `%`, and has no option against it. That would change
+/// [`options_mark`], and so the names of stored results.
 pub fn shell_word(word: &str) -> String {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
     if !word.is_empty() && word.chars().all(is_safe) {

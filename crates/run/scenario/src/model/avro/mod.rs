@@ -1,7 +1,9 @@
 //! Values in Avro, with the framing of a schema registry: a zero, the schema's id in four bytes, and the datum.
 //!
-//! The codec is our own because `serde_avro_fast` has no permissive licence, and because `apache-avro` is slow to build
-//! and keeps the entries of its map values in hash order.
+//! The codec is our own. `serde_avro_fast` has no permissive licence. `apache-avro` 0.23 adds 20 crates, and takes over
+//! 30 times as long to compile as this module. Its `Value` writes maps in hash order, and converts JSON to other bytes
+//! for unions, `bytes` and decimals. Its serde writer keeps the order, but from JSON it reproduces only 6 of the 29
+//! datums in `vectors.jsonl`.
 
 #[cfg(test)]
 mod apache_tests;
