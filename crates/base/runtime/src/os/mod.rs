@@ -23,6 +23,7 @@ pub(crate) mod process;
 mod run;
 mod signal;
 pub(crate) mod timer;
+mod usage;
 
 pub use disk::read_part;
 pub use lock::{DirLock, LockError};
@@ -34,3 +35,4 @@ pub use process::{Process, TaskPanic};
 pub use run::{descriptors_max, run};
 pub use signal::{StopSignals, ask_to_end};
 pub use timer::Sleep;
+pub use usage::Usage;

@@ -1,6 +1,6 @@
 //! The colours of text in a terminal.
-//!
-//! `anstyle` would change the output, because it writes bold red as two escape sequences.
+
+use anstyle::AnsiColor;
 
 /// How a report is shown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -12,26 +12,26 @@ pub struct Style {
 
 impl Style {
     /// Each line gets its own colour codes, so that a screen can leave out or clip any line.
-    fn paint(self, code: &str, text: &str) -> String {
+    fn paint(self, look: anstyle::Style, text: &str) -> String {
         if !self.colour {
             return text.to_owned();
         }
-        Vec::from_iter(text.split('\n').map(|line| format!("\u{1b}[{code}m{line}\u{1b}[0m"))).join("\n")
+        Vec::from_iter(text.split('\n').map(|line| format!("{look}{line}{look:#}"))).join("\n")
     }
 
     pub(crate) fn bold(self, text: &str) -> String {
-        self.paint("1", text)
+        self.paint(anstyle::Style::new().bold(), text)
     }
 
     pub(crate) fn good(self, text: &str) -> String {
-        self.paint("32", text)
+        self.paint(AnsiColor::Green.on_default(), text)
     }
 
     pub(crate) fn bad(self, text: &str) -> String {
-        self.paint("1;31", text)
+        self.paint(AnsiColor::Red.on_default().bold(), text)
     }
 
     pub(crate) fn dim(self, text: &str) -> String {
-        self.paint("2", text)
+        self.paint(anstyle::Style::new().dimmed(), text)
     }
 }

@@ -23,7 +23,7 @@ fn screen(result: &RunResult, max_lines: usize) -> String {
     assert!(text.lines().count() <= max_lines && text.lines().all(|line| line.width() <= 100), "{text}");
 
     let mut painted = render(true);
-    for code in ["0", "1", "2", "32", "1;31"] {
+    for code in ["0", "1", "2", "31", "32"] {
         painted = painted.replace(&format!("\u{1b}[{code}m"), "");
     }
     assert_eq!(painted, text);
