@@ -3,7 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 
 use runtime::Address;
@@ -105,7 +105,7 @@ impl Launch {
         }
         machine.mounts.push(Mount::new(HOME, real_home));
 
-        command.args(file.shell_arguments(Path::new(HOME), must_format)).envs(&variables.0).stdin(Stdio::null());
+        command.args(file.shell_arguments(Path::new(HOME), must_format)).envs(&variables.0);
         Ok(Self { machine, command })
     }
 }

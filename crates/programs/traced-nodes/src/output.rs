@@ -8,10 +8,9 @@ use collections::SortedMap;
 use protocol::run_time::Time;
 
 /// A line with one of these words in its first bytes is a warning.
-const LEVELS: [&str; 3] = [WARNING, "ERROR", "FATAL"];
-const WARNING: &str = "WARN";
+const LEVELS: [(&str, Level); 3] = [("WARN", Level::Warning), ("ERROR", Level::Error), ("FATAL", Level::Error)];
 const LEVEL_WITHIN_BYTES: usize = 120;
-const MAX_LINE_BYTES: usize = 4096;
+pub(crate) const MAX_LINE_BYTES: usize = 4096;
 const MAX_WARNING_CHARS: usize = 240;
 /// The log keeps its newest lines up to this size.
 const MAX_LOG_BYTES: usize = 16 << 20;
@@ -29,6 +28,12 @@ pub struct Warning {
     pub text: String,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Level {
+    Warning,
+    Error,
+}
+
 struct Line {
     at: Time,
     host: String,
@@ -37,8 +42,6 @@ struct Line {
 
 #[derive(Default)]
 pub(crate) struct Output {
-    /// The beginning of the next line, by host.
-    unfinished: SortedMap<String, Vec<u8>>,
     lines: VecDeque<Line>,
     bytes: usize,
     /// When each host last printed each warning, without its digits.
@@ -49,24 +52,19 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    pub fn add(&mut self, at: Time, host: &str, bytes: &[u8]) {
-        let mut line = self.unfinished.remove(host).unwrap_or_default();
-        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
-            line.extend(&piece[..piece.len().min(MAX_LINE_BYTES - line.len())]);
-            if piece.ends_with(b"\n") {
-                let text = String::from_utf8_lossy(&line).trim_end().replace(char::is_control, " ");
-                self.add_line(Line { at, host: host.to_owned(), text });
-                line.clear();
-            }
+    /// Takes whole lines.
+    pub fn add(&mut self, at: Time, host: &str, lines: &[u8]) {
+        for line in String::from_utf8_lossy(lines).lines() {
+            let text = line.trim_end().replace(char::is_control, " ");
+            self.add_line(Line { at, host: host.to_owned(), text });
         }
-        self.unfinished.insert(host.to_owned(), line);
     }
 
     fn add_line(&mut self, line: Line) {
-        let level = LEVELS.iter().filter_map(|level| line.text.find(level)).min();
-        if let Some(start @ ..LEVEL_WITHIN_BYTES) = level {
+        let level = LEVELS.iter().filter_map(|(word, level)| Some((line.text.find(word)?, *level))).min();
+        if let Some((start @ ..LEVEL_WITHIN_BYTES, level)) = level {
             let text = shorten(&line.text[start..]);
-            if !text.starts_with(WARNING) {
+            if level == Level::Error {
                 self.last_errors.insert(line.host.clone(), text.clone());
             }
             let kind = (line.host.clone(), text.replace(|letter: char| letter.is_ascii_digit(), ""));
@@ -133,8 +131,8 @@ mod tests {
         let mut output = Output::default();
         for second in 0..12 {
             let at = Time::ZERO + Duration::from_secs(second);
-            output.add(at, "b1", format!("[12:00:{second}] WARN node {second} ").as_bytes());
-            output.add(at, "b1", b"is gone\x1b\n\tat Main.run\nINFO fine\n");
+            output.add(at, "b1", format!("[12:00:{second}] WARN node {second} is gone\x1b\n").as_bytes());
+            output.add(at, "b1", b"\tat Main.run\nINFO fine\n");
         }
 
         let texts = Vec::from_iter(output.warnings.iter().map(|warning| &warning.text));

@@ -1,7 +1,7 @@
 //! Carries the sockets of a node's process over the connections of its simulated host.
 
 use std::collections::VecDeque;
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::pin;
@@ -13,8 +13,8 @@ use futures_util::future::{Either, select};
 use protocol::Bytes;
 use runtime::{Address, Connection, Env, ReadHalf, WriteHalf, lock};
 use rustix::event::PollFlags;
-use rustix::io::Errno;
 use scenario::node::{CONTROLLER_PORT, PORT};
+use tracer::driver::{self, Transfer};
 use tracer::{ConnectionAttempt, Endpoint, Listener};
 
 use crate::addresses::Addresses;
@@ -105,11 +105,11 @@ impl Relays {
             self.wakers.wait(socket.clone(), PollFlags::IN).await;
             // The process reads its clock without the world's knowledge. This makes a fault of that clock count as hit.
             env.now();
-            let mut bytes = Vec::with_capacity(rustix::io::ioctl_fionread(&**socket)?.max(1) as usize);
-            match rustix::io::read(&**socket, rustix::buffer::spare_capacity(&mut bytes)) {
-                Ok(1..) => {}
-                Err(Errno::AGAIN | Errno::INTR) => continue,
-                Ok(0) | Err(_) => break,
+            let mut bytes = vec![0; rustix::io::ioctl_fionread(&**socket)?.max(1) as usize];
+            match driver::receive(&**socket, &mut bytes) {
+                Transfer::Done(length) => bytes.truncate(length),
+                Transfer::Blocked => continue,
+                Transfer::Closed => break,
             }
 
             self.checksum.store(crc32c::crc32c_append(self.checksum.load(Relaxed), &bytes), Relaxed);
@@ -133,13 +133,10 @@ impl Relays {
                 lock(framing).receive(piece);
             }
             while !pieces.is_empty() {
-                let slices = Vec::from_iter(pieces.iter().take(MAX_SLICES).map(|piece| io::IoSlice::new(piece)));
-                match socket.0.stream().write_vectored(&slices) {
-                    Ok(written) => advance(&mut pieces, written),
-                    Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                        self.wakers.wait(socket.clone(), PollFlags::OUT).await;
-                    }
-                    Err(_) => return Ok(()),
+                match driver::send(&**socket, &pieces) {
+                    Transfer::Done(written) => advance(&mut pieces, written),
+                    Transfer::Blocked => self.wakers.wait(socket.clone(), PollFlags::OUT).await,
+                    Transfer::Closed => return Ok(()),
                 }
             }
         }
@@ -147,9 +144,6 @@ impl Relays {
         Ok(())
     }
 }
-
-/// The most pieces for one `writev`.
-const MAX_SLICES: usize = 256;
 
 fn advance(pieces: &mut VecDeque<Bytes>, mut count: usize) {
     while let Some(piece) = pieces.pop_front() {

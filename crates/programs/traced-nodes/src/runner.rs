@@ -3,7 +3,7 @@
 //! The tracer and the world each have a clock, and both start at 0. The tracer always runs first, up to the world's
 //! next event. If a process produces output before that, the output enters the world at its own time instead.
 
-use std::io::{self, PipeReader, Read};
+use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use protocol::run_time::Time;
 use runtime::lock;
 use scenario::{Implementation, Scenario, traced};
 use tokio::sync::mpsc::UnboundedSender;
-use tracer::{ClockError, Job, Leak, Signal, Tracer};
+use tracer::driver::{Driver, Event, OutputPipe, Transfer};
+use tracer::{ClockError, Leak, Signal};
 use world::{ClockSetting, HostId, World};
 
 use crate::addresses::Addresses;
@@ -23,16 +24,15 @@ use crate::disk::DiskFolder;
 use crate::error::TracedError;
 use crate::launch::{Launch, RunFolder};
 use crate::nodes::{Command, Exit, Nodes, ProcessEvent};
-use crate::output::Output;
+use crate::output::{MAX_LINE_BYTES, Output};
 use crate::relay::Relays;
 use crate::restore::{copy_corruption, restore_files};
 use crate::wakers::Wakers;
 
 struct Process {
-    job: Job,
     id: HostId,
     events: UnboundedSender<ProcessEvent>,
-    output: PipeReader,
+    output: OutputPipe,
     is_paused: bool,
     clock: ClockSetting,
 }
@@ -58,8 +58,8 @@ pub struct Runner<'a> {
     broker: &'a Broker,
     plan: &'a Scenario,
     nodes: Nodes,
-    tracer: Tracer,
-    /// By host.
+    /// Its keys are hosts, as are those of `processes`.
+    driver: Driver<String>,
     processes: SortedMap<String, Process>,
     /// The hosts that run the next broker.
     replaced: SortedSet<String>,
@@ -67,7 +67,7 @@ pub struct Runner<'a> {
     output: Output,
     first_failed: Option<String>,
     error: Option<io::Error>,
-    /// It is dropped after the tracer, which kills the processes.
+    /// It is dropped after the driver, which kills the processes.
     folder: RunFolder,
 }
 
@@ -95,7 +95,7 @@ impl<'a> Runner<'a> {
             broker,
             plan,
             nodes: Nodes::new(relays, disks, &broker.file),
-            tracer: Tracer::new(seed, date).map_err(TracedError::NoTracer)?,
+            driver: Driver::new(seed, date).map_err(TracedError::NoTracer)?,
             processes: SortedMap::new(),
             replaced: SortedSet::new(),
             pending: Pending::default(),
@@ -117,7 +117,7 @@ impl<'a> Runner<'a> {
             Err(error) => {
                 // The tasks of the hosts notice that their processes are gone, and the run comes to its end.
                 self.error.get_or_insert(error);
-                self.tracer.kill_all();
+                self.driver.tracer.kill_all();
                 self.processes.clear();
                 world.has_ready_tasks()
             }
@@ -130,7 +130,7 @@ impl<'a> Runner<'a> {
         if let Some(error) = self.error {
             return Err(error.into());
         }
-        let leaks = self.tracer.leaks().keys();
+        let leaks = self.driver.tracer.leaks().keys();
         let host = self.first_failed.or_else(|| self.plan.cluster.hosts().into_iter().next()).unwrap_or_default();
         Ok(Outcome {
             leaks: leaks.map(Leak::to_string).collect(),
@@ -140,7 +140,7 @@ impl<'a> Runner<'a> {
     }
 
     fn now(&self) -> Time {
-        Time::ZERO + self.tracer.now()
+        Time::ZERO + self.driver.tracer.now()
     }
 
     /// Returns whether an input has entered the world before `next`.
@@ -153,7 +153,7 @@ impl<'a> Runner<'a> {
             return Ok(true);
         }
         self.follow_hosts(world)?;
-        self.tracer.note_input();
+        self.driver.tracer.note_input();
 
         // A relay may have begun to wait for a socket that is ready.
         let mut has_output = self.nodes.relays.wakers.take_has_new_wait();
@@ -172,7 +172,7 @@ impl<'a> Runner<'a> {
             if self.processes.is_empty() && next == Time::NEVER {
                 return Ok(false);
             }
-            has_output = self.tracer.run_until(next - Time::ZERO)?;
+            has_output = self.driver.tracer.run_until(next - Time::ZERO)?;
         }
     }
 
@@ -180,20 +180,15 @@ impl<'a> Runner<'a> {
         match command {
             Command::Start { host, events } if self.error.is_none() => self.start(host, events, world)?,
             Command::Start { .. } => {}
-            Command::Terminate { host } => {
-                if let Some(process) = self.processes.get(&host) {
-                    self.tracer.signal(process.job, Signal::Terminate)?;
-                }
-            }
+            Command::Terminate { host } => self.driver.signal(&host, Signal::Terminate)?,
             Command::Kill { host } => {
-                if let Some(process) = self.processes.remove(&host) {
-                    self.tracer.signal(process.job, Signal::Kill)?;
-                }
+                self.processes.remove(&host);
+                self.driver.signal(&host, Signal::Kill)?;
             }
             Command::Wipe { host } => wipe(&self.folder.of_node(&host))?,
             Command::Replace { host, to: Implementation::Next } => _ = self.replaced.insert(host),
             Command::Replace { host, .. } => _ = self.replaced.remove(&host),
-            Command::AnswerDisk { ticket, answer } => self.tracer.answer_disk_request(ticket, answer?),
+            Command::AnswerDisk { ticket, answer } => self.driver.tracer.answer_disk_request(ticket, answer?),
             Command::CopyCorruption { host, path } => {
                 if let Some((id, folder)) = world.host(&host).zip(self.nodes.disks.get(&host)) {
                     copy_corruption(world, id, folder, &path)?;
@@ -218,20 +213,19 @@ impl<'a> Runner<'a> {
 
         // It belongs to an earlier process.
         self.output.take_last_error(&host);
-        let (output, writer) = io::pipe()?;
-        rustix::io::ioctl_fionbio(&output, true)?;
-        let (job, _) = self.tracer.spawn_on(machine, command.stdout(writer.try_clone()?).stderr(writer))?;
-        let process = Process { job, id, events, output, is_paused: false, clock: ClockSetting::default() };
+        let (output, writer) = OutputPipe::open(MAX_LINE_BYTES)?;
+        self.driver.start(host.clone(), Some(machine), command.stdout(writer.try_clone()?).stderr(writer))?;
+        let process = Process { id, events, output, is_paused: false, clock: ClockSetting::default() };
         self.processes.insert(host, process);
         Ok(())
     }
 
     /// Gives each process the pause and the clocks of its host.
     fn follow_hosts(&mut self, world: &World) -> io::Result<()> {
-        for process in self.processes.values_mut() {
+        for (host, process) in &mut self.processes {
             let is_paused = world.is_paused(process.id);
             if std::mem::replace(&mut process.is_paused, is_paused) != is_paused {
-                self.tracer.signal(process.job, if is_paused { Signal::Pause } else { Signal::Resume })?;
+                self.driver.signal(host, if is_paused { Signal::Pause } else { Signal::Resume })?;
             }
 
             let clock = world.clock_error(process.id);
@@ -241,7 +235,9 @@ impl<'a> Runner<'a> {
                     drift_ppm: clock.drift_ppm,
                     is_date_frozen: clock.frozen,
                 };
-                self.tracer.set_clock_error(process.job, error);
+                for job in self.driver.jobs_where(|key| key == host) {
+                    self.driver.tracer.set_clock_error(job, error);
+                }
             }
         }
         Ok(())
@@ -250,29 +246,24 @@ impl<'a> Runner<'a> {
     /// Looks at everything that the processes may have done.
     fn collect(&mut self) -> io::Result<()> {
         let now = self.now();
-        let exits = self.tracer.take_exits();
-        let mut requests = self.tracer.take_socket_requests();
-        let mut disk_requests = self.tracer.take_disk_requests();
+        let mut events = self.driver.take_events();
         for (host, process) in &mut self.processes {
-            let mut printed = Vec::new();
-            // The pipe does not block, so this ends with an error while it is open.
-            drop(process.output.read_to_end(&mut printed));
-            if !printed.is_empty() {
-                self.output.add(now, host, &printed);
-                self.tracer.note_input();
+            while let Transfer::Done(lines) = process.output.read_lines() {
+                self.output.add(now, host, &lines);
+                self.driver.tracer.note_input();
             }
 
-            for request in requests.extract_if(.., |request| request.job() == process.job) {
-                self.pending.events.push((process.events.clone(), ProcessEvent::Socket(request)));
-            }
-            for request in disk_requests.extract_if(.., |request| request.job == process.job) {
-                self.pending.events.push((process.events.clone(), ProcessEvent::Disk(request)));
-            }
-            if let Some(exit) = exits.iter().find(|exit| exit.job == process.job) {
-                self.first_failed.get_or_insert_with(|| host.clone());
-                let exited =
-                    ProcessEvent::Exited(Exit { status: exit.status, last_error: self.output.take_last_error(host) });
-                self.pending.events.push((process.events.clone(), exited));
+            for (_, event) in events.extract_if(.., |(key, _)| key == host) {
+                let event = match event {
+                    Event::Socket(request) => ProcessEvent::Socket(request),
+                    Event::Disk(request) => ProcessEvent::Disk(request),
+                    Event::Busy => continue,
+                    Event::Exited(status) => {
+                        self.first_failed.get_or_insert_with(|| host.clone());
+                        ProcessEvent::Exited(Exit { status, last_error: self.output.take_last_error(host) })
+                    }
+                };
+                self.pending.events.push((process.events.clone(), event));
             }
         }
 

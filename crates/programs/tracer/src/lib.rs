@@ -11,7 +11,7 @@
 //!
 //! The caller can carry a program's TCP connections through a simulated network; see [`SocketRequest`]. A job on a
 //! [`Machine`] has no other network, and may have a simulated disk; see [`DiskRequest`]. Its programs can skip a slow
-//! start; see [`Checkpoint`].
+//! start; see [`Checkpoint`]. The [`driver`] has what all callers need to start processes and to serve them.
 //!
 //! This needs Linux on x86-64, but no privileges. Elsewhere [`Tracer::new`] returns an error. Start reading at
 //! `linux/tracer.rs`, and then at the table of system calls in `linux/calls/mod.rs`.
@@ -22,6 +22,7 @@
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
 mod disk;
+pub mod driver;
 mod interface;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;

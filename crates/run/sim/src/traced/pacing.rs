@@ -1,4 +1,5 @@
-//! Runs traced nodes and users' programs side by side. Each side has a tracer with its own clock.
+//! Runs traced nodes and users' programs side by side. Each side has a driver with its own clock;
+//! `tracer::driver` says why.
 
 use std::time::Duration;
 
