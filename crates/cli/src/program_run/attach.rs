@@ -33,11 +33,13 @@ impl Test<'_> {
         self.fixed_ports().err().map(|error| format!("--listen: {error}"))
     }
 
-    /// Applies `--debug`. The receiver gets the last output lines of a program that does not connect.
-    pub(super) fn attach(&self, gateway: &mut Gateway) -> Option<Receiver<Vec<String>>> {
-        if self.arguments.debug {
-            gateway.debugged = self.main_host();
-        }
+    /// The host whose command is a debugger.
+    pub(super) fn debugged_host(&self) -> Option<String> {
+        self.main_host().filter(|_| self.arguments.debug)
+    }
+
+    /// The receiver gets the last output lines of a program that does not connect.
+    pub(super) fn watch_silence(&self, gateway: &mut Gateway) -> Option<Receiver<Vec<String>>> {
         if self.arguments.debug || self.arguments.one_of_many || self.main_program()?.life != Life::Service {
             return None;
         }

@@ -12,7 +12,7 @@ use explain::journal::{self, Journal};
 use explain::played::{RecordedRun, USUAL};
 use gateway::control::link::Link;
 use gateway::control::port::{Port, VARIABLE};
-use gateway::{FixedPorts, Gateway, Launch, Log, Secure, SimulatedClock};
+use gateway::{Clock, FixedPorts, Gateway, Launch, Log, Secure, SimulatedClock, WallClock};
 use local_machine::exit::{BUG, INTERRUPTED};
 use local_machine::folder::RunFolder;
 use local_machine::machine::Meter;
@@ -143,21 +143,28 @@ impl Test<'_> {
         // Only runs that share nothing may have the same date and the same ids.
         let day = (is_simulated && !shares_state(&self.scenario)).then(|| self.arguments.commands.day());
         let run = if day.is_some() { self.key().to_string() } else { files.id.clone() };
-        let ports = Ports::new(&self.scenario, is_simulated, &run)?;
-        let mut gateway = self.gateway(unfinished.as_deref(), &files, ports, day.is_some(), port, terminal)?;
-        gateway.take_commands(link);
-        if is_simulated {
+        let mut ports = Ports::new(&self.scenario, is_simulated, &run)?;
+        let secure = self.secure(terminal)?;
+        let launches =
+            self.launches(unfinished.as_deref(), &files, &mut ports, day.is_some(), port, secure.as_ref())?;
+        let clock: Box<dyn Clock> = if is_simulated {
             let mut clock = SimulatedClock::new(self.key(), day.map(clock::midnight))?;
             clock.must_skip_time = clock::chosen_clock(self.arguments, &self.scenario) == ClockOption::Auto;
-            gateway.simulated = Some(clock);
-        }
+            Box::new(clock)
+        } else {
+            Box::new(WallClock::new(self.debugged_host()))
+        };
+
+        let mut gateway = Gateway::new(clock, launches, ports.services, secure);
+        gateway.limit_memory(self.arguments.commands.memory);
+        gateway.take_commands(link);
         if let Some(fixed) = fixed {
             gateway.use_ports(fixed);
         }
 
         let mut errors = Vec::new();
-        let mut played = self.play(&mut gateway, unfinished.as_deref(), &mut errors, terminal)?;
-        played.result.notes.clock = gateway.simulated.as_ref().map(|clock| ProgramClock::simulated(clock.leaks()));
+        let mut played = self.play(&mut gateway, is_simulated, unfinished.as_deref(), &mut errors, terminal)?;
+        played.result.notes.clock = gateway.clock.leaks().map(ProgramClock::simulated);
         played.result = played.result.revised(|mut parts| {
             if let Some(places) = &mut parts.identity.command_places {
                 let date = day.map(|day| format!(" --date={day}")).unwrap_or_default();
@@ -165,7 +172,7 @@ impl Test<'_> {
             }
             parts
         });
-        let has_kept_real_pace = gateway.simulated.as_ref().is_some_and(SimulatedClock::has_kept_real_pace);
+        let has_kept_real_pace = gateway.clock.has_kept_real_pace();
         drop(gateway);
         Ok(Attempt { played, run_folder, files, cost: meter.cost(), errors, has_kept_real_pace })
     }
@@ -211,6 +218,7 @@ impl Test<'_> {
     fn play(
         &self,
         gateway: &mut Gateway,
+        is_simulated: bool,
         folder: Option<&Path>,
         errors: &mut Vec<io::Error>,
         terminal: &mut Terminal,
@@ -222,7 +230,7 @@ impl Test<'_> {
         // A command that makes several runs has already said how long it takes.
         let is_announced =
             terminal.is_brief(self.arguments.verbose) && self.arguments.file.as_deref() != Some(self.file);
-        if !one_of_many && !self.commands.is_empty() && !is_announced && gateway.simulated.is_none() {
+        if !one_of_many && !self.commands.is_empty() && !is_announced && !is_simulated {
             let takes = if plan.phases.iter().any(|phase| phase.pacing.follows_program()) {
                 "waiting for the program to use $KAFKA_BOOTSTRAP_SERVERS".to_owned()
             } else {
@@ -231,8 +239,8 @@ impl Test<'_> {
             terminal.error(&format!("test {}  seed {seed}  {takes}", plan.name));
         }
 
-        let silence = self.attach(gateway);
-        let unit = if gateway.simulated.is_some() { " simulated" } else { "" };
+        let silence = self.watch_silence(gateway);
+        let unit = if is_simulated { " simulated" } else { "" };
         let mut shown = 0;
         let mut progress = |at_ns: u64| {
             if let Some(last_lines) = silence.as_ref().and_then(|it| it.try_recv().ok()) {
@@ -274,16 +282,8 @@ impl Test<'_> {
         Ok(played)
     }
 
-    /// Builds the gateway, which launches each program instance and connects it to the simulated cluster.
-    fn gateway(
-        &self,
-        folder: Option<&Path>,
-        files: &RunFiles,
-        mut ports: Ports,
-        shares_nothing: bool,
-        port: &Port,
-        terminal: &mut Terminal,
-    ) -> io::Result<Gateway> {
+    /// Makes the certificates and the client configuration files, if the cluster has security.
+    fn secure(&self, terminal: &mut Terminal) -> io::Result<Option<Secure>> {
         let plan = self.scenario.derive(self.arguments.seed);
         let secure = plan.security.as_ref().map(|security| Secure::new(&plan, security)).transpose()?;
         if let Some(secure) = &secure
@@ -291,7 +291,19 @@ impl Test<'_> {
         {
             terminal.error(&format!("the client configuration files are in {}", secure.folder().display()));
         }
+        Ok(secure)
+    }
 
+    /// How each program instance is started, by its host.
+    fn launches(
+        &self,
+        folder: Option<&Path>,
+        files: &RunFiles,
+        ports: &mut Ports,
+        shares_nothing: bool,
+        port: &Port,
+        secure: Option<&Secure>,
+    ) -> io::Result<SortedMap<String, Launch>> {
         let mut launches = SortedMap::new();
         for program @ Program { name, env, says, life, .. } in &self.scenario.programs {
             let Some(command) = self.commands.get(&name.value) else { continue };
@@ -310,7 +322,7 @@ impl Test<'_> {
             let has_own_folder = program.has_own_folder;
             let working = if has_own_folder || !life.meets_faults() { files.working.clone() } else { None };
             env.insert(VARIABLE.to_owned(), port.url());
-            for secure in secure.iter() {
+            if let Some(secure) = secure {
                 secure.extend(&name.value, &mut env);
             }
             for host in program.hosts() {
@@ -325,10 +337,7 @@ impl Test<'_> {
                 launches.insert(host, launch);
             }
         }
-
-        let mut gateway = Gateway::new(launches, ports.services, secure);
-        gateway.limit_memory(self.arguments.commands.memory);
-        Ok(gateway)
+        Ok(launches)
     }
 }
 

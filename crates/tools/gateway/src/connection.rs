@@ -1,6 +1,6 @@
 //! The real end of a connection of a program, with back pressure in both directions.
 
-use std::io::{self, IoSlice};
+use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::rc::Rc;
 use std::time::Duration;
@@ -8,18 +8,16 @@ use std::time::Duration;
 use program_host::Input;
 use protocol::{Bytes, Chunks};
 use rustix::event::PollFlags;
-use rustix::io::Errno;
 use socket2::Socket;
 use tls::Session;
 use tracer::Endpoint;
+use tracer::driver::{Transfer, receive, send};
 
 use crate::passwords::Filter;
 
 /// Nothing is read while the relay has not taken so many bytes, or the program has not read so many.
 const WINDOW: usize = 1 << 20;
 const READ_MAX: usize = 64 << 10;
-/// The most pieces for one `writev`.
-const PIECES_MAX: usize = 256;
 
 /// Our end of a program's socket.
 pub enum Transport {
@@ -115,16 +113,16 @@ impl Connection {
             return Ok(!self.is_closing || !self.unsent.is_empty());
         }
         let mut buffer = [0; READ_MAX];
-        match rustix::io::read(&*self, &mut buffer) {
-            Ok(length @ 1..) => {
+        match receive(&self.socket, &mut buffer) {
+            Transfer::Done(length) => {
                 let bytes = self.plain(&buffer[..length]).inspect_err(|_| inputs.push(Input::Closed { connection }))?;
                 self.untaken += bytes.len();
                 if !bytes.is_empty() {
                     inputs.push(Input::Bytes { connection, bytes });
                 }
             }
-            Err(error) if is_for_now(error) => {}
-            Ok(0) | Err(_) => {
+            Transfer::Blocked => {}
+            Transfer::Closed => {
                 inputs.push(Input::Closed { connection });
                 return Ok(false);
             }
@@ -149,19 +147,14 @@ impl Connection {
 
     fn write(&mut self) {
         while !self.unsent.is_empty() {
-            let pieces: Vec<_> = self.unsent.iter().take(PIECES_MAX).map(|piece| IoSlice::new(piece)).collect();
-            match rustix::io::writev(&*self, &pieces) {
-                Ok(length) => self.unsent.advance(length),
-                Err(error) if is_for_now(error) => return,
+            match send(&self.socket, self.unsent.iter()) {
+                Transfer::Done(length) => self.unsent.advance(length),
+                Transfer::Blocked => return,
                 // The next read finds the end.
-                Err(_) => self.unsent = Chunks::new(),
+                Transfer::Closed => self.unsent = Chunks::new(),
             }
         }
     }
-}
-
-pub fn is_for_now(error: Errno) -> bool {
-    matches!(error, Errno::AGAIN | Errno::INTR)
 }
 
 impl AsFd for Connection {

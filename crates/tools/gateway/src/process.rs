@@ -1,26 +1,24 @@
-//! One process of an instance, under its [`supervisor`] or the tracer, and the lines that it prints.
+//! One process of an instance, under its supervisor or the tracer, and the lines that it prints.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::{self, PipeWriter, Read};
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::io::{self, PipeWriter};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::rc::Rc;
 
-use program_host::{Exit, Input, Signal};
+use program_host::{Exit, Input};
 use scenario::Says;
-use tracer::{Job, Tracer};
+use tracer::driver::{OutputPipe, Transfer};
 
 use crate::debugger::{self, Prompt};
 use crate::last_lines::LastLines;
 use crate::log::Log;
-use crate::simulated_clock::SimulatedClock;
-use crate::supervisor::{self, Supervisor};
+use crate::supervisor::Supervisor;
 
-/// The rest of a longer line is dropped. No more is read at a time, so that the world is not held up.
+/// The rest of a longer line is dropped.
 const LINE_MAX: usize = 16 << 10;
 /// A pipe holds no more than so many reads take.
 const PIPE_READS: usize = 65;
@@ -41,7 +39,7 @@ pub struct Launch {
 }
 
 impl Launch {
-    /// Gives a command the folder, the environment and the output pipes of an instance.
+    /// Gives a command the folder and the environment of an instance.
     fn configure(&self, command: &mut Command, host: &str, bootstrap: &str) {
         if let Some(folder) = &self.folder {
             command.current_dir(folder).env("PWD", folder);
@@ -51,105 +49,51 @@ impl Launch {
             .env("WAVETANK_INSTANCE", program_host::number(host))
             // A line that waits in a buffer claims nothing.
             .env("PYTHONUNBUFFERED", "1")
-            .envs(self.env.iter().map(|(name, value)| (name, program_host::fill(value, host, bootstrap))))
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
+            .envs(self.env.iter().map(|(name, value)| (name, program_host::fill(value, host, bootstrap))));
     }
 }
 
-/// How a process runs.
-pub enum Mode<'a> {
-    WallClock,
-    Debugger,
-    Simulated(&'a mut Tracer),
-}
-
-/// Who signals a process and reports its end.
-enum Parent {
-    Supervisor(Supervisor),
-    Tracer(Job),
-}
-
-/// Standard output or standard error.
-struct Stream {
-    pipe: File,
-    /// The line that has not ended yet.
-    line: Vec<u8>,
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ProcessId {
+    pub host: String,
+    /// It counts the processes of the instance, from 1.
+    pub start: u32,
 }
 
 pub struct Process {
-    host: String,
-    start: u32,
+    pub id: ProcessId,
     says: Says,
     lists_rows: bool,
     secret: String,
     log: Rc<RefCell<Log>>,
-    parent: Parent,
+    /// A traced process has none.
+    pub(crate) supervisor: Option<Supervisor>,
     /// The standard input of a debugger.
-    input: Option<PipeWriter>,
-    /// `None` after its end.
-    streams: [Option<Stream>; 2],
+    pub input: Option<PipeWriter>,
+    /// Standard output and standard error, each until its end.
+    streams: [Option<OutputPipe>; 2],
     last_lines: LastLines,
     has_ended: bool,
 }
 
 impl Process {
-    pub fn start(launch: &Launch, host: &str, start: u32, bootstrap: &str, mode: Mode<'_>) -> io::Result<Self> {
-        let mut input = None;
-        let (parent, pipes) = if let Mode::Simulated(tracer) = mode {
-            let (program, arguments) = launch.command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
-            let mut command = Command::new(program);
-            launch.configure(command.args(arguments).stdin(Stdio::null()), host, bootstrap);
-            let (job, mut child) = tracer.spawn(&mut command)?;
-            (Parent::Tracer(job), take_pipes(&mut child))
-        } else {
-            let mut command = supervisor::command(&launch.command)?;
-            launch.configure(&mut command, host, bootstrap);
-            if matches!(mode, Mode::Debugger) {
-                let (reader, writer) = io::pipe()?;
-                command.env(supervisor::HAS_INPUT, "1").stderr(reader);
-                input = Some(writer);
-                launch.log.borrow_mut().show();
-            }
-            let mut supervisor = Supervisor::spawn(&mut command)?;
-            let pipes = take_pipes(&mut supervisor.child);
-            (Parent::Supervisor(supervisor), pipes)
-        };
-
-        for pipe in pipes.iter().flatten() {
-            rustix::io::ioctl_fionbio(pipe, true)?;
-        }
-        let streams = pipes.map(|pipe| Some(Stream { pipe: pipe?.into(), line: Vec::new() }));
-        launch.log.borrow_mut().add(format!("[simctl] process {start} starts\n").as_bytes());
+    /// Prepares a command to become this process. The clock then starts it.
+    pub fn prepare(id: &ProcessId, launch: &Launch, bootstrap: &str, command: &mut Command) -> io::Result<Self> {
+        let (stdout, stdout_writer) = OutputPipe::open(LINE_MAX)?;
+        let (stderr, stderr_writer) = OutputPipe::open(LINE_MAX)?;
+        launch.configure(command.stdout(stdout_writer).stderr(stderr_writer), &id.host, bootstrap);
         Ok(Self {
-            host: host.to_owned(),
-            start,
+            id: id.clone(),
             says: launch.says.clone(),
             lists_rows: launch.lists_rows,
             secret: launch.secret.clone(),
             log: Rc::clone(&launch.log),
-            parent,
-            input,
-            streams,
+            supervisor: None,
+            input: None,
+            streams: [Some(stdout), Some(stderr)],
             last_lines: LastLines::default(),
             has_ended: false,
         })
-    }
-
-    pub fn is(&self, host: &str, start: u32) -> bool {
-        self.host == host && self.start == start
-    }
-
-    /// `None` on the wall clock.
-    pub const fn job(&self) -> Option<Job> {
-        match self.parent {
-            Parent::Supervisor(_) => None,
-            Parent::Tracer(job) => Some(job),
-        }
-    }
-
-    pub fn host(&self) -> &str {
-        &self.host
     }
 
     pub const fn has_ended(&self) -> bool {
@@ -164,42 +108,29 @@ impl Process {
     pub fn answer_prompt(&mut self) -> bool {
         let (Some(input), Some(stream)) = (&mut self.input, &mut self.streams[0]) else { return false };
         // As in `(Pdb) `, `(gdb) `, `main[1] ` and `debug> `.
-        if !matches!(stream.line[..], [.., b')' | b']' | b'>', b' ']) {
+        if !matches!(stream.unfinished[..], [.., b')' | b']' | b'>', b' ']) {
             return false;
         }
 
-        match debugger::answer(&stream.line, stream.pipe.as_fd(), input) {
+        match debugger::answer(&stream.unfinished, stream.as_fd(), input) {
             Prompt::Withdrawn => {}
-            Prompt::Answered => stream.line.clear(),
+            Prompt::Answered => stream.unfinished.clear(),
             Prompt::EndOfInput => self.input = None,
         }
         true
     }
 
-    /// `clock` is that of the run, if it is simulated.
-    pub fn signal(&mut self, signal: Signal, clock: Option<&mut SimulatedClock>) -> io::Result<()> {
-        match (&mut self.parent, clock) {
-            (Parent::Supervisor(supervisor), _) => supervisor.signal(signal),
-            (Parent::Tracer(job), Some(clock)) => clock.signal(*job, signal)?,
-            (Parent::Tracer(_), None) => {}
-        }
-        Ok(())
-    }
-
     /// What is to be polled, each with its number for [`Self::read`]: the streams, and then the supervisor's socket.
     pub fn descriptors(&self, with_streams: bool) -> impl Iterator<Item = (usize, BorrowedFd<'_>)> {
-        let polled: &[Option<Stream>] = if with_streams { &self.streams } else { &[] };
-        let open = polled.iter().enumerate().filter_map(|(which, stream)| Some((which, stream.as_ref()?.pipe.as_fd())));
-        open.chain(match &self.parent {
-            Parent::Supervisor(supervisor) => Some((self.streams.len(), supervisor.as_fd())),
-            Parent::Tracer(_) => None,
-        })
+        let polled: &[Option<OutputPipe>] = if with_streams { &self.streams } else { &[] };
+        let open = polled.iter().enumerate().filter_map(|(which, stream)| Some((which, stream.as_ref()?.as_fd())));
+        open.chain(self.supervisor.as_ref().map(|supervisor| (self.streams.len(), supervisor.as_fd())))
     }
 
     pub fn read(&mut self, which: usize, inputs: &mut Vec<Input>) {
         if which < self.streams.len() {
             self.read_lines(which, inputs);
-        } else if let Parent::Supervisor(supervisor) = &mut self.parent {
+        } else if let Some(supervisor) = &mut self.supervisor {
             let exit = supervisor.wait();
             self.finish(exit, inputs);
         }
@@ -212,41 +143,42 @@ impl Process {
                 self.read_lines(which, inputs);
             }
         }
-        self.log.borrow_mut().add(format!("[simctl] process {} {exit}\n", self.start).as_bytes());
+
+        let ProcessId { host, start } = self.id.clone();
+        self.log.borrow_mut().add(format!("[simctl] process {start} {exit}\n").as_bytes());
         let last_lines = self.last_lines().join("\n");
-        inputs.push(Input::Exited { host: self.host.clone(), start: self.start, exit, last_lines });
+        inputs.push(Input::Exited { host, start, exit, last_lines });
         self.has_ended = true;
     }
 
     fn read_lines(&mut self, which: usize, inputs: &mut Vec<Input>) {
-        let Some(mut stream) = self.streams[which].take() else { return };
-        let mut buffer = [0; LINE_MAX];
+        let Some(stream) = &mut self.streams[which] else { return };
         let has_rows = self.lists_rows && which == 0;
-        let read = match stream.pipe.read(&mut buffer) {
-            Ok(0) if stream.line.is_empty() => return,
-            // The exit code tells whether the last row is complete.
-            Ok(0) if has_rows => &b"\n"[..],
-            // A line without its end may have been cut by a kill, so it claims nothing.
-            Ok(0) => return self.remember(&self.without_secret([&stream.line[..], b"\n"].concat())),
-            Ok(length) => &buffer[..length],
-            Err(_) => &[],
+        let (lines, may_claim) = match stream.read_lines() {
+            Transfer::Done(lines) => (lines, has_rows || self.says != Says::default()),
+            Transfer::Blocked => return,
+            Transfer::Closed => {
+                let mut rest = std::mem::take(&mut stream.unfinished);
+                self.streams[which] = None;
+                if rest.is_empty() {
+                    return;
+                }
+                // A line without its end may have been cut by a kill, so it claims nothing. For a last row, the exit
+                // code tells whether it is complete.
+                rest.push(b'\n');
+                (rest, has_rows)
+            }
         };
-        let is_end = |byte: &u8| *byte == b'\n';
-        let first = read.iter().position(is_end).unwrap_or(read.len());
-        stream.line.extend_from_slice(&read[..first.min(LINE_MAX - stream.line.len())]);
-        if let Some(last) = read.iter().rposition(is_end) {
-            let mut lines = std::mem::replace(&mut stream.line, read[last + 1..].to_vec());
-            lines.extend_from_slice(&read[first..=last]);
-            let lines = self.without_secret(lines);
-            self.remember(&lines);
-            if has_rows || self.says != Says::default() {
-                let lines = String::from_utf8_lossy(&lines);
-                let claim =
-                    |text: &str| Input::Line { host: self.host.clone(), start: self.start, text: text.to_owned() };
-                inputs.extend(lines.lines().filter(|line| has_rows || self.says.is_claim(line)).map(claim));
+
+        let lines = self.without_secret(lines);
+        self.log.borrow_mut().add(&lines);
+        let lines = String::from_utf8_lossy(&lines);
+        self.last_lines.add(&lines);
+        if may_claim {
+            for line in lines.lines().filter(|line| has_rows || self.says.is_claim(line)) {
+                inputs.push(Input::Line { host: self.id.host.clone(), start: self.id.start, text: line.to_owned() });
             }
         }
-        self.streams[which] = Some(stream);
     }
 
     fn without_secret(&self, lines: Vec<u8>) -> Vec<u8> {
@@ -257,14 +189,4 @@ impl Process {
             lines
         }
     }
-
-    /// Takes whole lines.
-    fn remember(&mut self, lines: &[u8]) {
-        self.log.borrow_mut().add(lines);
-        self.last_lines.add(&String::from_utf8_lossy(lines));
-    }
-}
-
-fn take_pipes(child: &mut Child) -> [Option<OwnedFd>; 2] {
-    [child.stdout.take().map(OwnedFd::from), child.stderr.take().map(OwnedFd::from)]
 }

@@ -2,7 +2,7 @@
 //! even if `simctl` is killed.
 //!
 //! Its standard input is a socket to `simctl`. Each byte on it is the number of a signal, and its end means SIGKILL. At
-//! its own end the supervisor writes there how the process ended.
+//! its own end the supervisor writes there how the process ended, as JSON.
 
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
@@ -23,10 +23,11 @@ pub const ARGUMENT: &str = "--keep-process";
 pub const NAME: &str = "wavetank-keeper";
 /// If this variable is set, the supervisor's standard error is a pipe from which the command reads its input.
 pub(crate) const HAS_INPUT: &str = "WAVETANK_KEEPER_INPUT";
+const KILLED: Exit = Exit::Signal(Signal::KILL.as_raw());
 
 /// A supervisor as `simctl` sees it. Dropping it kills its processes.
 pub(crate) struct Supervisor {
-    pub child: Child,
+    child: Child,
     socket: UnixStream,
 }
 
@@ -61,7 +62,8 @@ impl Supervisor {
         let mut report = Vec::new();
         drop(self.socket.read_to_end(&mut report));
         drop(self.child.wait());
-        exit_of(&String::from_utf8_lossy(&report))
+        // Without a report, the supervisor itself was killed.
+        serde_json::from_slice(&report).unwrap_or(KILLED)
     }
 }
 
@@ -81,25 +83,11 @@ impl Drop for Supervisor {
 /// Runs a command until it and all its descendants have ended.
 pub fn supervise(command: &[OsString]) -> io::Result<()> {
     let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    let report = match run(command, socket.try_clone()?) {
-        Ok(report) => report,
-        Err(error) => error.to_string(),
-    };
-    socket.write_all(report.as_bytes())
+    let exit = run(command, socket.try_clone()?).unwrap_or_else(|error| Exit::NotStarted(error.to_string()));
+    socket.write_all(&serde_json::to_vec(&exit)?)
 }
 
-/// What [`supervise`] has written.
-fn exit_of(report: &str) -> Exit {
-    match report.split_once(' ').map(|(word, number)| (word, number.parse())) {
-        Some(("code", Ok(code))) => Exit::Code(code),
-        Some(("signal", Ok(signal))) => Exit::Signal(signal),
-        // The supervisor itself was killed.
-        _ if report.is_empty() => Exit::Signal(Signal::KILL.as_raw()),
-        _ => Exit::NotStarted(report.to_owned()),
-    }
-}
-
-fn run(command: &[OsString], socket: UnixStream) -> io::Result<String> {
+fn run(command: &[OsString], socket: UnixStream) -> io::Result<Exit> {
     #[cfg(target_os = "linux")]
     {
         rustix::thread::set_name(&std::ffi::CString::new(NAME)?)?;
@@ -122,11 +110,10 @@ fn run(command: &[OsString], socket: UnixStream) -> io::Result<String> {
     loop {
         match wait(WaitOptions::empty()) {
             Ok(Some((pid, status))) if pid == child => {
-                let signal = status.terminating_signal().map(|signal| format!("signal {signal}"));
-                report = signal.or_else(|| status.exit_status().map(|code| format!("code {code}")));
+                report = status.terminating_signal().map(Exit::Signal).or(status.exit_status().map(Exit::Code));
             }
             Ok(_) | Err(rustix::io::Errno::INTR) => {}
-            Err(_) => return Ok(report.unwrap_or_default()),
+            Err(_) => return Ok(report.unwrap_or(KILLED)),
         }
         // Those that have left the group got no SIGTERM, so nobody waits for them.
         if report.is_some() && (!is_stopping.load(Relaxed) || test_kill_process_group(child).is_err()) {

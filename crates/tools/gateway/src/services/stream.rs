@@ -4,8 +4,9 @@ use std::os::fd::{AsFd, BorrowedFd};
 
 use rustix::event::PollFlags;
 use rustix::net::{Shutdown, shutdown};
+use tracer::driver::{Transfer, receive, send};
 
-use crate::connection::{Transport, is_for_now};
+use crate::connection::Transport;
 
 /// Nothing is read while so many bytes have not been taken.
 const WINDOW: usize = 1 << 20;
@@ -36,21 +37,21 @@ impl Stream {
     pub fn read(&mut self) {
         let mut buffer = [0; READ_MAX];
         while self.wants().contains(PollFlags::IN) {
-            match rustix::io::read(&self.socket, &mut buffer) {
-                Ok(length @ 1..) => self.received.extend_from_slice(&buffer[..length]),
-                Err(error) if is_for_now(error) => return,
-                Ok(0) | Err(_) => self.has_ended = true,
+            match receive(&self.socket, &mut buffer) {
+                Transfer::Done(length) => self.received.extend_from_slice(&buffer[..length]),
+                Transfer::Blocked => return,
+                Transfer::Closed => self.has_ended = true,
             }
         }
     }
 
     pub fn write(&mut self) {
         while !self.unsent.is_empty() {
-            match rustix::io::write(&self.socket, &self.unsent) {
-                Ok(length) => drop(self.unsent.drain(..length)),
-                Err(error) if is_for_now(error) => return,
+            match send(&self.socket, [&self.unsent]) {
+                Transfer::Done(length) => drop(self.unsent.drain(..length)),
+                Transfer::Blocked => return,
                 // The next read finds the end.
-                Err(_) => self.unsent.clear(),
+                Transfer::Closed => self.unsent.clear(),
             }
         }
     }
