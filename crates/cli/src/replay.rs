@@ -214,7 +214,8 @@ impl View {
     fn add_events<'a>(&self, played: &'a RecordedRun, entries: &mut Vec<Entry<'a>>) {
         for event in played.events() {
             let at = Moment::of_event(event.at_ns, event.id);
-            let is_general = || is_milestone(&event.what) && log_of(&event.what).is_none();
+            let is_general =
+                || is_milestone(&event.what) && log_of(&event.what).is_none() && event.what.group().is_none();
             if self.shows(at, &event.host)
                 && (self.traffic || is_milestone(&event.what))
                 && (self.concerns(|focus| focus.has_event(event)) || is_general())

@@ -77,8 +77,9 @@ pub mod host {
 
     /// What an [`Observation`] holds.
     pub mod observation {
+        pub use protocol::GroupState;
         pub use runtime::observation::{Observation, ProcessEnd, ProducerBatch, ProducerEnd, QuorumRole, ReplicaRole};
-        pub use runtime::{ExitCause, FatalError};
+        pub use runtime::{DiskFaultKind, ExitCause, FatalError};
     }
 
     /// What an [`Env`] of the operating system holds.

@@ -4,6 +4,8 @@
 use std::hash::{Hash, Hasher};
 use std::{fmt, io};
 
+use protocol::TopicPartition;
+
 /// The operating system's number for "Input/output error".
 const EIO: i32 = 5;
 
@@ -51,18 +53,26 @@ impl ExitCause {
 pub struct FatalError {
     message: String,
     causes: Vec<ExitCause>,
+    logs: Vec<TopicPartition>,
 }
 
 impl FatalError {
     /// Creates an error without causes.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { message: message.into(), causes: Vec::new() }
+        Self { message: message.into(), causes: Vec::new(), logs: Vec::new() }
     }
 
     /// Adds a cause. `None` adds nothing.
     #[must_use]
     pub fn caused_by(mut self, cause: impl Into<Option<ExitCause>>) -> Self {
         self.causes.extend(cause.into());
+        self
+    }
+
+    /// Adds logs that are unusable or missing.
+    #[must_use]
+    pub fn about_logs(mut self, logs: impl IntoIterator<Item = TopicPartition>) -> Self {
+        self.logs.extend(logs);
         self
     }
 
@@ -81,6 +91,11 @@ impl FatalError {
     /// Whether `cause` is one of the causes.
     pub fn has_cause(&self, cause: ExitCause) -> bool {
         self.causes.contains(&cause)
+    }
+
+    /// Whether the process exits because of the log of this partition.
+    pub fn is_about_log(&self, log: &TopicPartition) -> bool {
+        self.logs.contains(log)
     }
 }
 
@@ -113,7 +128,7 @@ mod tests {
     #[test]
     fn causes_do_not_change_the_hash() {
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
-        let error = FatalError::new("failed").caused_by(ExitCause::Metadata);
+        let error = FatalError::new("failed").caused_by(ExitCause::Metadata).about_logs([TopicPartition::new("a", 1)]);
         assert_eq!(hasher.hash_one(error), hasher.hash_one("failed"));
     }
 

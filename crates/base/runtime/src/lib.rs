@@ -46,7 +46,7 @@ mod work;
 
 pub use alarm::{Alarm, Elapsed};
 pub use coordinator::CoordinatorStep;
-pub use damage::Damage;
+pub use damage::{Damage, DiskFaultKind};
 pub use disk::{Completion, DirEntry, Disk, DiskOp, DiskOutput, DiskResult, DiskSpace, OpenFile, OpenMode, RawDisk};
 pub use effect::{EffectPoint, Side};
 pub use env::Env;

@@ -5,7 +5,7 @@
 
 #![expect(missing_docs, reason = "the comment on each variant names its fields")]
 
-use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, TopicPartition, Uuid};
+use protocol::{BrokerEpoch, GroupState, LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, TopicPartition, Uuid};
 
 /// The role of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -215,10 +215,10 @@ pub enum Observation {
     },
     /// A leader acknowledged the records `base..=last` to their producer.
     Acknowledged { partition: TopicPartition, base: Offset, last: Offset, acks: i16, leader_epoch: LeaderEpoch },
-    /// A group of consumers entered this state (Kafka's name for it) at its coordinator, the leader of this partition
-    /// of `__consumer_offsets`. `generation` is the epoch of the group if its coordinator assigns the partitions
+    /// A group of consumers entered this state at its coordinator, the leader of this partition of
+    /// `__consumer_offsets`. `generation` is the epoch of the group if its coordinator assigns the partitions
     /// (KIP-848).
-    GroupState { partition: TopicPartition, group: Str, state: &'static str, generation: i32, members: u32 },
+    GroupState { partition: TopicPartition, group: Str, state: GroupState, generation: i32, members: u32 },
     /// A consumer received the batches that hold `from..to`, where `from` is the first offset of the first batch. The
     /// high watermark is the one at which the leader looked when it read them.
     Served { partition: TopicPartition, from: Offset, to: Offset, high_watermark: Offset, leader_epoch: LeaderEpoch },
@@ -232,8 +232,8 @@ pub enum Observation {
     EpochRefused { partition: TopicPartition, asked: LeaderEpoch, known: LeaderEpoch },
 
     /// Reported by the world, never by a broker: a fault made an operation on this file fail (`error`), or corrupted
-    /// bytes of the file that had been called durable. `fault` is the fault's word.
-    DiskFault { fault: String, path: String, error: bool },
+    /// bytes of the file that had been called durable.
+    DiskFault { fault: crate::DiskFaultKind, path: String, error: bool },
 
     /// A client did something that belongs in the trace.
     Client { what: String },
@@ -247,4 +247,18 @@ pub enum Observation {
     /// A fault that is aimed at messages has struck one: `what` is that message with its way
     /// (`Fetch request b1 -> b2`).
     FaultStruck { label: String, what: String },
+
+    /// The members of a group began or completed a rebalance. Its coordinator and the state there are unknown, because
+    /// the brokers report nothing. Each `shard` of a run on several machines has its own group of this name.
+    GroupSeen { group: Str, shard: i32, is_stable: bool, generation: i32, members: u32 },
+}
+
+impl Observation {
+    /// The consumer group whose state has changed, according to its coordinator or its members.
+    pub const fn group(&self) -> Option<&Str> {
+        match self {
+            Self::GroupState { group, .. } | Self::GroupSeen { group, .. } => Some(group),
+            _ => None,
+        }
+    }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use protocol::run_time::Time;
 use runtime::cause::Cause;
-use runtime::{Fact, Frame, Hindrance, Observation, Outgoing, Route, WireMessage};
+use runtime::{DiskFaultKind, Fact, Frame, Hindrance, Observation, Outgoing, Route, WireMessage};
 
 use crate::event::FactEvent;
 use crate::fault::clock::ClockFault;
@@ -46,12 +46,12 @@ impl Inner {
     }
 
     /// Reports that a fault has changed bytes of a file.
-    pub fn report_damage(&mut self, host: HostId, cause: Cause, fault: &str, path: String) {
+    pub fn report_damage(&mut self, host: HostId, cause: Cause, fault: DiskFaultKind, path: String) {
         let kind = |path| (Path::parent(path), Path::extension(path));
         let files = self.host(host).devices.values().flat_map(|device| device.names.files()).map(|(name, _)| name);
         let next = files.filter(|name| **name > *path && kind(Path::new(*name)) == kind(Path::new(&path))).min();
         let fact = Fact::FileDamaged { path: path.clone(), next: next.map(str::to_owned) };
-        self.observe(Some(host), cause, Observation::DiskFault { fault: fault.to_owned(), path, error: false });
+        self.observe(Some(host), cause, Observation::DiskFault { fault, path, error: false });
         self.report(host, fact);
     }
 

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use protocol::TopicPartition;
 use runtime::{ExitCause, FatalError};
 use storage::{AppendError, DiskError, LogError, OpenError};
 
@@ -13,6 +14,11 @@ pub trait DiskFailure: Display {
     /// Converts the error to a fatal error with the message `{context}: {self}`.
     fn to_fatal(&self, context: &str) -> FatalError {
         FatalError::new(format!("{context}: {self}")).caused_by(self.disk_cause())
+    }
+
+    /// Converts the error to a fatal error about a log, with the message `{subject} of {log}: {self}`.
+    fn to_fatal_of(&self, subject: &str, log: &TopicPartition) -> FatalError {
+        self.to_fatal(&format!("{subject} of {log}")).about_logs([log.clone()])
     }
 }
 

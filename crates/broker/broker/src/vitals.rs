@@ -16,7 +16,7 @@ use crate::image::ImageCell;
 use crate::quorum;
 use crate::shard::{ShardMessage, Shards};
 
-pub use coordinator::{Census, GroupState};
+pub use coordinator::Census;
 
 pub use crate::shard::vitals::{CleanerVitals, PartitionVitals, ShardVitals, Traffic, TransactionPhase};
 

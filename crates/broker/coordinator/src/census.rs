@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::GroupState;
+use protocol::GroupState;
+
 use crate::machine::Coordinator;
 
 /// The groups of one coordinator or of several.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use metadata::Image;
 use protocol::batch::{AnyBatch, Batch};
-use protocol::{ErrorCode, LeaderEpoch, Offset, Str, Uuid};
+use protocol::{ErrorCode, GroupState, LeaderEpoch, Offset, Str, Uuid};
 
 use crate::journal::{Output, Token};
 use crate::request::{Request, Response};
@@ -113,39 +113,6 @@ pub struct GroupChange {
     /// The generation of a classic group, or the epoch of a consumer group.
     pub generation: i32,
     pub members: usize,
-}
-
-/// The state of a group, under Kafka's names.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum GroupState {
-    /// It has no members. It may have offsets.
-    Empty,
-    /// Classic: its members join.
-    PreparingRebalance,
-    /// Classic: the leader assigns the partitions.
-    CompletingRebalance,
-    /// Consumer: its target assignment is older than its subscriptions.
-    Assigning,
-    /// Consumer: not all members own what the target assignment gives them.
-    Reconciling,
-    /// Every member owns what it was assigned.
-    Stable,
-    /// There is no such group.
-    Dead,
-}
-
-impl GroupState {
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Empty => "Empty",
-            Self::PreparingRebalance => "PreparingRebalance",
-            Self::CompletingRebalance => "CompletingRebalance",
-            Self::Assigning => "Assigning",
-            Self::Reconciling => "Reconciling",
-            Self::Stable => "Stable",
-            Self::Dead => "Dead",
-        }
-    }
 }
 
 /// A summary of a coordinator.

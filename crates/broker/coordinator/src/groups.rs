@@ -5,11 +5,10 @@ use instrument::inject;
 use protocol::messages::GroupMetadataValue;
 use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use protocol::messages::list_groups_response::ListedGroup;
-use protocol::{Bytes, ErrorCode, Str};
+use protocol::{Bytes, ErrorCode, GroupState, Str};
 
 use crate::classic::subscription::subscribed_topics;
 use crate::classic::{CONSUMER, Group, Phase};
-use crate::event::GroupState;
 use crate::machine::Coordinator;
 use crate::offsets::delete::keys_of;
 use crate::offsets::expire::{Since, expire};

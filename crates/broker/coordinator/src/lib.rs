@@ -58,7 +58,7 @@ mod viewer;
 
 pub use census::Census;
 pub use config::Config;
-pub use event::{Effect, Effects, Event, GroupChange, GroupResponse, GroupState, Input, View};
+pub use event::{Effect, Effects, Event, GroupChange, GroupResponse, Input, View};
 pub use journal::{Oversized, Token};
 pub use load::LoadError;
 pub use machine::Coordinator;

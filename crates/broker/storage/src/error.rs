@@ -4,7 +4,9 @@ use std::io;
 use std::sync::Arc;
 
 use log::BadBatch;
-use protocol::{LeaderEpoch, Offset};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
+
+use crate::names::DirKind;
 
 /// A disk refused a write in order to preserve its reserved space. A log that is being closed then skips the files that
 /// [`Log::open`](crate::Log::open) can rebuild. For all other writes this error means that the disk is full.
@@ -142,6 +144,20 @@ pub enum OpenError {
     /// A file that the log needs cannot be read.
     #[error("{path}: {why}")]
     Malformed { path: String, why: String },
+}
+
+impl OpenError {
+    /// The partition whose directory has the error. `None` if the error concerns the log directory itself.
+    pub fn log(&self) -> Option<TopicPartition> {
+        let path: &str = match self {
+            Self::Disk(error) => &error.path,
+            Self::Overlap { dir: path, .. } | Self::Corrupt { path, .. } | Self::Malformed { path, .. } => path,
+        };
+        path.rsplit('/').find_map(|name| match DirKind::parse(name)? {
+            DirKind::Partition(partition) => Some(partition),
+            _ => None,
+        })
+    }
 }
 
 /// Explains why a small file is malformed. An empty or zeroed file is attributed to a power failure instead of `why`.

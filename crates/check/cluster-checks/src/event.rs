@@ -10,7 +10,7 @@ use history_checks::StoryLine;
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
-use runtime::{Fact, Observation, WireMessage};
+use runtime::{DiskFaultKind, Fact, Observation, WireMessage};
 use wording::counted;
 
 /// An observation with its time and host.
@@ -171,10 +171,11 @@ pub fn is_milestone(what: &Observation) -> bool {
         | Observation::QuorumTruncated { .. }
         | Observation::QuorumReset { .. }
         | Observation::GroupState { .. }
+        | Observation::GroupSeen { .. }
         | Observation::Isr { .. } => true,
         Observation::QuorumState { role, .. } => *role == QuorumRole::Leader,
         // Read errors are too frequent for a timeline.
-        Observation::DiskFault { fault, .. } => fault != "read_error",
+        Observation::DiskFault { fault, .. } => *fault != DiskFaultKind::ReadError,
         _ => false,
     }
 }
@@ -298,6 +299,10 @@ pub fn describe(what: &Observation) -> String {
         Observation::GroupState { group, state, generation, members, .. } => {
             format!("group {group} is {state} in generation {generation}, {}", counted(*members, "member"))
         }
+        Observation::GroupSeen { group, is_stable, generation, members, .. } => {
+            let state = if *is_stable { "Stable" } else { "Rebalancing" };
+            format!("group {group} is {state} in generation {generation}, {}", counted(*members, "member"))
+        }
         Observation::Served { partition, from, to, leader_epoch, .. } => {
             format!("serves {partition} {} (epoch {leader_epoch})", format_range(from.0, to.0 - 1))
         }
@@ -312,7 +317,7 @@ pub fn describe(what: &Observation) -> String {
         Observation::EpochRefused { partition, asked, known } => {
             format!("rejects {partition} epoch {asked}, current epoch is {known}")
         }
-        Observation::DiskFault { fault, path, error: true } if fault == "disk_full" => format!("no space for {path}"),
+        Observation::DiskFault { fault: DiskFaultKind::Full, path, error: true } => format!("no space for {path}"),
         Observation::DiskFault { fault, path, error: true } => format!("{fault}: EIO for {path}"),
         Observation::DiskFault { fault, path, error: false } => format!("{fault}: {path} is corrupted"),
         Observation::Client { what } | Observation::Note { what } => what.clone(),

@@ -3,11 +3,11 @@
 use cluster_checks::ClusterChanges;
 use cluster_checks::event::Stamped;
 use collections::SortedMap;
-use history::{GroupAct, History, Keep, Run};
+use history::{Keep, Run};
 use history_checks::{CHECKS, Findings, Judgement};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
-use report::measure::{Logs, Window};
+use report::measure::Logs;
 use report::{CheckOutcome, CheckRow, RunFindings, check_rows};
 use scenario::{FuzzerKind, Scenario};
 
@@ -21,13 +21,6 @@ pub struct SeenLogs {
     pub starts: SortedMap<TopicPartition, Vec<(u64, Offset)>>,
     /// For each partition: when it got a leader in a new epoch.
     pub new_epochs: SortedMap<TopicPartition, Vec<u64>>,
-}
-
-/// A generation of a group, as its members saw it.
-pub struct Generation {
-    pub began: Time,
-    pub settled: Time,
-    pub members: u32,
 }
 
 /// Adds the row of each check that concerns the plan. A partition that could not be read back is an obstacle.
@@ -85,41 +78,6 @@ pub fn logs(run: &Run<'_>, seen: &SeenLogs, deleted_ns: &[Option<u64>]) -> Logs 
     logs.add_elections(&run.history, &elections);
     logs.explain_missing_records(run);
     logs
-}
-
-/// The generations of each group, by their numbers. A generation begins with the first step of a member after the last
-/// one was settled, and is settled with its last assignment. A phase that pauses the member is no part of it.
-pub fn find_generations<'a>(
-    history: &'a History,
-    plan: &Scenario,
-    windows: &[Window],
-) -> SortedMap<(&'a str, i32), Generation> {
-    let mut began: SortedMap<&str, Time> = SortedMap::new();
-    let mut generations: SortedMap<(&str, i32), Generation> = SortedMap::new();
-    for step in &history.groups {
-        let load = &history.loads[usize::from(step.load)];
-        let Some(group) = &load.group else { continue };
-        let at = Time(step.at_ns);
-        match &step.what {
-            GroupAct::Assigned { .. } => {
-                let mut from = began.remove(&*group.name).unwrap_or(at);
-                for window in windows {
-                    if Time(window.end_ns) <= at && plan.pauses(&load.name, &window.name) {
-                        from = from.max(Time(window.end_ns));
-                    }
-                }
-                let new = Generation { began: from, settled: at, members: 0 };
-                let generation = generations.entry((&group.name, step.epoch)).or_insert(new);
-                generation.settled = at;
-                generation.members += 1;
-            }
-            GroupAct::Started | GroupAct::Revoked(_) | GroupAct::Lost(_) => {
-                began.entry(&group.name).or_insert(at);
-            }
-            _ => {}
-        }
-    }
-    generations
 }
 
 /// What may have happened in the cluster without the fuzzer clients' knowledge. `seen` are the times at which a broker

@@ -16,6 +16,7 @@ pub mod black_box;
 pub mod budget;
 pub mod ending;
 pub mod faults;
+pub mod observer;
 mod pacer;
 pub mod phases;
 mod reassignments;

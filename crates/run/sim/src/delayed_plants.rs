@@ -94,7 +94,8 @@ mod tests {
     fn hosts_met(occasion: Occasion) -> Vec<&'static str> {
         let names = ["b1", "b2", "b3", "b3-twin", "b4"];
         let hosts: Hosts = (0..).zip(names.map(|name| (Arc::from(name), NodeId::NONE))).collect();
-        let disk_fault = |error| Observation::DiskFault { fault: String::new(), path: String::new(), error };
+        let disk_fault =
+            |error| Observation::DiskFault { fault: runtime::DiskFaultKind::WriteError, path: String::new(), error };
         let mut met = Met::new(occasion);
         for (host, what) in [
             (0, disk_fault(false)),

@@ -160,9 +160,7 @@ pub fn event_of(event: &Stamped) -> Option<NamedEvent<'_>> {
         {
             here(ReachKind::Voted)
         }
-        Observation::GroupState { state, .. } if !matches!(*state, "Stable" | "Empty" | "Dead") => {
-            here(ReachKind::Rebalancing)
-        }
+        Observation::GroupState { state, .. } if state.is_rebalancing() => here(ReachKind::Rebalancing),
         _ => None,
     }
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use broker::controller_link::BrokerState;
-use broker::vitals::{Census, GroupState, PartitionVitals, Traffic, TransactionPhase, Vitals};
+use broker::vitals::{Census, PartitionVitals, Traffic, TransactionPhase, Vitals};
 use collections::SortedMap;
+use protocol::GroupState;
 
 use super::lines::Lines;
 use super::network::{Windows, connections, requests};

@@ -132,7 +132,9 @@ impl Focus {
     /// the coordinator's partition count, such as elections.
     pub fn has_event(&self, event: &Stamped) -> bool {
         match (&event.what, &self.name) {
-            (Observation::GroupState { group, .. }, Some((_, name))) => self.is_group() && group == name.as_str(),
+            (Observation::GroupState { group, .. } | Observation::GroupSeen { group, .. }, Some((_, name))) => {
+                self.is_group() && group == name.as_str()
+            }
             (Observation::TopicDeleted { topic, .. }, _) => self.logs.iter().any(|it| it.topic == name_of(topic)),
             (what, name) => {
                 (name.is_none() || is_milestone(what)) && log_of(what).is_some_and(|it| self.logs.contains(&it))

@@ -64,7 +64,9 @@ fn find_step_ends(
     let mut events = recorded.events();
     events.retain(|event| match &event.what {
         _ if event.at_ns > end_ns => false,
-        Observation::GroupState { group: name, .. } => Some(&**name) == group,
+        Observation::GroupState { group: name, .. } | Observation::GroupSeen { group: name, .. } => {
+            Some(&**name) == group
+        }
         _ => is_event_of(event, send.partition),
     });
 
@@ -234,7 +236,9 @@ impl<'a> RecordPath<'a> {
             Observation::Served { from, to, .. } if (*from..*to).contains(&offset) && self.ends_at_consumer => {
                 format!("{host} returns the record in a Fetch response to a consumer")
             }
-            Observation::GroupState { .. } if self.is_committed => describe(&event.what),
+            Observation::GroupState { .. } | Observation::GroupSeen { .. } if self.is_committed => {
+                describe(&event.what)
+            }
             _ => return None,
         })
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use protocol::FilePart;
-use runtime::{Completion, DiskOp, Observation, OpenFile, RawDisk, Work, cause::Cause};
+use runtime::{Completion, DiskFaultKind, DiskOp, Observation, OpenFile, RawDisk, Work, cause::Cause};
 
 use crate::causes::Harm;
 use crate::disk::device::Device;
@@ -265,10 +265,9 @@ impl Inner {
                 self.log_fault_effect(fault, disk.host, disk.host, Harm::Blocks);
             }
 
-            let word = self.faults.word(fault);
-            let disk_fault = self.faults.disk_fault(fault);
-            let is_disk_full = matches!(disk_fault, Some(DiskFault::Full { .. }));
-            let is_misdirected_write = matches!(disk_fault, Some(DiskFault::MisdirectedWrite { .. }));
+            let Some(kind) = self.faults.disk_fault(fault).map(DiskFault::kind) else { continue };
+            let is_disk_full = kind == DiskFaultKind::Full;
+            let is_misdirected_write = kind == DiskFaultKind::MisdirectedWrite;
 
             let device = self.device_mut(disk.host, &disk.device);
             // A full disk is reported once for each process, because it makes all further writes fail.
@@ -284,13 +283,9 @@ impl Inner {
                     let cause = Cause(self.current);
                     if error {
                         self.report(disk.host, runtime::Fact::DiskRefused { device: Arc::clone(&disk.device) });
-                        self.observe(
-                            Some(disk.host),
-                            cause,
-                            Observation::DiskFault { fault: word.to_owned(), path, error },
-                        );
+                        self.observe(Some(disk.host), cause, Observation::DiskFault { fault: kind, path, error });
                     } else {
-                        self.report_damage(disk.host, cause, word, path);
+                        self.report_damage(disk.host, cause, kind, path);
                     }
                 }
             }

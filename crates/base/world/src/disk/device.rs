@@ -9,7 +9,7 @@ use protocol::Chunks;
 use protocol::run_time::nanos;
 use rand_chacha::ChaCha8Rng;
 pub use runtime::Damage;
-use runtime::{DiskOutput, DiskSpace, OpenMode, Packed};
+use runtime::{DiskFaultKind, DiskOutput, DiskSpace, OpenMode, Packed};
 
 use crate::disk::active_fault::ActiveFaults;
 use crate::disk::event::DiskEvent;
@@ -48,7 +48,7 @@ pub(crate) struct Device {
     /// The start number of the process and the fault for which a full disk was last reported.
     pub full_reported: Option<(u32, FaultId)>,
     /// The paths that were lost although an fsync had reported them as durable, each with the name of the fault.
-    pub vanished: Vec<(String, &'static str)>,
+    pub vanished: Vec<(String, DiskFaultKind)>,
 }
 
 impl Device {
@@ -332,27 +332,28 @@ impl Device {
 
     /// The byte ranges that faults have corrupted and that have not been overwritten since.
     pub fn damage(&self) -> Vec<Damage> {
-        let of = |path: &str, &DamagedRange { from, to, word }: &DamagedRange| Damage {
+        let of = |path: &str, &DamagedRange { from, to, fault }: &DamagedRange| Damage {
             path: path.to_owned(),
             from,
             to,
-            word,
+            fault,
         };
         let corrupted = self.names.files().flat_map(|(path, id)| {
             let damage = self.files.get(&id).map_or(&[][..], |file| &file.damage);
             damage.iter().map(move |damage| of(path, damage))
         });
-        let vanished = self.vanished.iter().map(|(path, word)| of(path, &DamagedRange { from: 0, to: u64::MAX, word }));
+        let vanished =
+            self.vanished.iter().map(|(path, fault)| of(path, &DamagedRange { from: 0, to: u64::MAX, fault: *fault }));
         corrupted.chain(vanished).collect()
     }
 
     /// Records the corruption of the disk that this one was copied from.
     pub fn copy_damage(&mut self, damage: Vec<Damage>) {
-        for Damage { path, from, to, word } in damage {
+        for Damage { path, from, to, fault } in damage {
             let file = self.names.files().find(|(name, _)| *name == path).map(|(_, id)| id);
             match file {
-                Some(id) => self.file(id).mark_damaged(from, to, word),
-                None => self.vanished.push((path, word)),
+                Some(id) => self.file(id).mark_damaged(from, to, fault),
+                None => self.vanished.push((path, fault)),
             }
         }
     }

@@ -14,6 +14,7 @@
 use std::collections::VecDeque;
 
 use protocol::Chunks;
+use runtime::DiskFaultKind;
 
 use crate::disk::content::{Extents, Ranges};
 
@@ -30,7 +31,7 @@ pub(crate) struct DamagedRange {
     pub from: u64,
     pub to: u64,
     /// The name of the fault that caused the damage.
-    pub word: &'static str,
+    pub fault: DiskFaultKind,
 }
 
 #[derive(Default)]
@@ -93,8 +94,8 @@ pub(crate) struct Lost {
 
 impl Lost {
     /// The fault to blame for the loss. A lying fsync takes precedence, because a process can handle a failed one.
-    pub const fn fault(&self) -> &'static str {
-        if self.is_reported_durable { "fsync_lie" } else { "fsync_error" }
+    pub const fn fault(&self) -> DiskFaultKind {
+        if self.is_reported_durable { DiskFaultKind::SyncLie } else { DiskFaultKind::SyncError }
     }
 }
 
@@ -125,8 +126,8 @@ impl File {
         self.len = self.len.max(end);
 
         self.clear_damage(at, end);
-        for DamagedRange { from, to, word } in kept {
-            self.damage.push(DamagedRange { from: from.max(at), to: to.min(end), word });
+        for DamagedRange { from, to, fault } in kept {
+            self.damage.push(DamagedRange { from: from.max(at), to: to.min(end), fault });
         }
     }
 
@@ -314,9 +315,9 @@ impl File {
     }
 
     /// Marks bytes that a fault has changed on the medium.
-    pub fn mark_damaged(&mut self, from: u64, to: u64, word: &'static str) {
+    pub fn mark_damaged(&mut self, from: u64, to: u64, fault: DiskFaultKind) {
         self.clear_damage(from, to);
-        self.damage.push(DamagedRange { from, to, word });
+        self.damage.push(DamagedRange { from, to, fault });
     }
 
     /// Marks `from..to` as intact.
@@ -325,10 +326,10 @@ impl File {
             return;
         }
         let damage = std::mem::take(&mut self.damage);
-        for DamagedRange { from: start, to: end, word } in damage {
+        for DamagedRange { from: start, to: end, fault } in damage {
             for (start, end) in [(start, end.min(from)), (start.max(to), end)] {
                 if start < end {
-                    self.damage.push(DamagedRange { from: start, to: end, word });
+                    self.damage.push(DamagedRange { from: start, to: end, fault });
                 }
             }
         }

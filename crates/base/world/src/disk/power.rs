@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use collections::SortedMap;
 use rand_chacha::ChaCha8Rng;
+use runtime::DiskFaultKind;
 use runtime::cause::Cause;
 
 use crate::disk::content::{Extents, Ranges};
@@ -35,7 +36,7 @@ impl Inner {
         self.count_hits(host);
         let lies = loss.files.iter().filter(|file| file.first_claimed.is_some()).map(|file| file.path.clone());
         for path in lies.collect::<Vec<_>>() {
-            self.report_damage(host, cause, "fsync_lie", path);
+            self.report_damage(host, cause, DiskFaultKind::SyncLie, path);
         }
         loss
     }
@@ -96,7 +97,7 @@ impl Device {
         }
         self.release_files(undone.kept);
         loss.names.extend(undone.paths);
-        self.vanished.extend(undone.reported_durable.into_iter().map(|path| (path, "fsync_lie")));
+        self.vanished.extend(undone.reported_durable.into_iter().map(|path| (path, DiskFaultKind::SyncLie)));
 
         // A file that is left without a name is lost completely.
         let ids: Vec<u64> = self.files.keys().copied().collect();
@@ -204,7 +205,7 @@ impl File {
             pages.record_loss(kept_len.min(written_len));
         }
         if let (Some(from), Some(to)) = (pages.first_claimed, claimed_len) {
-            self.mark_damaged(from, to.max(from + 1), "fsync_lie");
+            self.mark_damaged(from, to.max(from + 1), DiskFaultKind::SyncLie);
         }
 
         Some(FileLoss {

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use rand_chacha::ChaCha8Rng;
+use runtime::DiskFaultKind;
 
 use crate::disk::device::Device;
 use crate::disk::file::File;
@@ -95,5 +96,5 @@ fn flip_bit(file: &mut File, within: Range<u64>, rng: &mut ChaCha8Rng) {
     let at = within.start + below(rng, within.end - within.start);
     let byte = file.read(at, 1).to_vec()[0] ^ (1 << below(rng, 8));
     file.content.write(at, vec![byte].into());
-    file.mark_damaged(at, at + 1, "bit_rot");
+    file.mark_damaged(at, at + 1, DiskFaultKind::BitRot);
 }

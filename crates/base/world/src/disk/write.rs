@@ -3,7 +3,7 @@
 use std::io;
 
 use protocol::Chunks;
-use runtime::{DiskOutput, DiskResult};
+use runtime::{DiskFaultKind, DiskOutput, DiskResult};
 
 use crate::disk::active_fault::Misdirection;
 use crate::disk::device::Device;
@@ -62,7 +62,7 @@ impl Device {
         file.write(at, data);
         file.content.cut(from, to);
         file.content.overlay(before);
-        file.mark_damaged(from, to, "misdirected_write");
+        file.mark_damaged(from, to, DiskFaultKind::MisdirectedWrite);
 
         // The files are ordered by name, so that the choice is the same in every run of a seed.
         let places: Vec<(u64, u64)> = self
@@ -85,7 +85,7 @@ impl Device {
                     put += len;
                 }
                 if put > start {
-                    victim.mark_damaged(start, put, "misdirected_write");
+                    victim.mark_damaged(start, put, DiskFaultKind::MisdirectedWrite);
                     self.misdirected_into.push(id);
                 }
                 break;

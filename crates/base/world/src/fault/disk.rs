@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use runtime::DiskFaultKind;
+
 use crate::disk::active_fault::{DiskEffect, Which};
 use crate::disk::glob::Glob;
 use crate::ids::HostId;
@@ -86,19 +88,23 @@ impl Drive {
 impl DiskFault {
     /// The word of the fault in scenarios.
     pub const fn word(&self) -> &'static str {
+        self.kind().word()
+    }
+
+    pub(crate) const fn kind(&self) -> DiskFaultKind {
         match self {
-            Self::Slow { .. } => "slow_disk",
-            Self::Stall { .. } => "stall_disk",
-            Self::ReadError { .. } => "read_error",
-            Self::WriteError { .. } => "write_error",
-            Self::SyncError { .. } => "fsync_error",
-            Self::SyncLie { .. } => "fsync_lie",
-            Self::Full { .. } => "disk_full",
-            Self::ShortWrite { .. } => "short_write",
-            Self::LostRename { .. } => "lost_rename",
-            Self::BitRot { .. } => "bit_rot",
-            Self::MisdirectedWrite { .. } => "misdirected_write",
-            Self::ZeroTail { .. } => "zero_tail",
+            Self::Slow { .. } => DiskFaultKind::Slow,
+            Self::Stall { .. } => DiskFaultKind::Stall,
+            Self::ReadError { .. } => DiskFaultKind::ReadError,
+            Self::WriteError { .. } => DiskFaultKind::WriteError,
+            Self::SyncError { .. } => DiskFaultKind::SyncError,
+            Self::SyncLie { .. } => DiskFaultKind::SyncLie,
+            Self::Full { .. } => DiskFaultKind::Full,
+            Self::ShortWrite { .. } => DiskFaultKind::ShortWrite,
+            Self::LostRename { .. } => DiskFaultKind::LostRename,
+            Self::BitRot { .. } => DiskFaultKind::BitRot,
+            Self::MisdirectedWrite { .. } => DiskFaultKind::MisdirectedWrite,
+            Self::ZeroTail { .. } => DiskFaultKind::ZeroTail,
         }
     }
 

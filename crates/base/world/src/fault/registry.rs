@@ -118,9 +118,4 @@ impl Faults {
             _ => None,
         }
     }
-
-    /// The word of a fault.
-    pub fn word(&self, id: FaultId) -> &'static str {
-        self.all.get(id.0 as usize).map_or("", |state| state.fault.word())
-    }
 }

@@ -96,7 +96,7 @@ fn write_error_leaves_the_file_unchanged_and_is_reported() {
             let reported = Arc::clone(&reported);
             move |event| {
                 if let Observation::DiskFault { fault, path, error } = &event.what {
-                    reported.lock().expect("one thread").push((event.host, fault.clone(), path.clone(), *error));
+                    reported.lock().expect("one thread").push((event.host, fault.to_string(), path.clone(), *error));
                 }
             }
         }));

@@ -381,7 +381,7 @@ impl Shard {
             }
         } else if matches!(error, OpenError::Disk(error) if error.is_of_disk()) {
             tracing::error!(partition = %name, %error, "log not opened");
-            self.ctx.fail_directory(directory, error.to_fatal(&format!("log of {name}")));
+            self.ctx.fail_directory(directory, error.to_fatal_of("log", &name));
             if self.ctx.directories.is_offline(directory) {
                 self.take_offline(id, &name);
             }
@@ -421,7 +421,7 @@ impl Shard {
             let assigned = image.topic_named(&found.partition.topic).filter(is_here).map(|topic| topic.id);
             inject!(nameless_log_stops_start if found.is_nameless && found.damage.is_none(), {
                 let why = format!("log of {}: it has no topic id", found.partition);
-                self.ctx.fatal.get_or_insert(runtime::FatalError::new(why));
+                self.ctx.fatal.get_or_insert(runtime::FatalError::new(why).about_logs([found.partition.clone()]));
                 continue;
             });
             inject!(strays_inverted, {
@@ -622,7 +622,7 @@ impl Shard {
     /// is opened.
     pub fn on_directory_released(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {
         if let Some(error) = error {
-            self.ctx.fatal.get_or_insert(error.to_fatal(&format!("directory of {name}")));
+            self.ctx.fatal.get_or_insert(error.to_fatal_of("directory", name));
         }
 
         let Some(removal) = self.pending_removals.get_mut(name) else { return };

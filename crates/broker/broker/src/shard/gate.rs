@@ -105,7 +105,7 @@ impl Gate {
                     && copies.is_empty()
                     && self.may_have_had_log(&name, MIGRATING, &copies)
                 {
-                    irreplaceable.push(storage::partition_dir(&name));
+                    irreplaceable.push(name.clone());
                     self.env.report(Fact::ReplicaOffline { partition: name, topic_id: topic.id });
                 }
             }
@@ -117,9 +117,9 @@ impl Gate {
                  mounted?\n  to accept the loss of records, elect other replicas with `kafka-leader-election.sh \
                  --election-type unclean`; for a partition without another replica, create an empty folder of that \
                  name in a log directory",
-                irreplaceable.join(", ")
+                Vec::from_iter(irreplaceable.iter().map(storage::partition_dir)).join(", ")
             );
-            (self.directories.fatal)(FatalError::new(why));
+            (self.directories.fatal)(FatalError::new(why).about_logs(irreplaceable));
             return State::Refused;
         }
 

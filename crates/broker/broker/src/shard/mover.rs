@@ -139,7 +139,7 @@ impl Mover {
             CopyError::Differs { .. } => return,
         };
         if error.is_of_disk() && !error.is_full() {
-            self.directories.take_offline(directory, &error.to_fatal(&format!("move of {}", self.name)));
+            self.directories.take_offline(directory, &error.to_fatal_of("move", &self.name));
         }
     }
 
@@ -176,7 +176,7 @@ impl Mover {
 
     /// Fails the directory in which a step of the switch has failed. It is then unknown which copy has the log's name.
     fn fail_switch(&self, directory: usize, error: &DiskError) -> MoveEnd {
-        self.directories.fail(directory, error.to_fatal(&format!("move of {}", self.name)));
+        self.directories.fail(directory, error.to_fatal_of("move", &self.name));
         MoveEnd::InDoubt { is_retired: directory == self.to }
     }
 }

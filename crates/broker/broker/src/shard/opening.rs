@@ -175,7 +175,9 @@ impl Removal {
 
             // If the rename has failed, take the log directory offline. The shard gets the error only if that is
             // impossible.
-            let why = |error: &storage::DiskError| FatalError::new(error.to_string()).caused_by(error.disk_cause());
+            let why = |error: &storage::DiskError| {
+                FatalError::new(error.to_string()).caused_by(error.disk_cause()).about_logs([name.clone()])
+            };
             let error = match &renamed {
                 Err(error) if !directories.take_offline(directory, &why(error)) => Some(error.clone()),
                 _ => None,

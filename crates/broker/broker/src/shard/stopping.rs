@@ -65,7 +65,8 @@ impl Shard {
                 if let Some(error) = hosted.close_error.take()
                     && !self.ctx.directories.is_offline(hosted.place.directory)
                 {
-                    stopping.failed.get_or_insert_with(|| (0, error.to_fatal(&hosted.name.to_string()))).0 += 1;
+                    let why = || error.to_fatal(&hosted.name.to_string()).about_logs([hosted.name.clone()]);
+                    stopping.failed.get_or_insert_with(|| (0, why())).0 += 1;
                 }
                 !hosted.closed
             });

@@ -31,7 +31,9 @@ impl StartError {
     pub fn to_fatal_error(&self) -> FatalError {
         let fatal = FatalError::new(self.to_string());
         match self {
-            Self::LogDir(error) => fatal.caused_by(ExitCause::LogDirectory).caused_by(error.disk_cause()),
+            Self::LogDir(error) => {
+                fatal.caused_by(ExitCause::LogDirectory).caused_by(error.disk_cause()).about_logs(error.log())
+            }
             Self::Identity(IdentityError::Disk(error)) => fatal.caused_by(error.disk_cause()),
             Self::Identity(IdentityError::OtherNode { .. } | IdentityError::OtherCluster { .. }) => {
                 fatal.caused_by(ExitCause::LogDirectory)

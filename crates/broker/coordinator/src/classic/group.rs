@@ -8,11 +8,11 @@ use instrument::inject;
 use protocol::messages::GroupMetadataValue;
 use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::join_group_response::JoinGroupResponseMember;
-use protocol::{Bytes, ErrorCode, Monotonic, Str, Timestamp};
+use protocol::{Bytes, ErrorCode, GroupState, Monotonic, Str, Timestamp};
 
 use super::member::Member;
 use crate::core::Core;
-use crate::event::{GroupChange, GroupState};
+use crate::event::GroupChange;
 use crate::record::Record;
 
 /// The protocol type of consumers. Kafka Connect has its own.

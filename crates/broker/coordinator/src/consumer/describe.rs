@@ -5,14 +5,13 @@ use std::sync::Arc;
 use collections::{SortedMap, StableSort};
 use protocol::messages::ConsumerGroupMemberMetadataValue as Subscription;
 use protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
-use protocol::{ErrorCode, Str, TopicIdPartition};
+use protocol::{ErrorCode, GroupState, Str, TopicIdPartition};
 
 use super::current::{Current, MemberState};
 use super::group::FIRST_EPOCH;
 use super::groups::Groups;
 use super::target::{preferred, targeted};
 use crate::core::Core;
-use crate::event::GroupState;
 use crate::record::MemberKey;
 
 /// The member types of a response.

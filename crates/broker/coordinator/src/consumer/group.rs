@@ -9,7 +9,7 @@ use protocol::messages::{
     ConsumerGroupMetadataValue as Epoch, ConsumerGroupRegularExpressionValue as Resolved,
     ConsumerGroupTargetAssignmentMemberValue as Target,
 };
-use protocol::{Monotonic, Str};
+use protocol::{GroupState, Monotonic, Str};
 
 use super::clock::Clock;
 use super::current::{Current, MemberState};
@@ -18,7 +18,7 @@ use super::settings;
 use super::topics::Topics;
 use crate::alarms::Alarm;
 use crate::core::Core;
-use crate::event::{GroupChange, GroupState};
+use crate::event::GroupChange;
 use crate::record::{MemberKey, Record, RegexKey};
 
 const SESSION: Timer = Timer::of(

@@ -1,13 +1,12 @@
 //! What administrators see of share groups.
 
 use collections::SortedSet;
-use protocol::Str;
 use protocol::messages::list_groups_response::ListedGroup;
 use protocol::messages::share_group_describe_response::{DescribedGroup, Member, TopicPartitions};
+use protocol::{GroupState, Str};
 
 use super::record::by_topic;
 use crate::core::Core;
-use crate::event::GroupState;
 use crate::record::MemberKey;
 
 /// The type of these groups, and their protocol.

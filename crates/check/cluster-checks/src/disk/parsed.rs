@@ -6,7 +6,7 @@ use std::sync::Arc;
 use collections::{SortedMap, SortedSet};
 use history::{Setup, hosts};
 use protocol::TopicPartition;
-use runtime::Damage;
+use runtime::{Damage, DiskFaultKind};
 
 use crate::disk::reader::{self, ReplicaLog};
 use crate::host_disk::HostDisk;
@@ -57,5 +57,5 @@ pub(crate) fn damaged_partitions(disk: &HostDisk) -> SortedSet<TopicPartition> {
 /// The damage that the broker was not told about. Data that a failed fsync dropped does not count: the broker got the
 /// error, and must not have reported that data as durable.
 pub(crate) fn silent_damage(disk: &HostDisk) -> impl Iterator<Item = &Damage> {
-    disk.damage.iter().filter(|damage| damage.word != "fsync_error")
+    disk.damage.iter().filter(|damage| damage.fault != DiskFaultKind::SyncError)
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use history::hosts::{self, partition_of_file};
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset};
-use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
+use runtime::{DiskFaultKind, Observation};
 
 use crate::defaults;
 use crate::disk::damage::DamagedFile;
@@ -168,7 +168,7 @@ impl Model {
             }
             Observation::DiskReplaced => self.replace_disk(event),
             Observation::DiskFault { path, error: false, .. } => self.note_damaged_file(event.node, path),
-            Observation::DiskFault { fault, path, .. } if fault == "fsync_error" => {
+            Observation::DiskFault { fault: DiskFaultKind::SyncError, path, .. } => {
                 // A failed fsync of a file or directory that belongs to no log may affect all logs.
                 let owner = partition_of_file(path).or_else(|| hosts::partition_of(path));
                 for replica in self.partitions.replicas_on(event.node) {

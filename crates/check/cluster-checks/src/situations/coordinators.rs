@@ -131,7 +131,9 @@ impl States {
         let node = event.node;
         match &event.what {
             Observation::GroupState { partition, group, state, .. } => {
-                self.groups.0.insert((node, group.clone()), HostedState { partition: partition.clone(), state });
+                self.groups
+                    .0
+                    .insert((node, group.clone()), HostedState { partition: partition.clone(), state: state.name() });
             }
             Observation::ProcessEnded { .. } => self.record_all(Scope { node, partition: None }, PROCESS_ENDS, reached),
             _ => {}

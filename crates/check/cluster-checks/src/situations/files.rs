@@ -49,7 +49,7 @@ pub(super) fn record_event(event: &Stamped, reached: &mut Reached) {
     if let Observation::DiskFault { fault, path, .. } = &event.what
         && let Some(kind) = kind_of(path)
     {
-        FILES.record(fault, kind, reached);
+        FILES.record(fault.word(), kind, reached);
     }
 }
 

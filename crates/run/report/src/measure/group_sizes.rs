@@ -2,10 +2,9 @@
 
 use cluster_checks::event::Stamped;
 use collections::SortedMap;
-use runtime::Observation;
 use serde::{Deserialize, Serialize};
 
-use crate::measure::groups::GroupRow;
+use crate::measure::groups::{GroupChange, GroupRow};
 
 /// The number of members of a group from `at_ns` on, as its coordinator counted them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -20,16 +19,12 @@ impl GroupSize {
     pub(crate) fn of_events(groups: &[GroupRow], milestones: &[Stamped], end_ns: u64) -> Vec<Self> {
         let mut sizes = Vec::new();
         for row in groups {
-            // Keyed by the coordinator's partition: in a run that was merged from shards, each shard has a group of
-            // this name, and their members add up.
+            // The members of all shards add up.
             let mut of_shards = SortedMap::new();
             let mut last = 0;
             for event in milestones.iter().filter(|event| event.at_ns <= end_ns) {
-                let Observation::GroupState { partition, group, members, .. } = &event.what else { continue };
-                if **group != *row.group {
-                    continue;
-                }
-                of_shards.insert(partition.partition, *members);
+                let Some(change) = GroupChange::of(event, &row.group) else { continue };
+                of_shards.insert(change.instance, change.members);
                 let members = of_shards.values().sum();
                 if members != last {
                     sizes.push(Self { group: row.group.clone(), at_ns: event.at_ns, members });

@@ -94,21 +94,41 @@ fn group_row(input: &Input<'_>, milestones: &[Stamped], readers: &[&Reader]) -> 
     }
 }
 
+/// A new state of a group, according to its coordinator or its members.
+pub(super) struct GroupChange {
+    /// Tells the groups of one name apart: in a run that was merged from shards, each shard has its own.
+    pub instance: i32,
+    /// Whether no rebalance is in progress.
+    pub is_over: bool,
+    pub generation: i32,
+    pub members: u32,
+}
+
+impl GroupChange {
+    /// `None` unless the event is a change of the group with this name.
+    pub(super) fn of(event: &Stamped, name: &str) -> Option<Self> {
+        match event.what {
+            Observation::GroupState { ref partition, ref group, state, generation, members } if *group == *name => {
+                Some(Self { instance: partition.partition, is_over: !state.is_rebalancing(), generation, members })
+            }
+            Observation::GroupSeen { ref group, shard, is_stable, generation, members } if *group == *name => {
+                Some(Self { instance: shard, is_over: is_stable, generation, members })
+            }
+            _ => None,
+        }
+    }
+}
+
 /// The rebalances of a group in order of their start. One that is unfinished at `end_ns` has the generation -1.
 pub(super) fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec<Rebalance> {
     let mut found: Vec<Rebalance> = Vec::new();
-    // The start and the coordinator of each rebalance in progress, keyed by the coordinator's partition. In a run that
-    // was merged from shards, each shard has a group of this name, and they can rebalance at the same time.
+    // The start and the coordinator of each rebalance in progress.
     let mut opened = SortedMap::new();
     for event in milestones.iter().filter(|event| event.at_ns <= end_ns) {
-        let Observation::GroupState { ref partition, ref group, state, generation, members, .. } = event.what else {
+        let Some(GroupChange { instance, is_over, generation, members }) = GroupChange::of(event, name) else {
             continue;
         };
-        if *group != *name {
-            continue;
-        }
-        let open: &mut Option<_> = opened.entry(partition.partition).or_default();
-        let is_over = matches!(state, "Stable" | "Empty" | "Dead");
+        let open: &mut Option<_> = opened.entry(instance).or_default();
         if let Some((start_ns, _)) = open.take_if(|(_, node)| is_over || *node != event.node) {
             found.push(Rebalance { start_ns, end_ns: event.at_ns, generation, members });
         }

@@ -69,7 +69,7 @@ const TIMELINE_LINES: usize = 8;
 const MAX_NOTES: usize = 3;
 
 /// Merges the events that the check names with the milestones that are nearest in time to the violation. Milestones of
-/// other partitions are left out.
+/// other partitions, and of groups whose partition is unknown, are left out.
 fn build_timeline(violation: &Violation, milestones: &[Stamped]) -> Vec<StoryRow> {
     let mut lines: Vec<StoryLine> = violation.story.clone();
     let violation_ns = violation.at_ns.or_else(|| lines.first().map(|line| line.at_ns));
@@ -78,7 +78,7 @@ fn build_timeline(violation: &Violation, milestones: &[Stamped]) -> Vec<StoryRow
             .iter()
             .filter(|event| is_milestone(&event.what))
             .filter(|event| match partition_of(&event.what) {
-                None => true,
+                None => violation.partition.is_none() || event.what.group().is_none(),
                 partition => violation.partition.is_none() || partition == violation.partition.as_ref(),
             })
             .filter(|event| !lines.iter().any(|line| line.id == event.id))

@@ -16,6 +16,8 @@ use crate::verdict::fingerprint::Mark;
 /// The partitions, groups and host that a violation concerns. Partitions have the names that clients use.
 struct Subject<'a> {
     partitions: Vec<String>,
+    /// Whether the violation concerns a group whose partition of `__consumer_offsets` is unknown.
+    has_unknown_partition: bool,
     /// The names of the groups and the transactional ids.
     names: Vec<&'a str>,
     /// The host of the first violation. For a twin (a second process with the same node id), the original host.
@@ -26,7 +28,7 @@ impl<'a> Subject<'a> {
     fn of(violation: &'a ViolationRow, past: &[Stamped]) -> Self {
         let step = violation.story.iter().find(|line| line.first_wrong);
         let host = step.map(|line| original_of(&line.host).unwrap_or(&line.host));
-        let mut subject = Self { partitions: Vec::new(), names: Vec::new(), host };
+        let mut subject = Self { partitions: Vec::new(), has_unknown_partition: false, names: Vec::new(), host };
         if let Some(partition) = &violation.partition {
             subject.add_partition(partition);
         }
@@ -41,11 +43,13 @@ impl<'a> Subject<'a> {
 
         // A violation of a group also concerns the partition that stores the group's state.
         for event in past {
-            if let Observation::GroupState { partition, group, .. } = &event.what
-                && subject.names.contains(&group.as_str())
-                && !subject.has_partition(partition)
-            {
-                subject.partitions.push(partition.to_string());
+            if event.what.group().is_none_or(|group| !subject.names.contains(&group.as_str())) {
+                continue;
+            }
+            match partition_of(&event.what) {
+                Some(partition) if subject.has_partition(partition) => {}
+                Some(partition) => subject.partitions.push(partition.to_string()),
+                None => subject.has_unknown_partition = true,
             }
         }
         subject
@@ -74,8 +78,9 @@ impl<'a> Subject<'a> {
     /// do not count, even on the same host.
     fn is_damaged_by(&self, event: &Stamped) -> bool {
         let Observation::DiskFault { path, error: false, .. } = &event.what else { return false };
+        let has_partitions = self.has_unknown_partition || !self.partitions.is_empty();
         match partition_of_file(path) {
-            Some(log) if log.topic != METADATA_TOPIC && !self.partitions.is_empty() => self.has_partition(&log),
+            Some(log) if log.topic != METADATA_TOPIC && has_partitions => self.has_partition(&log),
             _ => self.is_on_host(&event.host),
         }
     }
@@ -139,8 +144,11 @@ mod tests {
 
     #[test]
     fn a_violation_is_marked_only_by_earlier_corruption_of_its_partition_or_host() {
-        let corruption =
-            |path: &str| Observation::DiskFault { fault: String::new(), path: path.to_owned(), error: false };
+        let corruption = |path: &str| Observation::DiskFault {
+            fault: runtime::DiskFaultKind::BitRot,
+            path: path.to_owned(),
+            error: false,
+        };
         assert_eq!(mark_with_event(9, "b2", corruption("orders-0/0.log")), Some(Mark::Damaged));
         assert_eq!(mark_with_event(9, "b1", corruption("meta.properties")), Some(Mark::Damaged));
         assert_eq!(mark_with_event(11, "b2", corruption("orders-0/0.log")), None);

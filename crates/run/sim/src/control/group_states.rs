@@ -55,7 +55,7 @@ impl GroupState {
         match (self, log.groups.get(self.group())) {
             (Self::Stable { members: Some(0), .. }, Some(&(_, members))) => members == 0,
             (Self::Stable { members: wanted, .. }, Some(&(state, members))) => {
-                state == "Stable" && wanted.is_none_or(|wanted| wanted == members)
+                state == protocol::GroupState::Stable && wanted.is_none_or(|wanted| wanted == members)
             }
             (Self::Stable { .. }, None) => false,
             (Self::CaughtUp { group }, _) => behind(log, group).is_some_and(|partitions| partitions.is_empty()),

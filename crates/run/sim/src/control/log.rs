@@ -7,7 +7,7 @@ use cluster_checks::event::{Stamped, describe, is_milestone};
 use collections::SortedMap;
 use history::hosts::host_of;
 use protocol::run_time::Time;
-use protocol::{NodeId, Str, TopicPartition};
+use protocol::{GroupState, NodeId, Str, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Observation};
 use scenario::reach::is_about;
@@ -52,7 +52,7 @@ pub(crate) struct Log {
     pub began: SortedMap<String, Mark>,
     pub traffic: SortedMap<TopicPartition, Traffic>,
     /// The state of each group, and the number of its members.
-    pub groups: SortedMap<Str, (&'static str, u32)>,
+    pub groups: SortedMap<Str, (GroupState, u32)>,
     pub offsets: Offsets,
     recent: Recent,
 }
@@ -122,12 +122,12 @@ impl Log {
                     self.recent.fetched += to.0.abs_diff(from.0);
                 }
             }
-            Observation::GroupState { group, state: "Dead", .. } => {
+            Observation::GroupState { group, state: GroupState::Dead, .. } => {
                 self.groups.remove(group);
                 self.offsets.forget_group(group);
             }
             Observation::GroupState { group, state, members, .. } => {
-                self.groups.insert(group.clone(), (state, *members));
+                self.groups.insert(group.clone(), (*state, *members));
             }
             Observation::PartitionCommitted { partition, topic_id, .. } => {
                 self.offsets.name(*topic_id, &partition.topic)

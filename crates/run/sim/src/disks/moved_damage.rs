@@ -60,7 +60,8 @@ mod tests {
     #[test]
     fn damage_follows_only_the_same_bytes_into_a_copy() {
         let copies_during = |repair: Option<&str>, later: &[(&str, u8)]| {
-            let damage = Damage { path: "orders-0/0.log".to_owned(), from: 7, to: 8, word: "bit_rot" };
+            let damage =
+                Damage { path: "orders-0/0.log".to_owned(), from: 7, to: 8, fault: runtime::DiskFaultKind::BitRot };
             let found = |device: &str, byte| Some(Found { device: device.to_owned(), bytes: vec![byte] });
             let mut moved = MovedDamage::default();
             moved.logs_in_repair.extend(repair.map(str::to_owned));

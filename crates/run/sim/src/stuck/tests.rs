@@ -4,7 +4,7 @@ use cluster_checks::event::Stamped;
 use collections::SortedSet;
 use protocol::{LeaderEpoch, Offset, PartitionEpoch};
 use report::gauges::PartitionState;
-use runtime::Observation;
+use runtime::{DiskFaultKind, Observation};
 use scenario::setup;
 
 use super::*;
@@ -105,7 +105,7 @@ impl Facts {
 
     /// A bit of this file rots.
     fn rotten(mut self, node: i32, path: &str) -> Self {
-        let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
+        let what = Observation::DiskFault { fault: DiskFaultKind::BitRot, path: path.to_owned(), error: false };
         self.watch
             .processes
             .observe(&Stamped { id: 2, at_ns: 2, host: "b1".into(), node: NodeId(node), cause: 0, what }, false);

@@ -1,8 +1,8 @@
 //! The state of the cluster and of its faults, for commands.
 
 use history::hosts::{host_of, is_broker, node_id};
-use protocol::NodeId;
 use protocol::run_time::Time;
+use protocol::{GroupState, NodeId};
 use report::gauges::PartitionState;
 use scenario::{Action, closest};
 use scenario_runner::Roles;
@@ -132,14 +132,14 @@ fn groups(watch: &Watch, log: &Log) -> Vec<GroupStatus> {
     // A client that assigns its partitions itself commits without joining.
     let mut groups = log.groups.clone();
     for name in log.offsets.committed.keys() {
-        groups.entry(name.clone()).or_insert(("Empty", 0));
+        groups.entry(name.clone()).or_insert((GroupState::Empty, 0));
     }
     let rows = groups.into_iter().map(|(name, (state, members))| {
         let lag = log.lag_of(&name);
         GroupStatus {
             coordinator: watch.cluster.coordinator(&name).map(host_of),
             name: name.to_string(),
-            state,
+            state: state.name(),
             members,
             lag,
         }

@@ -16,7 +16,8 @@ use runtime::observation::QuorumRole;
 use runtime::{Observation, lock};
 use scenario::{ReachKind, Scenario};
 use scenario_runner::Played;
-use scenario_runner::black_box::{self, Generation, SeenLogs};
+use scenario_runner::black_box::{self, SeenLogs};
+use scenario_runner::observer::{GROUP_MEMBERS, find_rebalances};
 use traced_nodes::Warning;
 
 use super::cluster::TracedCluster;
@@ -120,14 +121,11 @@ impl TracedCluster {
 
 /// Adds the rebalances as the members saw them.
 fn add_rebalances(run: &BlackBoxRun<'_>, end: &RunEnd, watch: &mut Watch) {
-    let generations = black_box::find_generations(&end.history, run.scenario, &run.played.windows);
-    for ((group, generation), Generation { began, settled, members }) in generations {
-        watch.goals.hit(ReachKind::Rebalancing, None, began);
-        for (at, state) in [(began, "Rebalancing"), (settled, "Stable")] {
-            let partition = TopicPartition::new("", 0);
-            let what = Observation::GroupState { partition, group: group.into(), state, generation, members };
-            watch.add_milestone(at, "its members", what);
+    for (at, what) in find_rebalances(&end.history, run.scenario, &run.played.windows) {
+        if matches!(what, Observation::GroupSeen { is_stable: false, .. }) {
+            watch.goals.hit(ReachKind::Rebalancing, None, at);
         }
+        watch.add_milestone(at, GROUP_MEMBERS, what);
     }
 }
 

@@ -6,39 +6,31 @@ use std::time::Duration;
 use client::Admin;
 use collections::SortedMap;
 use history::hosts::node_id;
+use protocol::messages::MetadataResponse;
 use protocol::messages::metadata_response::MetadataResponseTopic;
-use protocol::messages::{MetadataRequest, MetadataResponse};
 use protocol::run_time::Time;
-use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, TopicPartition, Uuid};
+use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, Str, TopicPartition, Uuid};
+use report::gauges::PartitionState;
 use runtime::observation::QuorumRole;
 use runtime::{Address, Env, Observation, lock};
 use scenario::Scenario;
 use scenario::node::PORT;
+use scenario_runner::observer::{RESPONSE_TIMEOUT, SeenState, all_topics_request, ask};
 use tokio::sync::Notify;
 
 use super::partition_id::PartitionId;
 use super::wire::{Source, Wire};
 
 const INTERVAL: Duration = Duration::from_millis(100);
-const TIMEOUT: Duration = Duration::from_millis(700);
 /// Metadata has no offsets and no epochs of partitions and brokers, so the changes are counted. The count begins above
 /// everything that the metadata log can have shown before.
 const FIRST_CHANGE: i32 = 1 << 30;
-
-/// The last state of a partition, as far as Metadata shows it.
-#[derive(PartialEq, Eq)]
-struct Placement {
-    leader: NodeId,
-    leader_epoch: LeaderEpoch,
-    isr: Vec<NodeId>,
-    replicas: Vec<NodeId>,
-}
 
 struct Poller {
     brokers: Vec<NodeId>,
     /// The controller, if it is the only one.
     only_voter: Option<NodeId>,
-    partitions: SortedMap<PartitionId, Placement>,
+    partitions: SortedMap<PartitionId, PartitionState>,
     topics: SortedMap<Uuid, Str>,
     changes: i32,
 }
@@ -46,9 +38,9 @@ struct Poller {
 pub(super) fn start(env: &Env, scenario: &Scenario, wire: &Arc<Mutex<Wire>>, has_events: &Arc<Notify>) {
     let bootstrap = scenario.bootstrap_brokers().into_iter().map(|host| Address::new(host, PORT)).collect();
     let mut config = load::config::config(scenario, "observer", bootstrap);
-    config.request_timeout = TIMEOUT;
-    config.connection_setup_timeout = TIMEOUT;
-    config.default_api_timeout = TIMEOUT;
+    config.request_timeout = RESPONSE_TIMEOUT;
+    config.connection_setup_timeout = RESPONSE_TIMEOUT;
+    config.default_api_timeout = RESPONSE_TIMEOUT;
     let voters = scenario.cluster.controller_hosts();
     let mut poller = Poller {
         brokers: scenario.cluster.broker_hosts().iter().map(|host| node_id(host)).collect(),
@@ -68,7 +60,7 @@ pub(super) fn start(env: &Env, scenario: &Scenario, wire: &Arc<Mutex<Wire>>, has
             if matches!(lock(&wire).source, Source::Log(_)) {
                 continue;
             }
-            let Some(response) = ask(&admin, &poller.brokers).await else { continue };
+            let Some(response) = ask(&admin, &poller.brokers, &all_topics_request()).await else { continue };
 
             // A broker responds only after the quorum has replicated its log, so the log would have been seen by now.
             let mut wire = lock(&wire);
@@ -79,18 +71,6 @@ pub(super) fn start(env: &Env, scenario: &Scenario, wire: &Arc<Mutex<Wire>>, has
             }
         }
     });
-}
-
-/// Asks the first broker that responds. Staying with one keeps the view from going back.
-async fn ask(admin: &Admin, brokers: &[NodeId]) -> Option<MetadataResponse> {
-    let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
-    for channel in Vec::from_iter(brokers.iter().filter_map(|broker| admin.cluster().channel(*broker))) {
-        if let Ok(response) = channel.send(request.clone()).await {
-            return Some(response);
-        }
-    }
-    drop(admin.cluster().refresh(&[]).await);
-    None
 }
 
 impl Poller {
@@ -132,36 +112,24 @@ impl Poller {
 
         for listed in &topic.partitions {
             let nodes = |ids: &[i32]| Vec::from_iter(ids.iter().copied().map(NodeId));
-            let placement = Placement {
+            let mut state = PartitionState {
                 leader: NodeId(listed.leader_id),
                 leader_epoch: LeaderEpoch(listed.leader_epoch),
+                partition_epoch: 0,
                 isr: nodes(&listed.isr_nodes),
                 replicas: nodes(&listed.replica_nodes),
             };
             let id = (topic_id, listed.partition_index);
-            if self
-                .partitions
-                .get(&id)
-                .is_some_and(|known| *known == placement || known.leader_epoch > placement.leader_epoch)
-            {
+            let known = self.partitions.get(&id);
+            if known.is_some_and(|known| known.leader_epoch > state.leader_epoch) || !state.follows(known) {
                 continue;
             }
 
-            let change = self.next_change();
-            let what = Observation::PartitionCommitted {
-                partition: TopicPartition::new(name.clone(), listed.partition_index),
-                topic_id,
-                leader: placement.leader,
-                leader_epoch: placement.leader_epoch,
-                partition_epoch: PartitionEpoch(change),
-                isr: placement.isr.clone(),
-                elr: Vec::new(),
-                last_known_elr: Vec::new(),
-                replicas: placement.replicas.clone(),
-                offset: Offset(change.into()),
-            };
+            state.partition_epoch = self.next_change();
+            let partition = TopicPartition::new(name.clone(), listed.partition_index);
+            let what = state.committed(&partition, topic_id, Offset(state.partition_epoch.into()));
             wire.commit(self.brokers[0], what, now);
-            self.partitions.insert(id, placement);
+            self.partitions.insert(id, state);
         }
     }
 }

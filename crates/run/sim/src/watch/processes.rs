@@ -10,13 +10,13 @@ use std::time::Duration;
 use cluster_checks::event::Stamped;
 use collections::{SortedMap, SortedSet};
 use history::hosts::{host_of, is_broker, node_id, partition_of_file};
-use history::topics::name_of;
+use history::topics::named;
 use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{NodeId, TopicPartition};
 use report::{Crash, CrashKind};
 use runtime::observation::ProcessEnd;
-use runtime::{ExitCause, FatalError, Observation};
+use runtime::{DiskFaultKind, ExitCause, FatalError, Observation};
 
 use super::registrations::Registrations;
 
@@ -149,13 +149,13 @@ impl Processes {
                 }
             }
             Observation::DiskFault { fault, error, path } => {
-                match (*error, fault.as_str()) {
-                    (true, "disk_full") => self.life(event).full = true,
+                match (*error, fault) {
+                    (true, DiskFaultKind::Full) => self.life(event).full = true,
                     (true, _) => self.life(event).failing = true,
                     (false, _) => {}
                 }
                 // A failed fsync loses the data that it covered, like a power failure.
-                if !*error || fault == "fsync_error" {
+                if !*error || *fault == DiskFaultKind::SyncError {
                     self.damaged.entry(event.node).or_default().insert(partition_of_file(path));
                 }
             }
@@ -225,7 +225,7 @@ impl Processes {
             && logs.any(|log| match log {
                 None => why.has_cause(ExitCause::LogDirectory),
                 Some(log) if log.topic == METADATA_TOPIC => is_of_metadata(why),
-                Some(log) => names(why.message(), log),
+                Some(log) => why.is_about_log(&named(log)),
             })
     }
 }
@@ -234,7 +234,7 @@ impl Processes {
 /// leaders, are not explained by the disk of the node that sees them.
 fn is_of_metadata(why: &FatalError) -> bool {
     let causes = [ExitCause::Metadata, ExitCause::CommittedMetadata, ExitCause::ForgottenEpoch];
-    causes.into_iter().any(|cause| why.has_cause(cause)) || why.message().contains(METADATA_TOPIC)
+    causes.into_iter().any(|cause| why.has_cause(cause)) || why.is_about_log(&TopicPartition::new(METADATA_TOPIC, 0))
 }
 
 /// Whether the event is of the host that has its node's name, and not of a duplicate broker.
@@ -244,14 +244,4 @@ fn is_original(event: &Stamped) -> bool {
 
 fn is_of_registration(why: &FatalError) -> bool {
     why.has_cause(ExitCause::RegistrationTimedOut) || why.has_cause(ExitCause::Superseded)
-}
-
-/// Whether a message of a process names this log or its directory.
-fn names(message: &str, log: &TopicPartition) -> bool {
-    // The process does not know the suffix that tells topics of one name apart.
-    let topic = name_of(&log.topic);
-    ['/', '-'].iter().any(|between| {
-        let name = format!("{topic}{between}{}", log.partition);
-        message.split(name.as_str()).skip(1).any(|rest| !rest.starts_with(|it: char| it.is_ascii_digit()))
-    })
 }

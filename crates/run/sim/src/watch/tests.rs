@@ -5,15 +5,20 @@ use std::time::Duration;
 
 use cluster_checks::event::{Stamped, StampedFact};
 use protocol::run_time::{MILLISECOND as MS, Time};
-use protocol::{ApiKey, BrokerEpoch, Chunks, LeaderEpoch, NodeId, Offset};
+use protocol::{ApiKey, BrokerEpoch, Chunks, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::QuorumRole;
-use runtime::{ExitCause, Fact, FatalError, Frame, Observation, Outgoing, Route, WireMessage};
+use runtime::{DiskFaultKind, ExitCause, Fact, FatalError, Frame, Observation, Outgoing, Route, WireMessage};
 
 use super::processes::Processes;
 
 /// An exit with one cause, whose name is also its message.
 fn exit(cause: ExitCause) -> FatalError {
     FatalError::new(format!("{cause:?}")).caused_by(cause)
+}
+
+/// An exit because of the log of a partition of the topic `a`.
+fn bad_log(partition: i32) -> FatalError {
+    FatalError::new("bad log").about_logs([TopicPartition::new("a", partition)])
 }
 
 fn event(ms: u64, node: i32, what: Observation) -> Stamped {
@@ -23,32 +28,38 @@ fn event(ms: u64, node: i32, what: Observation) -> Stamped {
 #[test]
 fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
     for (fault, path, ends_when_full, why, is_explained) in [
-        ("disk_full", "a-1/0.log", true, exit(ExitCause::DiskFull), true),
-        ("disk_full", "a-1/0.log", false, exit(ExitCause::DiskFull), false),
-        ("disk_full", "a-1/0.log", true, exit(ExitCause::IoError), false),
-        ("disk_full", "a-1/0.log", true, exit(ExitCause::RegistrationTimedOut), false),
-        ("read_error", "a-1/0.log", true, exit(ExitCause::IoError), true),
-        ("read_error", "a-1/0.log", true, exit(ExitCause::DiskFull), false),
-        ("read_error", "a-1/0.log", true, FatalError::new("epoch 3 has two leaders"), false),
-        ("bit_rot", "a-1/0.log", true, FatalError::new("log of a/1: bad"), true),
-        ("bit_rot", "a-1/0.log", true, FatalError::new("a-1/partition.metadata: bad"), true),
-        ("bit_rot", "a-1/0.log", true, FatalError::new("log of a/10: bad"), false),
-        ("bit_rot", "a-1/0.log", true, exit(ExitCause::CommittedMetadata), false),
-        ("bit_rot", "__cluster_metadata-0/0.log", true, exit(ExitCause::CommittedMetadata), true),
-        ("bit_rot", "meta.properties", true, exit(ExitCause::LogDirectory), true),
-        ("bit_rot", "__cluster_metadata-0/0.log", true, FatalError::new("epoch 3 has two leaders"), false),
-        ("bit_rot", "__cluster_metadata-0/0.log", true, FatalError::new("a-1/partition.metadata: bad"), false),
-        ("bit_rot", "__cluster_metadata-0/quorum-state", true, exit(ExitCause::ForgottenEpoch), true),
-        ("bit_rot", "replication-offset-checkpoint", true, FatalError::new("epoch 3 has two leaders"), false),
-        ("bit_rot", "replication-offset-checkpoint", true, exit(ExitCause::CommittedMetadata), false),
-        ("bit_rot", "meta.properties", true, exit(ExitCause::RegistrationTimedOut), false),
-        ("bit_rot", "meta.properties", true, exit(ExitCause::Superseded), false),
+        (DiskFaultKind::Full, "a-1/0.log", true, exit(ExitCause::DiskFull), true),
+        (DiskFaultKind::Full, "a-1/0.log", false, exit(ExitCause::DiskFull), false),
+        (DiskFaultKind::Full, "a-1/0.log", true, exit(ExitCause::IoError), false),
+        (DiskFaultKind::Full, "a-1/0.log", true, exit(ExitCause::RegistrationTimedOut), false),
+        (DiskFaultKind::ReadError, "a-1/0.log", true, exit(ExitCause::IoError), true),
+        (DiskFaultKind::ReadError, "a-1/0.log", true, exit(ExitCause::DiskFull), false),
+        (DiskFaultKind::ReadError, "a-1/0.log", true, FatalError::new("epoch 3 has two leaders"), false),
+        (DiskFaultKind::BitRot, "a-1/0.log", true, bad_log(1), true),
+        (DiskFaultKind::BitRot, "a-1/0.log", true, FatalError::new("only the message names a/1"), false),
+        (DiskFaultKind::BitRot, "a-1/0.log", true, bad_log(10), false),
+        (DiskFaultKind::BitRot, "a-1/0.log", true, exit(ExitCause::CommittedMetadata), false),
+        (DiskFaultKind::BitRot, "__cluster_metadata-0/0.log", true, exit(ExitCause::CommittedMetadata), true),
+        (DiskFaultKind::BitRot, "meta.properties", true, exit(ExitCause::LogDirectory), true),
+        (DiskFaultKind::BitRot, "__cluster_metadata-0/0.log", true, FatalError::new("epoch 3 has two leaders"), false),
+        (DiskFaultKind::BitRot, "__cluster_metadata-0/0.log", true, bad_log(1), false),
+        (DiskFaultKind::BitRot, "__cluster_metadata-0/quorum-state", true, exit(ExitCause::ForgottenEpoch), true),
+        (
+            DiskFaultKind::BitRot,
+            "replication-offset-checkpoint",
+            true,
+            FatalError::new("epoch 3 has two leaders"),
+            false,
+        ),
+        (DiskFaultKind::BitRot, "replication-offset-checkpoint", true, exit(ExitCause::CommittedMetadata), false),
+        (DiskFaultKind::BitRot, "meta.properties", true, exit(ExitCause::RegistrationTimedOut), false),
+        (DiskFaultKind::BitRot, "meta.properties", true, exit(ExitCause::Superseded), false),
     ] {
         let mut processes = Processes::default();
         processes.ends_when_full = ends_when_full;
         for what in [
             Observation::QuorumOpened { start: Offset(0), end: Offset(0) },
-            Observation::DiskFault { fault: fault.to_owned(), path: path.to_owned(), error: fault != "bit_rot" },
+            Observation::DiskFault { fault, path: path.to_owned(), error: fault != DiskFaultKind::BitRot },
             Observation::Fatal { why: why.clone() },
         ] {
             processes.observe(&event(0, 2, what), false);
@@ -61,10 +72,10 @@ fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
 fn the_disk_of_a_duplicate_broker_does_not_repair_its_original() {
     for (host, is_damaged) in [("b2", false), ("b2-twin", true)] {
         let mut processes = Processes::default();
-        let rot = Observation::DiskFault { fault: "bit_rot".into(), path: "a-1/0.log".into(), error: false };
+        let rot = Observation::DiskFault { fault: DiskFaultKind::BitRot, path: "a-1/0.log".into(), error: false };
         processes.observe(&event(0, 2, rot), false);
         processes.observe(&Stamped { host: host.into(), ..event(1, 2, Observation::DiskReplaced) }, false);
-        assert_eq!(processes.is_damaged(NodeId(2), &protocol::TopicPartition::new("a", 1)), is_damaged);
+        assert_eq!(processes.is_damaged(NodeId(2), &TopicPartition::new("a", 1)), is_damaged);
     }
 }
 
@@ -99,21 +110,24 @@ fn a_duplicate_broker_explains_only_that_a_broker_gives_up_its_registration() {
 
 #[test]
 fn a_host_is_started_again_after_any_exit_unless_that_cannot_help() {
-    let starts = |processes: &mut Processes, why: &str| {
-        processes.observe(&event(0, 2, Observation::Fatal { why: FatalError::new(why) }), false);
+    let starts = |processes: &mut Processes, why: FatalError| {
+        processes.observe(&event(0, 2, Observation::Fatal { why }), false);
         let starts = processes.to_start.contains(&NodeId(2));
         processes.observe(&event(0, 2, Observation::ProcessStarted), false);
         starts
     };
     let mut processes = Processes::default();
-    assert_eq!([(); 4].map(|()| starts(&mut processes, "epoch 3 has two leaders")), [true, true, true, false]);
+    assert_eq!(
+        [(); 4].map(|()| starts(&mut processes, FatalError::new("epoch 3 has two leaders"))),
+        [true, true, true, false]
+    );
     assert_eq!(processes.crashes.len(), 4);
 
-    let rot = Observation::DiskFault { fault: "bit_rot".into(), path: "a-1/0.log".into(), error: false };
+    let rot = Observation::DiskFault { fault: DiskFaultKind::BitRot, path: "a-1/0.log".into(), error: false };
     processes.observe(&event(0, 2, rot), false);
-    assert!(!starts(&mut processes, "log of a/1: bad"), "its fault says when");
+    assert!(!starts(&mut processes, bad_log(1)), "its fault says when");
     processes.heal(Time::ZERO);
-    assert_eq!([(); 2].map(|()| starts(&mut processes, "log of a/1: bad")), [true, false]);
+    assert_eq!([(); 2].map(|()| starts(&mut processes, bad_log(1))), [true, false]);
     assert_eq!((processes.crashes.len(), processes.stops.len()), (4, 3));
 }
 

@@ -124,7 +124,7 @@ impl<'a> RunIndex<'a> {
     /// Whether the run has an event that names a file which this disk fault hit.
     pub fn has_event_with_file(&self, span: &FaultSpan) -> bool {
         self.events.iter().any(|event| {
-            matches!(&event.what, Observation::DiskFault { fault, .. } if *fault == span.kind)
+            matches!(&event.what, Observation::DiskFault { fault, .. } if fault.word() == span.kind)
                 && (span.start_ns..=span.end_ns).contains(&event.at_ns)
                 && span.hosts.iter().any(|host| **host == *event.host)
         })

@@ -10,7 +10,7 @@ use collections::{SortedMap, SortedSet, StableSort};
 use history::hosts::host_of;
 use protocol::{NodeId, TopicPartition};
 use report::{StepRank, story_time};
-use runtime::Observation;
+use runtime::{DiskFaultKind, Observation};
 use scenario::FaultKind;
 use transcript::{LogLine, Moment, words};
 
@@ -193,14 +193,14 @@ impl Collector<'_> {
         for &event in self.run.events.iter().take_while(|event| event.at_ns <= self.times.until) {
             if let Observation::DiskFault { fault, path, error: false } = &event.what {
                 let directory = path.rsplit_once('/').map_or("", |(directory, _)| directory);
-                directories.entry((&*event.host, &**fault, directory)).or_default().push((event, path));
+                directories.entry((&*event.host, fault.word(), directory)).or_default().push((event, path));
             }
         }
 
         for ((host, fault, directory), changes) in directories {
             let (first, _) = changes[0];
             let files = list_files(&changes);
-            let text = if FaultKind::named(fault) == Some(FaultKind::FsyncLie) {
+            let text = if matches!(first.what, Observation::DiskFault { fault: DiskFaultKind::SyncLie, .. }) {
                 format!("{fault}: a power failure drops data that an fsync had reported as durable, in {files}")
             } else {
                 format!("{fault} corrupts {files}")
@@ -216,9 +216,9 @@ impl Collector<'_> {
         for event in &self.run.events {
             let (text, severity, pattern) = match &event.what {
                 Observation::DiskFault { fault, path, error: true } => {
-                    let text = match FaultKind::named(fault) {
-                        Some(FaultKind::FsyncError) => format!("an fsync of {path} fails ({fault})"),
-                        Some(FaultKind::WriteError) => format!("a write to {path} fails ({fault})"),
+                    let text = match fault {
+                        DiskFaultKind::SyncError => format!("an fsync of {path} fails ({fault})"),
+                        DiskFaultKind::WriteError => format!("a write to {path} fails ({fault})"),
                         _ => describe(&event.what),
                     };
                     (text, Severity::Error, format!("failed by {fault}"))

@@ -299,6 +299,7 @@ impl<'a> Conditions<'a> {
                     coordinator_partition = Some(partition);
                     true
                 }
+                Observation::GroupSeen { group, .. } => **group == *name,
                 Observation::ReplicaRole { partition, role: ReplicaRole::Leader, .. } => {
                     coordinator_partition == Some(partition)
                 }

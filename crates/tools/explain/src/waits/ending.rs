@@ -66,8 +66,7 @@ impl<'a> IntervalEnd<'a> {
             }
             Topic::Rebalance { group: name, .. } => {
                 let mut events = run.milestones(Time(interval.time.end.0.saturating_sub(1)), interval.time.end).iter();
-                let last = events
-                    .rfind(|it| matches!(&it.what, Observation::GroupState { group, .. } if **group == **name))?;
+                let last = events.rfind(|it| it.what.group().is_some_and(|group| **group == **name))?;
                 let load = history.loads.iter().find(|load| load.group.as_ref().is_some_and(|it| it.name == *name));
                 Some(Self {
                     event: Cause(last.cause),

@@ -7,7 +7,7 @@ use explain::played::RecordedRun;
 use history::Transaction;
 use history::hosts::{is_broker, node_name};
 use protocol::run_time::Time;
-use protocol::{Offset, TopicPartition};
+use protocol::{GroupState, Offset, TopicPartition};
 use report::ViolationRow;
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
@@ -239,10 +239,15 @@ impl Lanes {
             }
             Observation::GroupState { group, state, generation, members, .. } => {
                 let tone = match *state {
-                    "Stable" => "good",
-                    "Empty" | "Dead" => "idle",
+                    GroupState::Stable => "good",
+                    GroupState::Empty | GroupState::Dead => "idle",
                     _ => "warn",
                 };
+                let text = format!("{generation} {state}, {}, at {host}", counted(*members, "member"));
+                self.lane(Section::Groups, group, "generation").enter_state(event, tone, &text);
+            }
+            Observation::GroupSeen { group, is_stable, generation, members, .. } => {
+                let (tone, state) = if *is_stable { ("good", "Stable") } else { ("warn", "Rebalancing") };
                 let text = format!("{generation} {state}, {}, at {host}", counted(*members, "member"));
                 self.lane(Section::Groups, group, "generation").enter_state(event, tone, &text);
             }

@@ -16,10 +16,10 @@ use report::gauges::PartitionState;
 use runtime::Observation;
 use scenario::{Action, Scenario};
 use scenario_runner::budget::{Budget, BudgetRefusal, Config, Harm, Impact};
+use scenario_runner::observer::SeenState;
 use scenario_runner::{Fault, SkipReason};
 
 use super::other_topics::OtherTopics;
-use super::partitions::SeenState;
 
 /// What the target knows when a fault is due.
 pub(super) struct Situation {

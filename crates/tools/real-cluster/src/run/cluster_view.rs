@@ -17,12 +17,12 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 use scenario::reach::is_about;
 use scenario::{Reach, ReachKind, Scenario};
+use scenario_runner::black_box::SeenLogs;
+use scenario_runner::observer::{GROUP_MEMBERS, SeenState, find_rebalances};
+use scenario_runner::{Placement, Roles};
 
 use super::budget::RealBudget;
 use super::kills::StandingConnection;
-use super::partitions::SeenState;
-use scenario_runner::black_box::{Generation, SeenLogs, find_generations};
-use scenario_runner::{Placement, Roles};
 
 /// The goals of `reach` that a client can see.
 pub const VISIBLE_GOALS: [ReachKind; 6] = [
@@ -145,17 +145,6 @@ impl ClusterView {
         setup
     }
 
-    /// The groups of different shards have one name, and differ in the partition that stands for their coordinator.
-    pub fn set_group(&mut self, at: Time, group: &str, shard: i32, is_stable: bool, generation: i32, members: u32) {
-        let state = if is_stable { "Stable" } else { "Rebalancing" };
-        let partition = TopicPartition::new("", shard);
-        self.record_event(
-            at,
-            "its members",
-            Observation::GroupState { partition, group: group.into(), state, generation, members },
-        );
-    }
-
     /// Whether all brokers serve, and all replicas are in sync.
     pub fn is_whole(&self, brokers: usize) -> bool {
         self.brokers.len() >= brokers && self.partitions.values().all(PartitionState::is_whole)
@@ -163,11 +152,11 @@ impl ClusterView {
 
     /// Adds the rebalances as the members saw them.
     pub fn add_rebalances(&mut self, history: &History, plan: &Scenario, windows: &[Window]) {
-        let generations = find_generations(history, plan, windows);
-        for ((group, number), Generation { began, settled, members }) in generations {
-            self.happened.push(Occurrence { kind: ReachKind::Rebalancing, partition: None, at: began });
-            self.set_group(began, group, 0, false, number, members);
-            self.set_group(settled, group, 0, true, number, members);
+        for (at, what) in find_rebalances(history, plan, windows) {
+            if matches!(what, Observation::GroupSeen { is_stable: false, .. }) {
+                self.happened.push(Occurrence { kind: ReachKind::Rebalancing, partition: None, at });
+            }
+            self.record_event(at, GROUP_MEMBERS, what);
         }
         self.milestones.stable_sort_by_key(|event| event.at_ns);
     }

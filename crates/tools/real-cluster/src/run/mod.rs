@@ -28,7 +28,6 @@ mod names;
 mod observer;
 mod old_shards;
 mod other_topics;
-mod partitions;
 mod premises;
 mod proxy;
 mod saved;

@@ -15,7 +15,8 @@ use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{LeaderEpoch, NodeId, Request, Str, TopicPartition};
 use report::gauges::PartitionState;
 use runtime::{Env, lock};
-use transport::client::{Channel, ClientOptions, Connection};
+use scenario_runner::observer::{RESPONSE_TIMEOUT, all_topics_request, ask};
+use transport::client::{ClientOptions, Connection};
 
 use super::budget::RealBudget;
 use super::cluster_view::ClusterView;
@@ -23,9 +24,6 @@ use super::kills::StandingConnection;
 use super::machines::Node;
 use super::names::Names;
 use super::other_topics::OtherTopics;
-
-/// How long a broker may take for a response before another one is asked, beside the round trip.
-const TIMEOUT: Duration = Duration::from_millis(700);
 
 /// TCP, TLS, ApiVersions, SCRAM and a first request take so many round trips at most.
 pub(super) const ROUND_TRIPS_TO_CONNECT: u32 = 10;
@@ -63,7 +61,7 @@ pub(super) fn quorum_request() -> DescribeQuorumRequest {
 
 /// The settings of a client that gives up on a broker soon.
 pub(super) fn with_short_timeouts(config: ClientConfig, round_trip: Duration) -> ClientConfig {
-    let timeout = TIMEOUT + 2 * round_trip;
+    let timeout = RESPONSE_TIMEOUT + 2 * round_trip;
     ClientConfig {
         request_timeout: timeout,
         connection_setup_timeout: timeout,
@@ -118,22 +116,11 @@ impl Observer {
         }
     }
 
-    /// The brokers, those without a fault first. Staying with one keeps the view from going back.
-    fn channels(&self) -> Vec<Channel> {
+    /// The brokers, those without a fault first.
+    fn brokers(&self) -> Vec<NodeId> {
         let mut nodes = lock(&self.nodes).clone();
         nodes.sort_by_cached_key(|node| lock(&self.view).faulty_hosts.contains(&node.host));
-        nodes.iter().filter_map(|node| self.admin.cluster().channel(node.id)).collect()
-    }
-
-    /// Asks the first broker that answers.
-    async fn ask<R: Request + Clone>(&self, request: &R) -> Option<R::Response> {
-        for channel in self.channels() {
-            if let Ok(response) = channel.send(request.clone()).await {
-                return Some(response);
-            }
-        }
-        drop(self.admin.cluster().refresh(&[]).await);
-        None
+        nodes.iter().map(|node| node.id).collect()
     }
 
     async fn follow_partitions(&self) {
@@ -147,7 +134,7 @@ impl Observer {
         let mut known = client::Metadata::default();
         loop {
             let asked_at = self.now();
-            if let Some(response) = self.ask(&request).await {
+            if let Some(response) = ask(&self.admin, &self.brokers(), &request).await {
                 known = known.updated(&response);
                 self.add_new_brokers(&known);
                 let now = self.now();
@@ -179,10 +166,10 @@ impl Observer {
 
     /// Requests an unclean election for each partition with an offline replica and no leader, once its brokers are up.
     async fn accept_losses(self: Arc<Self>) {
-        let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+        let request = all_topics_request();
         loop {
             self.env().sleep(ALL_TOPICS_EVERY).await;
-            let Some(response) = self.ask(&request).await else { continue };
+            let Some(response) = ask(&self.admin, &self.brokers(), &request).await else { continue };
             let is_up = |id: &i32| response.brokers.iter().any(|broker| broker.node_id == *id);
 
             for topic in &response.topics {
@@ -226,7 +213,7 @@ impl Observer {
 
     async fn follow_roles(&self) {
         loop {
-            if let Some(quorum) = self.ask(&quorum_request()).await {
+            if let Some(quorum) = ask(&self.admin, &self.brokers(), &quorum_request()).await {
                 for partition in quorum.topics.iter().flat_map(|topic| &topic.partitions) {
                     let leader = self.shown(partition.leader_id);
                     if partition.error_code == 0 && !leader.is_none() {
@@ -235,7 +222,9 @@ impl Observer {
                 }
             }
             for group in &self.groups {
-                if let Ok(node) = self.admin.cluster().group_coordinator(self.channels(), group).await {
+                let cluster = self.admin.cluster();
+                let channels = Vec::from_iter(self.brokers().into_iter().filter_map(|id| cluster.channel(id)));
+                if let Ok(node) = cluster.group_coordinator(channels, group).await {
                     lock(&self.view).coordinators.insert(self.names.shown(group).to_owned(), self.shown(node.0));
                 }
             }
@@ -246,13 +235,13 @@ impl Observer {
     /// Follows the replicas of all topics, also of other people's, while a roll waits for a broker or random faults
     /// could destroy them.
     async fn follow_replicas(&self) {
-        let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+        let request = all_topics_request();
         let guards_other_topics = lock(&self.view).budget.as_ref().is_some_and(|it| it.other_topics.is_some());
         loop {
             let asked_at = self.now();
             let awaited = lock(&self.view).catching_up.clone();
             if (guards_other_topics || !awaited.is_empty())
-                && let Some(response) = self.ask(&request).await
+                && let Some(response) = ask(&self.admin, &self.brokers(), &request).await
             {
                 let seen = OtherTopics::of(&response, asked_at, &self.topics, &|id| self.shown(id));
                 if let Some(RealBudget { other_topics: Some(known), .. }) = &mut lock(&self.view).budget {

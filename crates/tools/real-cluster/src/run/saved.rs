@@ -6,6 +6,7 @@ use protocol::{LeaderEpoch, NodeId, TopicPartition, Uuid};
 use report::gauges::PartitionState;
 use runtime::Observation;
 use runtime::observation::ProcessEnd;
+use scenario_runner::observer::GROUP_MEMBERS;
 use serde::{Deserialize, Serialize};
 
 use super::cluster_view::ClusterView;
@@ -57,9 +58,9 @@ impl SavedEvent {
                 replicas: ids(replicas),
             },
             Observation::QuorumState { leader, epoch, .. } => Self::Controller { leader: leader.0, epoch: epoch.0 },
-            Observation::GroupState { group, state, generation, members, .. } => Self::Group {
+            Observation::GroupSeen { group, is_stable, generation, members, .. } => Self::Group {
                 name: group.to_string(),
-                is_stable: *state == "Stable",
+                is_stable: *is_stable,
                 generation: *generation,
                 members: *members,
                 shard: 0,
@@ -87,7 +88,9 @@ impl SavedEvent {
             }
             Self::Controller { leader, epoch } => view.set_controller(at, NodeId(leader), LeaderEpoch(epoch)),
             Self::Group { name, is_stable, generation, members, shard } => {
-                view.set_group(at, &name, shard, is_stable, generation, members);
+                let what =
+                    Observation::GroupSeen { group: name.as_str().into(), shard, is_stable, generation, members };
+                view.record_event(at, GROUP_MEMBERS, what);
             }
             Self::Started { host } => view.record_event(at, &host, Observation::ProcessStarted),
             Self::Ended { host, is_killed, why } => {

@@ -104,7 +104,7 @@ impl Inner {
         }
         corrupted_paths.dedup();
         for path in corrupted_paths {
-            self.report_damage(host, cause, fault.word(), path);
+            self.report_damage(host, cause, fault.kind(), path);
         }
     }
 

@@ -168,7 +168,9 @@ impl Driver {
                     tracing::warn!(%error, "this node cannot vote until its disk has free space");
                     self.sleep_deferring_messages(FULL_DISK_RETRY_BACKOFF).await;
                 }
-                Err(error) => self.fail(error.to_fatal("quorum-state cannot be written")),
+                Err(error) => {
+                    self.fail(error.to_fatal("quorum-state cannot be written").caused_by(ExitCause::Metadata))
+                }
             }
         }
     }

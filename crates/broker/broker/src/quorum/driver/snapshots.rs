@@ -67,7 +67,10 @@ impl Driver {
                 self.feed.set_snapshot(whole.state);
                 Event::PieceStored { whole: Some(snapshot) }
             }
-            Err(error) => return self.fail(error.to_fatal("the leader's snapshot cannot be stored")),
+            Err(error) => {
+                return self
+                    .fail(error.to_fatal("the leader's snapshot cannot be stored").caused_by(ExitCause::Metadata));
+            }
         };
         self.events.push_back(event);
     }

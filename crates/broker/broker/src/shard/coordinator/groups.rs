@@ -36,7 +36,7 @@ impl Hostable for Coordinator {
             ctx.env.observe(Observation::GroupState {
                 partition: partition.name.clone(),
                 group: change.group,
-                state: change.state.name(),
+                state: change.state,
                 generation: change.generation,
                 members: change.members as u32,
             });

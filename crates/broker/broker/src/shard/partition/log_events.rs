@@ -109,7 +109,7 @@ impl HostedPartition {
             }
             LogEvent::Failed { ticket, error } => {
                 if let LogError::Disk(error) = &error {
-                    let why = || error.to_fatal(&format!("log of {}", self.name));
+                    let why = || error.to_fatal_of("log", &self.name);
                     if error.is_full() && ctx.config.conduct().is_kafka() {
                         // In Kafka, any disk error fails the log directory, even a full disk.
                         ctx.fail_directory(self.place.directory, why());
@@ -123,7 +123,7 @@ impl HostedPartition {
                 self.handle_failed_operation(ctx, ticket, &error);
             }
             LogEvent::Broken { error } => {
-                let why = error.to_fatal(&format!("log of {}", self.name));
+                let why = error.to_fatal_of("log", &self.name);
                 tracing::error!(%why, "the log directory has failed");
                 ctx.fail_directory(self.place.directory, why);
                 self.closed = true;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use coordinator::{Config, GroupState, Request, Response, Token};
+use coordinator::{Config, Request, Response, Token};
 use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use protocol::messages::{HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
-use protocol::{Bytes, ErrorCode, Str};
+use protocol::{Bytes, ErrorCode, GroupState, Str};
 
 use crate::groups::host::{Host, caller, commit, commit_errors};
 

@@ -8,7 +8,7 @@ use protocol::topics::TRANSACTIONS_TOPIC;
 use protocol::{ApiKey, Chunks, ErrorCode, LeaderEpoch, Message, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::surprise::{Breach, Exchange, Excuse, Subject, Surprise};
-use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
+use runtime::{DiskFaultKind, Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
 use crate::checks::conformance::ApiConformance;
 use crate::event::{Stamped, StampedFact};
@@ -137,14 +137,14 @@ fn data_loss_that_ended_before_the_client_used_the_partition_explains_no_respons
 #[test]
 fn a_corrupt_segment_does_not_count_as_a_data_loss_event() {
     let path = "own-0/00000000000000000000.log".to_owned();
-    let corruption = Observation::DiskFault { fault: "bit_rot".to_owned(), path, error: false };
+    let corruption = Observation::DiskFault { fault: DiskFaultKind::BitRot, path, error: false };
     assert!(!Fixture::new().event(1_500, 1, corruption).accepts_response(Excuse::Loss, 1));
 }
 
 #[test]
 fn a_corrupt_segment_explains_only_responses_from_its_own_node_about_its_own_partition() {
     let accepts_response = |path: &str, node| {
-        let corruption = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
+        let corruption = Observation::DiskFault { fault: DiskFaultKind::BitRot, path: path.to_owned(), error: false };
         Fixture::new().event(500, node, corruption).accepts_response(Excuse::DamagedSegment, 1)
     };
     assert!(accepts_response("own-0/00000000000000000000.log", 1));

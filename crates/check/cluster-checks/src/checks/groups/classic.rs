@@ -8,7 +8,7 @@ use protocol::messages::{
     OffsetCommitRequest, SyncGroupRequest,
 };
 use protocol::run_time::Time;
-use protocol::{ApiKey, ErrorCode, NodeId, Str, TopicPartition};
+use protocol::{ApiKey, ErrorCode, GroupState, NodeId, Str, TopicPartition};
 use runtime::WireMessage;
 
 use crate::checks::groups::generation::{ClassicGroup, GenerationInfo, Phase, PhaseDisplay};
@@ -77,9 +77,8 @@ history_checks::reasons! {
 
 /// A group's new state, as its coordinator reports it.
 #[derive(Clone, Copy)]
-pub struct ReportedState<'a> {
-    /// Kafka's name of the state, such as `PreparingRebalance`.
-    pub state: &'a str,
+pub struct ReportedState {
+    pub state: GroupState,
     pub generation: i32,
     pub member_count: u32,
 }
@@ -161,18 +160,18 @@ impl ClassicGroups {
         context: &RuleContext<'_>,
         name: &Str,
         group: &Group,
-        reported: ReportedState<'_>,
+        reported: ReportedState,
     ) -> RuleResult {
         let ReportedState { state, generation, .. } = reported;
         let tracked = self.at_coordinator(context, name, group)?;
         let before = *tracked.phase.now();
         let phase = match (before.map(|(phase, _)| phase), state) {
-            (_, "PreparingRebalance") => Phase::Preparing,
-            (_, "CompletingRebalance") => Phase::Completing,
+            (_, GroupState::PreparingRebalance) => Phase::Preparing,
+            (_, GroupState::CompletingRebalance) => Phase::Completing,
             // Consumer groups (KIP-848) also report these two states, so they count only after a classic rebalance
             // phase.
-            (Some(Phase::Completing), "Stable") => Phase::Stable,
-            (Some(Phase::Preparing), "Empty") => Phase::Empty,
+            (Some(Phase::Completing), GroupState::Stable) => Phase::Stable,
+            (Some(Phase::Preparing), GroupState::Empty) => Phase::Empty,
             _ => {
                 tracked.mark_unknown(context.now);
                 return Err(Skip::NotApplicable);
@@ -564,7 +563,7 @@ fn check_generation_step(
     name: &Str,
     tracked: &ClassicGroup,
     phase: Phase,
-    reported: ReportedState<'_>,
+    reported: ReportedState,
 ) -> RuleResult {
     let ReportedState { generation, member_count, .. } = reported;
     let (before, old) = tracked.current_phase(Guarantee::EpochSteps)?;

@@ -8,7 +8,7 @@ use history::Seconds;
 use history_checks::{Judgement, Tally, Violation};
 use protocol::messages::{HeartbeatRequest, JoinGroupRequest, JoinGroupResponse};
 use protocol::run_time::{Time, nanos};
-use protocol::{ApiKey, ErrorCode, Str, TopicPartition};
+use protocol::{ApiKey, ErrorCode, GroupState, Str, TopicPartition};
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use crate::checker::{Checker, TallyVisitor};
@@ -21,8 +21,8 @@ history_checks::rules! {
     LONG_WAIT = "rebalance-ends/long-wait", "a rebalance lasted longer than the members' timeouts allow", tags: [Group];
 }
 
-const JOIN_PHASE: &str = "PreparingRebalance";
-const SYNC_PHASE: &str = "CompletingRebalance";
+const JOIN_PHASE: GroupState = GroupState::PreparingRebalance;
+const SYNC_PHASE: GroupState = GroupState::CompletingRebalance;
 
 /// A group at one coordinator.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +61,14 @@ impl RebalanceEnds {
     }
 
     /// Ends the group's current rebalance phase, if any, and begins the next phase if `state` is one.
-    fn enter_state(&mut self, model: &Model, event: &Stamped, partition: &TopicPartition, group: &Str, state: &str) {
+    fn enter_state(
+        &mut self,
+        model: &Model,
+        event: &Stamped,
+        partition: &TopicPartition,
+        group: &Str,
+        state: GroupState,
+    ) {
         let key = GroupAtHost { host: Arc::clone(&event.host), group: group.clone() };
         let before = self.open_phases.remove(&key);
         if let Some(phase) = &before {
@@ -173,7 +180,7 @@ impl Checker for RebalanceEnds {
     fn before_event(&mut self, model: &Model, event: &Stamped) {
         match &event.what {
             Observation::GroupState { partition, group, state, .. } => {
-                self.enter_state(model, event, partition, group, state)
+                self.enter_state(model, event, partition, group, *state)
             }
             Observation::ProcessEnded { .. } => {
                 self.end_phases(model, event.at(), |_, it| it.since.node == event.node);

@@ -6,7 +6,7 @@ use history::{NodeInfo, Setup};
 use history_checks::Judgement;
 use protocol::{Chunks, LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::observation::QuorumRole;
-use runtime::{Fact, Observation};
+use runtime::{DiskFaultKind, Fact, Observation};
 
 use crate::auditor::Auditor;
 use crate::checker::Inspection;
@@ -126,7 +126,8 @@ fn a_voter_may_forget_its_epoch_only_if_its_quorum_state_file_was_damaged() {
     let violations_after_damage_to = |path: &str| {
         let mut fixture = QuorumFixture::new();
         fixture.report_state(3, QuorumRole::Unattached, 3, NONE, 1);
-        let damage = vec![runtime::Damage { path: path.to_owned(), from: 0, to: u64::MAX, word: "fsync_lie" }];
+        let damage =
+            vec![runtime::Damage { path: path.to_owned(), from: 0, to: u64::MAX, fault: DiskFaultKind::SyncLie }];
         let disk = HostDisk { host: Arc::from("c3"), node: NodeId(3), files: Default::default(), damage };
         fixture.auditor.inspect(Inspection::BeforeStart(&disk));
         fixture.report_state(3, QuorumRole::Unattached, 2, NONE, NONE);

@@ -425,7 +425,7 @@ impl RuleState {
             }
             Observation::GroupState { partition, group: name, state, generation, members } => {
                 let group = self.groups.0.entry(name.clone()).or_insert_with(|| Group::new(partition.clone()));
-                let reported = ReportedState { state, generation: *generation, member_count: *members };
+                let reported = ReportedState { state: *state, generation: *generation, member_count: *members };
                 context.count_if_unchecked(self.classic.check_transition(context, name, group, reported));
             }
             _ => {}

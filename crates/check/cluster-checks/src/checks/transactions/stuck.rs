@@ -93,7 +93,7 @@ mod tests {
         let mut model = Model::default();
         append_and_commit(&mut model, &[0, 1, 2, 3, 4, -1].map(|sequence| (7, sequence)), committed);
         let files = [0, 2, 4].map(|base| (format!("orders-0/{base}.log"), Default::default())).into();
-        let damage = vec![Damage { path: path.to_owned(), from: 0, to: 1, word: "bit_rot" }];
+        let damage = vec![Damage { path: path.to_owned(), from: 0, to: 1, fault: runtime::DiskFaultKind::BitRot }];
         let disk = HostDisk { host: format!("b{node}").into(), node: NodeId(node), files, damage };
         why_no_marker(&model, &[disk], &orders(), producer, Offset(0)..Offset(end)).is_some()
     }

@@ -4,6 +4,7 @@
 
 use protocol::run_time::MILLISECOND;
 use protocol::{LeaderEpoch, Monotonic, NodeId, Now, Offset, Timestamp};
+use runtime::DiskFaultKind;
 
 use super::*;
 use crate::tests::role_event;
@@ -44,7 +45,7 @@ impl Host {
     }
 
     fn disk_fails(self, now: u64) -> Self {
-        self.event(now, Observation::DiskFault { fault: String::new(), path: String::new(), error: true })
+        self.event(now, Observation::DiskFault { fault: DiskFaultKind::WriteError, path: String::new(), error: true })
     }
 
     /// The deadline of a wait for `orders/0` that begins at 1,000 and may take `bound`.

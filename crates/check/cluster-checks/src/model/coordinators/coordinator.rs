@@ -14,7 +14,7 @@ use history_checks::{StoryLine, Tally, Violation};
 use protocol::batch::Batch;
 use protocol::messages::{GroupMetadataValue, OffsetCommitValue, TransactionLogValue};
 use protocol::run_time::Time;
-use protocol::{Monotonic, Now, Offset, Str, TopicPartition, Uuid};
+use protocol::{GroupState, Monotonic, Now, Offset, Str, TopicPartition, Uuid};
 
 use crate::disk::coordinator_log::{LogRecord, read_batch_records};
 use crate::event::StampedFact;
@@ -154,8 +154,8 @@ impl Coordinator {
         self.table.get(&CoordinatorKey::new(group, KeyItem::ClassicGroup))
     }
 
-    pub fn record_group_state(&mut self, group: &Str, state: &str, at: Time) {
-        if matches!(state, "PreparingRebalance" | "CompletingRebalance") {
+    pub fn record_group_state(&mut self, group: &Str, state: GroupState, at: Time) {
+        if matches!(state, GroupState::PreparingRebalance | GroupState::CompletingRebalance) {
             self.rebalancing.entry(group.clone()).or_insert(at);
         } else {
             self.rebalancing.remove(group);

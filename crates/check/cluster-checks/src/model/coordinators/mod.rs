@@ -36,7 +36,7 @@ use protocol::batch::AnyBatch;
 use protocol::messages::GroupMetadataValue;
 use protocol::run_time::{Time, nanos};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{Now, Offset, Str, TopicPartition};
+use protocol::{GroupState, Now, Offset, Str, TopicPartition};
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use crate::defaults;
@@ -87,14 +87,14 @@ impl Coordinators {
 
     /// Applies a group's state change, as reported by any process, including a superseded one.
     pub fn observe_group_state(&mut self, event: &Stamped) {
-        if let Observation::GroupState { group, state: "CompletingRebalance", generation, .. } = &event.what {
+        if let Observation::GroupState { group, state: GroupState::CompletingRebalance, generation, .. } = &event.what {
             self.classic_generations.entry(group.clone()).or_default().push((event.at_ns, *generation));
         }
         if let Observation::GroupState { group, state, .. } = &event.what
             && let Some(succession) = partition_of(&event.what).and_then(|it| self.successions.get_mut(it))
             && let Some(instance) = succession.instances.get_mut(&event.host)
         {
-            instance.coordinator.record_group_state(group, state, event.at());
+            instance.coordinator.record_group_state(group, *state, event.at());
         }
     }
 

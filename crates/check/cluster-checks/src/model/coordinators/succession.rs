@@ -9,8 +9,8 @@ use history::hosts::partition_of_file;
 use protocol::batch::{AnyBatch, Batch};
 use protocol::run_time::{Time, nanos};
 use protocol::{LeaderEpoch, Monotonic, NodeId, Offset, Str, TopicPartition};
-use runtime::Observation;
 use runtime::observation::ReplicaRole;
+use runtime::{DiskFaultKind, Observation};
 
 use crate::disk::damage::has_damaged_log;
 use crate::event::Stamped;
@@ -150,7 +150,9 @@ impl CoordinatorSuccession {
         let is_loading = |it: &CoordinatorInstance| !it.coordinator.is_serving && Some(it.epoch) == self.newest_epoch;
         let is_segment = |path: &str| path.strip_suffix(".log").and_then(partition_of_file).as_ref() == Some(partition);
         let disks = end.disks.iter().filter(|disk| self.instances.get(&disk.host).is_some_and(is_loading));
-        disks.flat_map(|disk| &disk.damage).any(|damage| damage.word != "fsync_error" && is_segment(&damage.path))
+        disks
+            .flat_map(|disk| &disk.damage)
+            .any(|damage| damage.fault != DiskFaultKind::SyncError && is_segment(&damage.path))
     }
 
     /// Whether the partition accepts no records at the end of the run, and one of its replicas is damaged or cannot

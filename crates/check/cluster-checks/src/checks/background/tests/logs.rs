@@ -6,7 +6,7 @@ use history_checks::ReasonKind;
 use protocol::batch::{BatchBuilder, Codec};
 use protocol::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 use runtime::observation::{ProcessEnd, ProducerBatch};
-use runtime::{Fact, Hindrance, Observation};
+use runtime::{DiskFaultKind, Fact, Hindrance, Observation};
 
 use crate::checks::background::tests::lab::{Lab, START_TIME_MS, batch, orders};
 use crate::model::node::process::ProcessStage;
@@ -95,7 +95,7 @@ fn an_undeleted_file_is_exempted_only_by_a_disk_error_in_its_directory_while_it_
     let fail_write = |lab: &mut Lab, path: &str| {
         lab.emit_event(
             1,
-            Observation::DiskFault { fault: "write_error".to_owned(), path: path.to_owned(), error: true },
+            Observation::DiskFault { fault: DiskFaultKind::WriteError, path: path.to_owned(), error: true },
         );
     };
     let mut lab = with_deleted_segment();
@@ -119,7 +119,7 @@ fn a_truncation_does_not_make_a_failed_deletion_due_again() {
     let mut lab = with_deleted_segment();
     lab.emit_event(
         1,
-        Observation::DiskFault { fault: "write_error".to_owned(), path: DELETED_SEGMENT.to_owned(), error: true },
+        Observation::DiskFault { fault: DiskFaultKind::WriteError, path: DELETED_SEGMENT.to_owned(), error: true },
     );
     lab.wait_without_violation(3_000);
 
@@ -259,7 +259,7 @@ fn a_rolled_segment_may_stay_unflushed_only_after_a_write_error_in_its_directory
         lab.write_segment(11, 10);
         lab.emit_event(
             1,
-            Observation::DiskFault { fault: "write_error".to_owned(), path: path.to_owned(), error: true },
+            Observation::DiskFault { fault: DiskFaultKind::WriteError, path: path.to_owned(), error: true },
         );
         lab
     };

@@ -19,11 +19,11 @@ use protocol::messages::{
 use protocol::run_time::MILLISECOND;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{
-    Bytes, Encoder, ErrorCode, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Request, Timestamp,
+    Bytes, Encoder, ErrorCode, GroupState, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Request, Timestamp,
     TopicPartition, Uuid, versioned,
 };
 use runtime::observation::{ProcessEnd, ReplicaRole};
-use runtime::{CoordinatorStep, Damage, Fact, Frame, Observation, Outgoing, Route, WireMessage};
+use runtime::{CoordinatorStep, Damage, DiskFaultKind, Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
 use crate::auditor::Auditor;
 use crate::event::{Stamped, StampedFact};
@@ -140,7 +140,7 @@ impl Fixture {
         self.write_record(at_ms, TRANSACTION_KEY, versioned::write(&value, 0).ok());
     }
 
-    fn report_state(&mut self, at_ms: u64, state: &'static str, members: u32) {
+    fn report_state(&mut self, at_ms: u64, state: GroupState, members: u32) {
         let partition = self.partition.clone();
         self.event(
             at_ms,
@@ -215,7 +215,7 @@ fn an_offset_may_be_removed_only_after_the_retention_time_or_with_its_group_or_t
     assert_eq!(remove_at(60, &|it| it.wall_clock_ahead_ms = 89), None);
 
     assert_eq!(
-        remove_at(150, &|it| it.report_state(140, "PreparingRebalance", 1)),
+        remove_at(150, &|it| it.report_state(140, GroupState::PreparingRebalance, 1)),
         None,
         "the group is no longer empty"
     );
@@ -425,7 +425,7 @@ fn a_group_may_expire_after_a_superseded_broker_process_has_reported_it_empty() 
     let verdict_for = |state| {
         let mut fixture = Fixture::new(OFFSETS_TOPIC);
         fixture.write_empty_group(0);
-        fixture.report_state(1, "PreparingRebalance", 1);
+        fixture.report_state(1, GroupState::PreparingRebalance, 1);
         let partition = fixture.partition.clone();
         let what = Observation::GroupState { partition, group: "billing".into(), state, generation: 1, members: 0 };
         let event = Stamped { id: 2, at_ns: 2 * MILLISECOND, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
@@ -433,8 +433,8 @@ fn a_group_may_expire_after_a_superseded_broker_process_has_reported_it_empty() 
         fixture.write_record(3, GROUP_KEY, None);
         fixture.verdict("C-GRP-EXP")
     };
-    assert_eq!(verdict_for("Empty"), PASSES);
-    assert!(verdict_for("CompletingRebalance").is_violation());
+    assert_eq!(verdict_for(GroupState::Empty), PASSES);
+    assert!(verdict_for(GroupState::CompletingRebalance).is_violation());
 }
 
 #[test]
@@ -537,8 +537,8 @@ fn a_final_response_that_differs_from_the_log_is_a_violation_whatever_changes_af
         fixture.verdict("C-GRP-FOLD")
     };
     // None of these changes exempts the response, because a real run would repeat its request.
-    assert!(verdict_for(true, &|it| it.report_state(201, "Empty", 0)).is_violation());
-    assert!(verdict_for(true, &|it| it.report_state(201, "Stable", 1)).is_violation());
+    assert!(verdict_for(true, &|it| it.report_state(201, GroupState::Empty, 0)).is_violation());
+    assert!(verdict_for(true, &|it| it.report_state(201, GroupState::Stable, 1)).is_violation());
     assert!(verdict_for(false, &|it| it.write_record(200, OFFSET_KEY, None)).is_violation());
 }
 
@@ -572,8 +572,8 @@ fn the_history_lists_only_the_classic_generations_of_a_group_that_uses_both_prot
     fixture.end.history.loads.push(upgraded);
 
     fixture.write_empty_group(10);
-    fixture.report_state(20, "CompletingRebalance", 1);
-    fixture.report_state(30, "Reconciling", 2);
+    fixture.report_state(20, GroupState::CompletingRebalance, 1);
+    fixture.report_state(30, GroupState::Reconciling, 2);
     assert_eq!(fixture.history().group_facts["billing"].classic_generations, [(20 * MILLISECOND, 1)]);
 }
 
@@ -588,7 +588,8 @@ fn a_coordinator_counts_as_halted_only_while_it_loads_a_corrupt_segment_of_its_o
             let what = Fact::Coordinator { partition: TopicPartition::new(OFFSETS_TOPIC, 0), now, step };
             auditor.observe_fact(StampedFact::new(0, 0, "b1".into(), NodeId(1), what));
         }
-        let damage = vec![Damage { path: format!("{OFFSETS_TOPIC}-{path}"), from: 0, to: 1, word: "bit_rot" }];
+        let damage =
+            vec![Damage { path: format!("{OFFSETS_TOPIC}-{path}"), from: 0, to: 1, fault: DiskFaultKind::BitRot }];
         let disk = HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: [].into(), damage };
         let end = RunEnd { disks: vec![disk], ..RunEnd::default() };
         !auditor.history(&end).halted.is_empty()

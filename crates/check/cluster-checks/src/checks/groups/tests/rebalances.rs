@@ -15,7 +15,7 @@ fn assert_phase_limit(limit_ms: u64, play: impl Fn(&mut Fixture)) {
     let verdict_for = |ms: u64| {
         let mut fixture = Fixture::new(OFFSETS_TOPIC);
         play(&mut fixture);
-        fixture.report_state(1_050 + ms, "Stable", 1);
+        fixture.report_state(1_050 + ms, GroupState::Stable, 1);
         fixture.verdict("C-GRP-LIVE")
     };
     assert_eq!(verdict_for(limit_ms), PASSES);
@@ -65,7 +65,7 @@ fn write_group_record(fixture: &mut Fixture, instance: Option<&'static str>, reb
 /// A client with a rebalance timeout of 150 ms begins a join phase.
 fn start_join_phase(fixture: &mut Fixture) {
     read_join_group(fixture, 1_000, None, 150);
-    fixture.report_state(1_000, "PreparingRebalance", 1);
+    fixture.report_state(1_000, GroupState::PreparingRebalance, 1);
 }
 
 #[test]
@@ -80,11 +80,11 @@ fn a_rebalance_phase_may_last_for_the_longest_rebalance_timeout_plus_the_session
     for (is_gone, limit_ms) in [(false, 600), (true, 350)] {
         assert_phase_limit(limit_ms, |fixture| {
             let request = read_join_group(fixture, 800, None, 400);
-            fixture.report_state(800, "PreparingRebalance", 1);
-            fixture.report_state(900, "CompletingRebalance", 1);
+            fixture.report_state(800, GroupState::PreparingRebalance, 1);
+            fixture.report_state(900, GroupState::CompletingRebalance, 1);
             respond_to_join_group(fixture, 900, &request, ErrorCode::None);
             if is_gone {
-                fixture.report_state(950, "Empty", 0);
+                fixture.report_state(950, GroupState::Empty, 0);
             }
             start_join_phase(fixture);
         });
@@ -94,7 +94,7 @@ fn a_rebalance_phase_may_last_for_the_longest_rebalance_timeout_plus_the_session
     assert_phase_limit(350, |fixture| {
         write_group_record(fixture, None, 400);
         start_join_phase(fixture);
-        fixture.report_state(1_000, "CompletingRebalance", 1);
+        fixture.report_state(1_000, GroupState::CompletingRebalance, 1);
     });
     assert_phase_limit(350, |fixture| {
         start_join_phase(fixture);
@@ -125,7 +125,7 @@ fn a_join_phase_may_last_two_rebalance_timeouts_only_while_a_static_member_has_n
     assert_phase_limit(350, |fixture| {
         write_group_record(fixture, Some("a"), 150);
         start_join_phase(fixture);
-        fixture.report_state(1_000, "CompletingRebalance", 2);
+        fixture.report_state(1_000, GroupState::CompletingRebalance, 2);
     });
 }
 

@@ -12,7 +12,7 @@ use protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteR
 use protocol::run_time::SECOND;
 use protocol::{ApiKey, LeaderEpoch, Message, NodeId, Offset};
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
-use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
+use runtime::{DiskFaultKind, Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
 use crate::checks::replication::checker::{ReplicationChecker, TAKEOVER_WITH_OTHER_BATCH};
 use crate::event::{Stamped, StampedFact};
@@ -284,7 +284,7 @@ fn consumers_may_read_records_that_a_superseded_leader_has_committed() {
 #[test]
 fn neither_corruption_nor_a_crash_exempts_an_uncommitted_read() {
     let corrupt_file = |path: &str| {
-        let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
+        let what = Observation::DiskFault { fault: DiskFaultKind::BitRot, path: path.to_owned(), error: false };
         serve_uncommitted_record_after(|fixture| fixture.emit(2, what))
     };
     assert_eq!(corrupt_file("orders-0/00000000000000000000.log"), None);

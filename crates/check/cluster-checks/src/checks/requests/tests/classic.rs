@@ -2,7 +2,7 @@
 
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
 use protocol::topics::OFFSETS_TOPIC;
-use protocol::{ErrorCode, Monotonic, Now, Offset, Timestamp, TopicPartition};
+use protocol::{ErrorCode, GroupState, Monotonic, Now, Offset, Timestamp, TopicPartition};
 use runtime::{CoordinatorStep, Fact, Observation};
 
 use crate::checks::requests::tests::lab::{Lab, assert_exemption, assert_rule, partition, record_key, record_value};
@@ -39,7 +39,7 @@ fn load_stable_group_with(lab: &mut Lab, members: &[&str]) {
 }
 
 /// The coordinator reports that the group has entered a state.
-fn enter_state(lab: &mut Lab, state: &'static str, Generation(generation): Generation) {
+fn enter_state(lab: &mut Lab, state: GroupState, Generation(generation): Generation) {
     lab.emit_event(Observation::GroupState {
         partition: partition(OFFSETS_TOPIC),
         group: "g".into(),
@@ -75,13 +75,13 @@ fn join_group(
 fn start_join_phase(lab: &mut Lab) {
     load_stable_group(lab);
     lab.read_request(&join_group("a", "a", Generation(4)).0);
-    enter_state(lab, "PreparingRebalance", Generation(3));
+    enter_state(lab, GroupState::PreparingRebalance, Generation(3));
 }
 
 /// The group is in CompletingRebalance in generation 4.
 fn finish_join_phase(lab: &mut Lab) {
     start_join_phase(lab);
-    enter_state(lab, "CompletingRebalance", Generation(4));
+    enter_state(lab, GroupState::CompletingRebalance, Generation(4));
 }
 
 fn serve_heartbeat(lab: &mut Lab, member: &str, Generation(generation_id): Generation, error: ErrorCode) {
@@ -149,8 +149,8 @@ fn a_repeated_join_group_does_not_change_the_rebalance_timeout_of_the_member() {
     let lasting =
         |rebalance_timeout_ms| JoinGroupRequest { rebalance_timeout_ms, ..join_group("a", "a", Generation(4)).0 };
     let rebalance = |lab: &mut Lab| {
-        enter_state(lab, "PreparingRebalance", Generation(3));
-        enter_state(lab, "CompletingRebalance", Generation(4));
+        enter_state(lab, GroupState::PreparingRebalance, Generation(3));
+        enter_state(lab, GroupState::CompletingRebalance, Generation(4));
     };
 
     // The first JoinGroup has a rebalance timeout of 200 ms, which counts whether or not that request was answered.
@@ -178,7 +178,7 @@ fn a_member_must_not_be_evicted_before_its_session_timeout() {
     });
     assert_rule("valid-accepted/needless-rebalance", |lab, violate| {
         stay_silent_ms(lab, if violate { 498 } else { 500 });
-        enter_state(lab, "PreparingRebalance", Generation(3));
+        enter_state(lab, GroupState::PreparingRebalance, Generation(3));
     });
 }
 
@@ -198,7 +198,7 @@ fn a_group_must_rebalance_when_a_member_leaves() {
         let members = vec![m!(leave_group_response::MemberResponse { member_id: "a".into() })];
         let rebalance = |lab: &mut Lab| {
             if !violate {
-                enter_state(lab, "PreparingRebalance", Generation(3));
+                enter_state(lab, GroupState::PreparingRebalance, Generation(3));
             }
         };
         lab.serve(&request, rebalance, &m!(LeaveGroupResponse { members }));
@@ -251,7 +251,7 @@ fn an_oversized_coordinator_write_exempts_unknown_server_error_only_for_the_same
 fn the_generation_must_rise_when_a_join_phase_ends() {
     assert_rule("epoch-steps/generation", |lab, violate| {
         start_join_phase(lab);
-        enter_state(lab, "CompletingRebalance", Generation(if violate { 3 } else { 4 }));
+        enter_state(lab, GroupState::CompletingRebalance, Generation(if violate { 3 } else { 4 }));
     });
 }
 
@@ -283,7 +283,7 @@ fn the_generation_may_restart_once_if_the_groups_records_were_lost_to_compaction
         });
         assert_rule(step, |lab, violate| {
             lose(lab, if violate { compacted } else { 2 }, if violate { truncate_to } else { 1 });
-            enter_state(lab, "PreparingRebalance", Generation(0));
+            enter_state(lab, GroupState::PreparingRebalance, Generation(0));
         });
     }
 
@@ -359,8 +359,8 @@ fn a_static_member_that_upgrades_the_group_to_kip_848_may_skip_to_stable_in_the_
             for (generation, id, instance) in [(4, "a", LEFT), (5, "b", OWN)] {
                 let (request, response) = join_group(id, id, Generation(generation));
                 let rebalance = |lab: &mut Lab| {
-                    enter_state(lab, "PreparingRebalance", Generation(generation - 1));
-                    enter_state(lab, "CompletingRebalance", Generation(generation));
+                    enter_state(lab, GroupState::PreparingRebalance, Generation(generation - 1));
+                    enter_state(lab, GroupState::CompletingRebalance, Generation(generation));
                 };
                 let group_instance_id = instance.map(Into::into);
                 lab.serve(&JoinGroupRequest { group_instance_id, ..request }, rebalance, &response);
@@ -370,7 +370,7 @@ fn a_static_member_that_upgrades_the_group_to_kip_848_may_skip_to_stable_in_the_
             lab.emit_event(Observation::GroupState {
                 partition,
                 group: "g".into(),
-                state: "Stable",
+                state: GroupState::Stable,
                 generation,
                 members,
             });
@@ -387,12 +387,12 @@ fn an_upgrade_may_replace_a_static_member_that_waits_for_its_join_response() {
             group_instance_id: Some("i".into()),
             ..join_group("a", "a", Generation(4)).0
         });
-        enter_state(lab, "PreparingRebalance", Generation(3));
-        enter_state(lab, "CompletingRebalance", Generation(4));
+        enter_state(lab, GroupState::PreparingRebalance, Generation(3));
+        enter_state(lab, GroupState::CompletingRebalance, Generation(4));
 
         let instance_id = Some((if violate { "j" } else { "i" }).into());
         lab.read_request(&m!(ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_epoch: 0, instance_id }));
-        enter_state(lab, "Stable", Generation(5));
+        enter_state(lab, GroupState::Stable, Generation(5));
     });
 }
 
@@ -401,8 +401,8 @@ fn an_upgrade_may_replace_a_static_member_that_waits_for_its_join_response() {
 fn an_empty_group_may_restart_at_generation_zero_before_its_tombstone_is_written() {
     assert_rule("epoch-steps/generation", |lab, violate| {
         start_join_phase(lab);
-        enter_state(lab, "Empty", Generation(4));
-        enter_state(lab, "PreparingRebalance", Generation(if violate { 1 } else { 0 }));
+        enter_state(lab, GroupState::Empty, Generation(4));
+        enter_state(lab, GroupState::PreparingRebalance, Generation(if violate { 1 } else { 0 }));
     });
 }
 
@@ -418,8 +418,8 @@ fn the_generation_may_revert_once_after_an_append_to_the_groups_partition_has_fa
                 now: Now { mono: Monotonic::default(), wall: Timestamp(0) },
                 step: CoordinatorStep::Refused(Offset(1)),
             });
-            enter_state(lab, "PreparingRebalance", Generation(3));
-            enter_state(lab, "Empty", Generation(next_generation));
+            enter_state(lab, GroupState::PreparingRebalance, Generation(3));
+            enter_state(lab, GroupState::Empty, Generation(next_generation));
         });
     }
 }
@@ -430,9 +430,9 @@ fn a_join_phase_may_wait_only_for_members_and_for_clients_that_were_given_a_memb
     let asks = |session_timeout_ms| JoinGroupRequest { session_timeout_ms, ..join_group("", "", Generation(0)).0 };
     let lasts = |lab: &mut Lab, ms: u64| {
         lab.read_request(&join_group("a", "a", Generation(4)).0);
-        enter_state(lab, "PreparingRebalance", Generation(3));
+        enter_state(lab, GroupState::PreparingRebalance, Generation(3));
         lab.wait_ms(ms);
-        enter_state(lab, "CompletingRebalance", Generation(4));
+        enter_state(lab, GroupState::CompletingRebalance, Generation(4));
     };
 
     // The coordinator may wait for the pending member `b` until its session timeout has expired.
@@ -460,7 +460,7 @@ fn a_join_phase_may_wait_only_for_members_and_for_clients_that_were_given_a_memb
 fn a_new_coordinator_may_rebalance_a_stable_group_only_if_it_exceeds_group_max_size() {
     assert_rule("valid-accepted/needless-rebalance", |lab, violate| {
         load_stable_group_with(lab, &["a", "b", "c"][..(if violate { 2 } else { 3 })]);
-        enter_state(lab, "PreparingRebalance", Generation(3));
+        enter_state(lab, GroupState::PreparingRebalance, Generation(3));
     });
 }
 
@@ -530,6 +530,6 @@ fn a_fast_clock_justifies_an_early_eviction_only_if_it_was_fast_during_the_sessi
     });
     assert_rule("valid-accepted/needless-rebalance", |lab, violate| {
         drift(lab, violate);
-        enter_state(lab, "PreparingRebalance", Generation(3));
+        enter_state(lab, GroupState::PreparingRebalance, Generation(3));
     });
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::{Bytes, Chunks, LeaderEpoch, NodeId, Offset};
 use runtime::observation::{ProcessEnd, ReplicaRole};
-use runtime::{Damage, Fact, Observation};
+use runtime::{Damage, DiskFaultKind, Fact, Observation};
 
 use crate::checks::requests::tests::fetch::{Fetch, batches_at};
 use crate::checks::requests::tests::lab::{Lab, ORDERS, assert_exemption, assert_rule, batch, partition};
@@ -121,7 +121,8 @@ fn restart_with_files(
     (topic, end): (&str, i64),
 ) {
     lab.emit_event(Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() });
-    let rot = |path: &str| Damage { path: path.to_owned(), from: position, to: position + 1, word: "bit_rot" };
+    let rot =
+        |path: &str| Damage { path: path.to_owned(), from: position, to: position + 1, fault: DiskFaultKind::BitRot };
     lab.dispatcher.model.before_start(&HostDisk {
         host: "b1".into(),
         node: NodeId(1),
@@ -238,7 +239,11 @@ fn the_log_cleaner_may_mark_a_partition_uncleanable_only_after_corruption_or_a_d
     // A disk error counts only if it is recent.
     assert_exemption(rule, "disk-operation-failed", |lab, violate| {
         lab.lead_orders(Batches(2));
-        lab.emit_event(Observation::DiskFault { fault: String::new(), path: "orders-0/0.log".into(), error: true });
+        lab.emit_event(Observation::DiskFault {
+            fault: DiskFaultKind::WriteError,
+            path: "orders-0/0.log".into(),
+            error: true,
+        });
         lab.wait_ms(if violate { 1_101 } else { 1_099 });
         give_up(lab);
     });

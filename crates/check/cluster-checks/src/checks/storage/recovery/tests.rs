@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use protocol::{Chunks, LeaderEpoch};
 use runtime::observation::ProducerBatch;
-use runtime::{Damage, Observation};
+use runtime::{Damage, DiskFaultKind, Observation};
 
 use super::*;
 use crate::host_disk::HostDisk;
@@ -130,7 +130,7 @@ fn recover_corrupt_log(bytes: Vec<u8>, from: u64, end: i64) -> Option<String> {
     let mut checker = CheckerRig::<RecoverySound>::default();
     let mut disk = disk(1, &[(SEGMENT, bytes)]);
     let path = format!("t-0/{SEGMENT}");
-    disk.damage.push(Damage { path, from, to: from + 1, word: "bit_rot" });
+    disk.damage.push(Damage { path, from, to: from + 1, fault: DiskFaultKind::BitRot });
     checker.before_start(&disk);
     open_log(checker, end)
 }
@@ -176,7 +176,7 @@ fn a_broker_may_truncate_a_corrupt_batch_and_crash_before_reporting_the_truncati
     let from = (first.len() + PAYLOAD) as u64;
     let path = format!("t-0/{SEGMENT}");
     let mut corrupt = disk(1, &[(SEGMENT, [first.clone(), second].concat())]);
-    corrupt.damage.push(Damage { path, from, to: from + 1, word: "bit_rot" });
+    corrupt.damage.push(Damage { path, from, to: from + 1, fault: DiskFaultKind::BitRot });
     checker.before_start(&corrupt);
     checker.before_start(&disk(1, &[(SEGMENT, first)]));
     assert_eq!(open_log(checker, 3), None);
@@ -187,7 +187,7 @@ fn a_log_may_be_recovered_empty_only_if_its_partition_metadata_is_corrupt() {
     let violated_rule = |file: &str, end: i64| {
         let mut checker = CheckerRig::<RecoverySound>::default();
         let mut disk = disk(1, &[(SEGMENT, batch(0..3, 1, 7)), (file, vec![0; 9])]);
-        disk.damage.push(Damage { path: format!("t-0/{file}"), from: 4, to: 5, word: "bit_rot" });
+        disk.damage.push(Damage { path: format!("t-0/{file}"), from: 4, to: 5, fault: DiskFaultKind::BitRot });
         checker.before_start(&disk);
         open_log(checker, end)
     };
@@ -206,7 +206,7 @@ fn a_log_that_is_corrupted_while_the_broker_opens_it_is_exempt() {
     let violated_rule = |path: &str| {
         let mut checker = CheckerRig::<RecoverySound>::default();
         checker.before_start(&disk(1, &[(SEGMENT, [batch(0..3, 1, 7), batch(3..5, 1, 8)].concat())]));
-        let fault = "misdirected_write".to_owned();
+        let fault = DiskFaultKind::MisdirectedWrite;
         let path = path.to_owned();
         emit(&mut checker, Observation::DiskFault { fault, path, error: false });
         open_log(checker, 3)
@@ -268,7 +268,7 @@ fn a_corrupt_log_is_compared_with_an_intact_replica_up_to_the_corruption() {
         let log = |value| [batch(0..3, 1, value), batch(3..5, 1, 8), batch(5..6, 1, 9)].concat();
         let mut other = disk(2, &[(SEGMENT, log(70))]);
         let from = damaged_batch * batch(0..1, 1, 0).len() as u64;
-        other.damage.push(Damage { path: format!("t-0/{file}"), from, to: from + 1, word: "bit_rot" });
+        other.damage.push(Damage { path: format!("t-0/{file}"), from, to: from + 1, fault: DiskFaultKind::BitRot });
         check_final(vec![disk(1, &[(SEGMENT, log(7))]), other])
     };
     let differ = Some("recovery-sound/replicas-differ");
@@ -284,7 +284,7 @@ fn a_corrupt_log_counts_as_checked_only_if_an_intact_replica_shares_a_batch() {
     let checked_logs = |sound: Vec<u8>, cleaned: i64| {
         let mut damaged = disk(3, &[(SEGMENT, batch(0..3, 1, 7))]);
         let path = "t-0/00000000000000000000.index".to_owned();
-        damaged.damage.push(Damage { path, from: 0, to: 1, word: "bit_rot" });
+        damaged.damage.push(Damage { path, from: 0, to: 1, fault: DiskFaultKind::BitRot });
         let disks = vec![disk(1, &[(SEGMENT, Vec::new())]), disk(2, &[(SEGMENT, sound)]), damaged];
         let mut checker = CheckerRig::<RecoverySound>::default();
         checker.cleaned.insert(test_partition(), Offset(cleaned));

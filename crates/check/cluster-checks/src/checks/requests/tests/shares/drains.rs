@@ -3,7 +3,7 @@
 use history::{PartitionRead, QueueDrain, Stuck, StuckClass, Upset, UpsetBy, Value};
 use protocol::topics::SHARE_GROUPS_TOPIC as STATE_TOPIC;
 use protocol::{ErrorCode, NodeId, Offset, TopicPartition};
-use runtime::Damage;
+use runtime::{Damage, DiskFaultKind};
 
 use crate::checks::requests::tests::lab::{Lab, ORDERS, commit_marker, partition, transactional_batch};
 use crate::checks::requests::tests::labels::*;
@@ -137,7 +137,8 @@ fn a_corrupt_log_exempts_a_lag_only_at_the_leader_of_a_partition_that_the_group_
     for other in [(2, ORDERS), (1, "other")] {
         assert_share_rule(NOT_DRAINED, Batches(1), |lab, violate| {
             let (node, topic) = if violate { other } else { (1, ORDERS) };
-            let damage = vec![Damage { path: format!("{topic}-0/{:020}.log", 0), from: 0, to: 1, word: "bit_rot" }];
+            let damage =
+                vec![Damage { path: format!("{topic}-0/{:020}.log", 0), from: 0, to: 1, fault: DiskFaultKind::BitRot }];
             let mut run = run_end_with_lags(&[1]);
             run.disks.push(HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: [].into(), damage });
             lab.dispatcher.checker.check_drains(&lab.dispatcher.model, &run);
