@@ -17,7 +17,7 @@ pub struct Damage {
 }
 
 /// A fault of a simulated disk, without its arguments.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[expect(missing_docs, reason = "`world::DiskFault` describes each fault")]
 pub enum DiskFaultKind {
     Slow,
@@ -57,12 +57,6 @@ impl DiskFaultKind {
 impl fmt::Display for DiskFaultKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.word())
-    }
-}
-
-impl fmt::Debug for DiskFaultKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self.word(), f)
     }
 }
 

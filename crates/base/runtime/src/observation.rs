@@ -251,6 +251,8 @@ pub enum Observation {
     /// The members of a group began or completed a rebalance. Its coordinator and the state there are unknown, because
     /// the brokers report nothing. Each `shard` of a run on several machines has its own group of this name.
     GroupSeen { group: Str, shard: i32, is_stable: bool, generation: i32, members: u32 },
+    /// A replica is offline because its log directory has failed. Only timelines have this event, and traces do not.
+    ReplicaOffline { partition: TopicPartition },
 }
 
 impl Observation {

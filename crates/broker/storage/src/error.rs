@@ -178,3 +178,11 @@ pub(crate) fn clone_io_error(error: &io::Error) -> io::Error {
         None => io::Error::new(error.kind(), error.to_string()),
     }
 }
+
+#[test]
+fn the_path_of_an_error_tells_its_log() {
+    let log = |path: &str| OpenError::Malformed { path: path.to_owned(), why: String::new() }.log();
+    assert_eq!(log("a-1/partition.metadata"), Some(TopicPartition::new("a", 1)));
+    assert_eq!(log("data/a-10"), Some(TopicPartition::new("a", 10)));
+    assert_eq!(log("replication-offset-checkpoint"), None);
+}

@@ -128,11 +128,6 @@ pub fn partition_of_mut(what: &mut Observation) -> Option<&mut TopicPartition> {
     partition_in!(what)
 }
 
-/// The failure timeline entry for a replica that is offline because its log directory has failed.
-pub fn offline_note(partition: &TopicPartition) -> Observation {
-    Observation::Note { what: format!("replica of {partition} is offline: its log directory failed") }
-}
-
 /// The event that starts an `upgrade` fault.
 pub fn upgrade_began(label: &str, feature: &str) -> Observation {
     Observation::FaultBegan { label: label.to_owned(), what: format!("upgrade {feature}") }
@@ -320,6 +315,9 @@ pub fn describe(what: &Observation) -> String {
         Observation::DiskFault { fault: DiskFaultKind::Full, path, error: true } => format!("no space for {path}"),
         Observation::DiskFault { fault, path, error: true } => format!("{fault}: EIO for {path}"),
         Observation::DiskFault { fault, path, error: false } => format!("{fault}: {path} is corrupted"),
+        Observation::ReplicaOffline { partition } => {
+            format!("replica of {partition} is offline: its log directory failed")
+        }
         Observation::Client { what } | Observation::Note { what } => what.clone(),
     }
 }

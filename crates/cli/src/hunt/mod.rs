@@ -96,15 +96,10 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> Result<u8, Co
     })
 }
 
-/// Whether the bug makes runs nondeterministic, which only a second run of the same seed can show.
-fn is_nondeterministic(plant: &Plant) -> bool {
-    plant.source == "nondeterminism"
-}
-
 /// The bugs with these names. Without names, all bugs that violate an invariant.
 fn select_bugs(names: &[String]) -> Result<Vec<&'static Plant>, UnknownPlant> {
     if names.is_empty() {
-        return Ok(PLANTS.iter().filter(|plant| !is_nondeterministic(plant)).collect());
+        return Ok(PLANTS.iter().filter(|plant| !plant.is_nondeterministic()).collect());
     }
     names
         .iter()
@@ -201,7 +196,7 @@ impl Hunter<'_> {
         let outcome = planted.run()?;
         let mut checks = failed_checks(&outcome);
         let trace = |outcome: &ChildOutcome| outcome.line.as_ref().map(|line| line.trace.clone());
-        if is_nondeterministic(plant) && trace(&planted.again().run()?) != trace(&outcome) {
+        if plant.is_nondeterministic() && trace(&planted.again().run()?) != trace(&outcome) {
             checks.push("nondeterministic".to_owned());
         }
         let fails_anyway = !checks.is_empty() && !self.arguments.no_control && self.control(index)?.fails;

@@ -194,14 +194,8 @@ impl Conclusion<'_> {
             document.add(Block::command("next", next).everywhere());
         }
 
-        let mut lines = Vec::new();
-        for mut command in overview.commands() {
-            if let Some(files) = self.night {
-                // Insert the options before `--seeds`, because the commands of programs must stay at the end.
-                command.insert_str(command.find(" --seeds ").unwrap_or(command.len()), &files.options);
-            }
-            lines.push(Block::command("again", command).everywhere());
-        }
+        let commands = overview.commands(self.night.map_or("", |files| &files.options));
+        let lines = Vec::from_iter(commands.into_iter().map(|command| Block::command("again", command).everywhere()));
         document.add_list("command", lines);
     }
 

@@ -136,18 +136,14 @@ pub fn contents(played: &RecordedRun, diagnosis: Option<&Diagnosis>, cost: &Cost
     let texts = page::Texts { resolved: &resolved, token: &token, summary: &summary };
     let page = page::of_run(result, diagnosis, &timeline, &texts);
 
-    let mut texts = vec![
-        ("summary.txt", summary),
-        ("report.html", page),
-        ("timeline.json", format!("{timeline}\n")),
-        ("token.txt", token + "\n"),
-    ];
+    let mut texts = vec![("summary.txt", summary), ("report.html", page), ("timeline.json", format!("{timeline}\n"))];
+    if result.identity.real.is_none() && !result.findings.was_interrupted {
+        texts.push(("token.txt", token + "\n"));
+    }
 
     texts.extend(played.node_log.clone().map(|log| ("nodes.log", log)));
     texts.extend(diagnosis.map(|diagnosis| ("failure.json", format!("{:#}\n", serde_json::json!(diagnosis)))));
     texts.extend(["plots/ramp-throughput.svg", "plots/ramp-latency.svg"].into_iter().zip(plot::of_last_ramp(result)));
-    let is_repeatable = result.identity.real.is_none() && !result.findings.was_interrupted;
-    texts.retain(|(name, _)| *name != "token.txt" || is_repeatable);
 
     let mut all = files(result, &resolved);
     all.retain(|(name, _)| texts.iter().all(|(own, _)| own != name));

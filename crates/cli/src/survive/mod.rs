@@ -8,7 +8,7 @@ use clap::Args;
 use local_machine::folder::marked;
 use protocol::run_time::MILLISECOND;
 use report::document::{Block, Document};
-use scenario::{Effective, Load, Scenario, Timers, Work, node, quoted, timers};
+use scenario::{Effective, FaultKind, Load, Scenario, Timers, Work, node, quoted, timers};
 use seed_search::seeds::Seeds;
 
 use crate::arguments::values::set;
@@ -96,7 +96,7 @@ fn failures(scenario: &Scenario) -> Vec<Failure> {
 
 /// The scenario that tests one failure. The user's workloads are replaced by probes: light producers that write to
 /// every partition. The hosts stay down for longer than any failover takes.
-fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario, CommandError> {
+fn plan(scenario: &Scenario, failure: &Failure, kind: FaultKind) -> Result<Scenario, CommandError> {
     let effective = Effective::of(scenario);
     let probes = scenario.topics.iter().zip(1..).map(|(topic, number): (_, u32)| {
         let acks = scenario.loads.iter().filter_map(|load| match &load.work {
@@ -112,7 +112,8 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
     });
 
     // Kafka loses unsynced records if all replicas lose power. This command asks about availability, so it keeps them.
-    let more = if fault == "power_off" { r#", lose = "nothing""# } else { "" };
+    let more = if kind == FaultKind::PowerOff { r#", lose = "nothing""# } else { "" };
+    let fault = kind.word();
     let faults: Vec<String> =
         failure.hosts.iter().map(|host| format!(r#"{{ at = "hurt", {fault} = "{host}"{more} }}"#)).collect();
 
@@ -122,7 +123,7 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
     plain = plain.at_full_size();
 
     // A client may wait for each silent host in turn, so the failover may take that much longer.
-    let failovers = if matches!(fault, "kill" | "stop") { 1 } else { failure.hosts.len() as u64 + 1 };
+    let failovers = if matches!(kind, FaultKind::Kill | FaultKind::Stop) { 1 } else { failure.hosts.len() as u64 + 1 };
     let length_ms = timers::bound(scenario, true).total_ns / MILLISECOND * failovers + PROBING_MS;
     let mut plan =
         with_timeline(&plain, length_ms, &faults, &Vec::from_iter(probes.chain(coordinator_sets(scenario))))?;
@@ -201,7 +202,7 @@ fn check_healthy_cluster(
     out: &Path,
     terminal: &mut Terminal,
 ) -> Result<(), CommandError> {
-    let plan = plan(scenario, &Failure { file: "no-host".to_owned(), ..Failure::default() }, "kill")?;
+    let plan = plan(scenario, &Failure { file: "no-host".to_owned(), ..Failure::default() }, FaultKind::Kill)?;
     let run = batch.run("without failures", &[batch.child(&out.join("no-host.toml"), &plan, 1)], terminal)?.remove(0);
     let why = match run.line.unserved.first() {
         Some(partition) => format!("{partition} accepts no writes"),
@@ -235,7 +236,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     let mut children = Vec::new();
     for failure in &failures {
         for (index, fault) in faults.iter().enumerate() {
-            let plan = plan(&scenario, failure, fault)?;
+            let plan = plan(&scenario, failure, FaultKind::named(fault).expect("a possible value"))?;
             let file = out.join(format!("{}.toml", answer::file_name(&failure.file, index, fault)));
             seconds += estimate::seconds_per_run(&plan) * each as f64;
             children.extend(seeds.iter().map(|seed| batch.child(&file, &plan, seed)));
@@ -298,7 +299,7 @@ timeline.phases = [{ name = "steady", for = "1s" }]
 expect = {}
 "#;
         let scenario = read_generated("patient", text, &[], true).expect("a good scenario").scenario;
-        let plan = plan(&scenario, &failures(&scenario)[0], "power_off").expect("a good scenario");
+        let plan = plan(&scenario, &failures(&scenario)[0], FaultKind::PowerOff).expect("a good scenario");
         let shape = &plan.loads[0].options.shape;
         assert_eq!((shape.request_timeout, shape.number("metadata.max.age.ms")), (4_000 * MILLISECOND, Some(7_000)));
         assert!(plan.resolved_faults().contains(r#"lose = "nothing""#), "{}", plan.resolved_faults());
@@ -324,7 +325,8 @@ expect = {}
         ] {
             let sets = Vec::from_iter(sets.iter().map(|set| (*set).to_owned()));
             let scenario = read_generated("internal", text, &sets, true).expect("a good scenario").scenario;
-            let config = plan(&scenario, &failures(&scenario)[0], "kill").expect("a good scenario").cluster.config;
+            let config =
+                plan(&scenario, &failures(&scenario)[0], FaultKind::Kill).expect("a good scenario").cluster.config;
             let counts = [&config["offsets.topic.num.partitions"], &config["transaction.state.log.num.partitions"]];
             assert_eq!(counts, expected, "{sets:?}");
         }

@@ -13,7 +13,7 @@ use pages::plot::Axis;
 use report::document::{Block, Cell, Document};
 use report::metrics::{self, Amounts, Kind};
 use scenario::metric::View;
-use scenario::{RateSource, Scenario, Work, timers};
+use scenario::{FaultKind, Metric, RateSource, Scenario, Work, timers};
 use seed_search::child::ChildRun;
 use seed_search::seeds::Seeds;
 
@@ -78,7 +78,7 @@ enum Case {
     RollingRestart,
     Rack,
     /// The followers drop out of the ISR, and then this fault (`kill` or `power_off`) hits the leader.
-    LastInSync(&'static str),
+    LastInSync(FaultKind),
     /// No eligible replica is left until the leader returns, so only an unclean election can end the outage sooner.
     Unclean,
     /// All nodes lose power.
@@ -102,8 +102,12 @@ const CASES: [NamedCase; 11] = [
     NamedCase { name: "slow disk", file: "slow-disk", case: Case::SlowDisk },
     NamedCase { name: "rolling restart", file: "rolling-restart", case: Case::RollingRestart },
     NamedCase { name: "rack cut off", file: "rack-cut-off", case: Case::Rack },
-    NamedCase { name: "last in-sync replica killed", file: "lone-kill", case: Case::LastInSync("kill") },
-    NamedCase { name: "last in-sync replica loses power", file: "lone-power-cut", case: Case::LastInSync("power_off") },
+    NamedCase { name: "last in-sync replica killed", file: "lone-kill", case: Case::LastInSync(FaultKind::Kill) },
+    NamedCase {
+        name: "last in-sync replica loses power",
+        file: "lone-power-cut",
+        case: Case::LastInSync(FaultKind::PowerOff),
+    },
     NamedCase { name: "power cut", file: "power-cut", case: Case::PowerCut },
     NamedCase { name: "stuck follower", file: "stuck-follower", case: Case::StuckFollower },
     NamedCase { name: "unclean election possible", file: "unclean-election", case: Case::Unclean },
@@ -152,8 +156,9 @@ impl FaultTimes {
             Case::LastInSync(end) => {
                 // A killed leader stays down for at least as long as the ISR took to shrink, so that its absence is the
                 // longest outage.
-                let down_ms = if end == "kill" { isr_exit_ms.max(down_ms) } else { down_ms };
+                let down_ms = if end == FaultKind::Kill { isr_exit_ms.max(down_ms) } else { down_ms };
 
+                let end = end.word();
                 faults.push(line(at + isr_exit_ms, &format!(r#"{end} = "{leader}", restart_after = "{down_ms}ms""#)));
                 (stuck(&others, isr_exit_ms + 1), isr_exit_ms + down_ms)
             }
@@ -450,7 +455,7 @@ fn compare(case: Case, runs: &[[FinishedRun; 2]], requested: &[Kind]) -> Vec<Dif
 
     // Error responses are fast. If the change causes errors, lower latencies are therefore no improvement.
     let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
-    if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == MetricVerdict::Worse) {
+    if is_idle || differences.iter().any(|it| it.kind.is(Metric::Errors) && it.call == MetricVerdict::Worse) {
         differences.retain(|it| it.call != MetricVerdict::Better || it.is_loss_of_records());
     }
     differences

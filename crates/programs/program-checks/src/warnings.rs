@@ -7,7 +7,7 @@ use collections::SortedMap;
 use history::Seconds;
 use protocol::run_time::Time;
 use report::{CaseEnd, TopicWritten};
-use scenario::{Case, Guarantee, Life};
+use scenario::{Case, FaultKind, Guarantee, Life};
 use wording::counted;
 
 use crate::findings::Findings;
@@ -151,7 +151,7 @@ fn settings(view: ProgramView<'_>, findings: &mut Findings, written: &TopicWritt
 
 fn short_pauses(view: ProgramView<'_>, findings: &mut Findings) {
     let is_own = |host: &String| view.instances.on(host).is_some_and(|process| process.program == view.index);
-    let pauses = view.ending.faults.iter().filter(|fault| fault.kind == "pause" && fault.hosts.iter().any(is_own));
+    let pauses = view.ending.faults.iter().filter(|fault| fault.is(FaultKind::Pause) && fault.hosts.iter().any(is_own));
     // A case removes the paused member from its group, or waits for the session timeout.
     let pauses = pauses.filter(|fault| Case::of_label(&fault.label).is_none());
     let Some(longest) = pauses.max_by_key(|fault| fault.end_ns - fault.start_ns) else { return };

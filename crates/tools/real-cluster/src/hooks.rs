@@ -203,7 +203,7 @@ pub fn call_of(step: &Step) -> Call {
     let id = |node: &Node| node.id.0.to_string();
     let peers = |of: &dyn Fn(&Node) -> String| step.peers.iter().map(of).collect::<Vec<_>>().join(" ");
     let own = [
-        ("FAULT", step.word.to_owned()),
+        ("FAULT", step.kind.word().to_owned()),
         ("LABEL", step.label.clone()),
         ("NODE", step.node.host.clone()),
         ("NODE_ID", id(&step.node)),
@@ -219,7 +219,7 @@ pub fn call_of(step: &Step) -> Call {
     for (name, value) in own {
         environment.insert(format!("WAVETANK_{name}"), value);
     }
-    Call { word: step.word.to_owned(), host: step.node.host.clone(), environment }
+    Call { word: step.kind.word().to_owned(), host: step.node.host.clone(), environment }
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use local_machine::machine::{self, Stopwatch};
 use runtime::Address;
 use rustix::process::Signal;
 use scenario::node::{CONTROLLER_PORT, PORT};
-use scenario::{Implementation, Scenario};
+use scenario::{FaultKind, Implementation, Scenario};
 
 use crate::process::Process;
 use crate::warm::WarmMemory;
@@ -172,17 +172,17 @@ impl<'a> Processes<'a> {
         }
     }
 
-    fn try_act(&mut self, Step { word, is_end, to, node: Node { host, .. }, .. }: Step) -> Result<(), MachinesError> {
+    fn try_act(&mut self, Step { kind, is_end, to, node: Node { host, .. }, .. }: Step) -> Result<(), MachinesError> {
         if let Some(to) = to {
             self.replaced.insert(host.clone(), to);
         }
-        match (word, is_end, self.running.get_mut(&host)) {
-            ("pause", _, Some(node)) => {
+        match (kind, is_end, self.running.get_mut(&host)) {
+            (FaultKind::Pause, _, Some(node)) => {
                 node.pauses = if is_end { node.pauses.saturating_sub(1) } else { node.pauses + 1 };
                 node.process.signal(if node.pauses > 0 { Signal::STOP } else { Signal::CONT });
             }
-            ("pause", _, None) => {}
-            ("stop", false, Some(node)) => {
+            (FaultKind::Pause, _, None) => {}
+            (FaultKind::Stop, false, Some(node)) => {
                 node.state = State::Stopping;
                 node.stopping.get_or_insert_with(Stopwatch::start);
                 node.process.signal(Signal::TERM);
@@ -195,7 +195,7 @@ impl<'a> Processes<'a> {
             (_, true, None) => self.start(&host)?,
             (_, false, _) => self.kill(&host),
         }
-        if word == "wipe" && !is_end {
+        if kind == FaultKind::Wipe && !is_end {
             broker_file::wipe(&self.dir.join(&host)).map_err(|error| ProcessError::Wipe { host, error })?;
         }
         Ok(())

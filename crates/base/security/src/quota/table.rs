@@ -36,6 +36,11 @@ impl Key {
             Self::Connections => "connection_creation_rate",
         }
     }
+
+    /// Whether the quota limits bytes per second.
+    pub const fn is_byte_rate(self) -> bool {
+        matches!(self, Self::Produce | Self::Fetch)
+    }
 }
 
 /// The address in the name of an `ip`. Kafka looks names up; only `localhost` is the same on every node.

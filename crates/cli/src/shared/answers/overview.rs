@@ -3,6 +3,7 @@
 use collections::StableSort;
 use report::document::{Block, Cell, Document, Table};
 use report::metrics::{Amount, Kind, NotRecovered, Unit};
+use scenario::Metric;
 
 use super::pairs::{Difference, MetricVerdict, Pair};
 
@@ -58,7 +59,7 @@ pub fn has_verdict(all: &[ComparedCase], call: MetricVerdict) -> bool {
 /// Adds the table and the sentences that summarize it. Sentences about lost records come first.
 pub fn add(document: &mut Document, cases: &[ComparedCase], words: &Words) {
     let mut sentences = Vec::from_iter(cases.iter().filter_map(|case| describe_loss(case, words)));
-    let counts_losses = |case: &ComparedCase| case.differences.iter().any(|it| it.kind.key == "lost");
+    let counts_losses = |case: &ComparedCase| case.differences.iter().any(|it| it.kind.is(Metric::Lost));
     if sentences.is_empty() && cases.iter().all(counts_losses) {
         sentences.push("No acknowledged record is lost on either side.".to_owned());
     }

@@ -186,7 +186,7 @@ impl Difference {
 
     /// Whether the metric is the number of lost records, and at least one side lost some.
     pub fn is_loss_of_records(&self) -> bool {
-        self.kind.key == "lost" && self.means != [Amount::exact(0.0); 2]
+        self.kind.is(Metric::Lost) && self.means != [Amount::exact(0.0); 2]
     }
 
     pub fn is_mean_worse(&self) -> bool {

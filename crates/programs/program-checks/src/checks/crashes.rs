@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::ErrorCode;
 use protocol::run_time::Time;
-use scenario::Life;
+use scenario::{FaultKind, Life};
 
 use crate::findings::Findings;
 use crate::last_requests;
@@ -85,7 +85,7 @@ fn find_problem_at_startup(
     let is_new = |error: &StandingError| {
         is_routine(error.request.api, error.code) && error.first_at >= ended_at - MIN_RETRY_PERIOD
     };
-    let mut faults = view.instances.incidents.iter().filter(|incident| &*incident.host == "fault");
+    let mut faults = view.instances.faults.iter();
     let follows_fault =
         faults.any(|fault| (error.first_at - MIN_RETRY_PERIOD..=error.first_at).contains(&Time(fault.at_ns)));
     let has_worked = earlier.any(|(_, requests)| requests.working_since.is_some());
@@ -98,7 +98,7 @@ fn find_recent_problem(view: ProgramView<'_>, requests: &Requests, recent: Range
     let ended_at = recent.end;
     let mut faults = view.ending.faults.iter().filter(|fault| Time(fault.start_ns) < ended_at);
     let is_long_outage = faults.any(|fault| {
-        let cuts_off = matches!(fault.kind.as_str(), "cut" | "isolate" | "pause" | "hang");
+        let cuts_off = fault.is_any(&[FaultKind::Cut, FaultKind::Isolate, FaultKind::Pause, FaultKind::Hang]);
         cuts_off
             && Time(fault.end_ns) >= recent.start
             && Time(fault.end_ns).min(ended_at) - Time(fault.start_ns) > MIN_RETRY_PERIOD
@@ -107,7 +107,7 @@ fn find_recent_problem(view: ProgramView<'_>, requests: &Requests, recent: Range
         return None;
     }
 
-    let fault_incidents = view.instances.incidents.iter().filter(|incident| &*incident.host == "fault");
+    let fault_incidents = view.instances.faults.iter();
 
     // An injected OUT_OF_ORDER_SEQUENCE_NUMBER tells the client that the broker has lost records, so the client may
     // exit.

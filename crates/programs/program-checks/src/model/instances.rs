@@ -97,6 +97,8 @@ pub(crate) struct Instances {
     by_host: SortedMap<Arc<str>, usize>,
     /// Faults and the ends of processes, in order of time.
     pub incidents: Vec<StoryLine>,
+    /// The incidents that are faults.
+    pub faults: Vec<StoryLine>,
     /// The last incident about its host when a process ended.
     ends: SortedMap<Process, usize>,
     /// When the world was behind the wall clock, and by how much.
@@ -184,6 +186,13 @@ impl Instances {
     /// The present processes of a program that have sent a request.
     pub fn connected(&self, program: usize) -> impl Iterator<Item = (Process, &Requests)> {
         self.of(program).filter_map(|instance| Some((instance.process, self.requests.get(&instance.process)?)))
+    }
+
+    /// Adds the incident that a fault has begun, or has struck a message.
+    pub fn add_fault(&mut self, at: Time, text: &str) {
+        let incident = line(at, "fault", text);
+        self.faults.push(incident.clone());
+        self.incidents.push(incident);
     }
 
     /// The process of this host ends by the last incident about it.

@@ -26,7 +26,6 @@ use crate::model::queues::Queues;
 use crate::model::records::Records;
 use crate::model::sends::Sends;
 use crate::subject::Subject;
-use crate::words::line;
 
 /// A connection that ends so soon after a broker has read a request may have been closed because of it.
 const AT_ONCE: Duration = Duration::from_millis(20);
@@ -110,9 +109,9 @@ impl Traffic {
                 self.instances.advance_process(host);
                 self.sends.forget(host);
             }
-            Observation::FaultBegan { what, .. } => self.instances.incidents.push(line(at, "fault", what)),
+            Observation::FaultBegan { what, .. } => self.instances.add_fault(at, what),
             Observation::FaultStruck { label, what } => {
-                self.instances.incidents.push(line(at, "fault", format!("{label} hits: {what}")));
+                self.instances.add_fault(at, &format!("{label} hits: {what}"));
             }
             _ => self.logs.observe(at, (host, node), what),
         }

@@ -16,7 +16,7 @@ use collections::StableSort;
 use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
 use report::CaseEnd;
-use scenario::Life;
+use scenario::{FaultKind, Life};
 
 use crate::findings::Findings;
 use crate::model::instances::Standstill;
@@ -119,7 +119,9 @@ impl Standing {
 fn backoff(ending: Ending<'_>, wait: Wait) -> Duration {
     const MAX_PAUSE: Duration = Duration::from_secs(120);
     let mut until = Time::ZERO;
-    for fault in ending.faults.iter().filter(|fault| matches!(fault.kind.as_str(), "cut" | "isolate" | "swizzle")) {
+    for fault in
+        ending.faults.iter().filter(|fault| fault.is_any(&[FaultKind::Cut, FaultKind::Isolate, FaultKind::Swizzle]))
+    {
         let end = Time(fault.end_ns).min(wait.since);
         until = until.max(end + (end - Time(fault.start_ns)).min(MAX_PAUSE));
     }

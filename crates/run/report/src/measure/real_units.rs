@@ -9,7 +9,7 @@ use scenario::{RateSource, Scenario, initial_load};
 
 use crate::measure::circumstances::{AcksRow, OutageRow, OverloadRow};
 use crate::measure::scale::Scale;
-use crate::measure::usage::Usage;
+use crate::measure::usage::{HostKind, Usage};
 use crate::measure::{Bin, Delivery, Measured, PhaseDelivery, PhaseRow};
 use crate::result::measurements::Measurements;
 
@@ -235,7 +235,7 @@ impl<'a> RealUnits<'a> {
         for row in &mut usage.work {
             row.records = scaled(row.records, self.mean_records);
             row.bytes *= bytes;
-            if row.of == "nodes" {
+            if row.of == HostKind::Nodes {
                 row.cpu_ns *= brokers;
             }
         }

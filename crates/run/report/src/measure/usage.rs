@@ -90,11 +90,19 @@ impl Usage {
     }
 }
 
+/// The hosts whose work is added up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum HostKind {
+    #[default]
+    Nodes,
+    Clients,
+}
+
 /// One kind of work of all nodes, or of all clients.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct WorkRow {
-    /// `nodes` or `clients`.
-    pub of: &'static str,
+    pub of: HostKind,
     pub kind: &'static str,
     pub times: u64,
     pub records: u64,

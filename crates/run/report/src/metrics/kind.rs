@@ -57,6 +57,11 @@ impl Kind {
         self.key == self.family
     }
 
+    /// Whether this is the value of `metric` in the whole run.
+    pub fn is(&self, metric: Metric) -> bool {
+        self.is_of_run() && self.metric == metric
+    }
+
     /// Whether this is the value that an SLO checks, like `slo: p99 in sale`.
     pub fn is_of_slo(&self) -> bool {
         self.key.starts_with(SLO_PREFIX)

@@ -10,8 +10,8 @@ use crate::render::files::files;
 use crate::stored::intervals::Intervals;
 use crate::tests::{failing, result};
 use crate::{
-    EventCount, Exemption, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult, WorkRow,
-    read_result,
+    EventCount, Exemption, HostKind, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult,
+    WorkRow, read_result,
 };
 
 /// Results that three earlier commits wrote. Each list of rows is shortened to its first row.
@@ -28,7 +28,8 @@ fn with_optional_keys() -> RunResult {
     let mut result = result();
     result.measurements.usage.errors =
         vec![PredictionError { figure: "p50".to_owned(), least_percent: -5, most_percent: 9 }];
-    result.measurements.usage.work = vec![WorkRow { of: "nodes", kind: "all", cpu_ns: 7, ..WorkRow::default() }];
+    result.measurements.usage.work =
+        vec![WorkRow { of: HostKind::Nodes, kind: "all", cpu_ns: 7, ..WorkRow::default() }];
     result.measurements.counters.happened = vec![EventCount { event: "fenced", times: 2 }];
     result.measurements.delivery.readers = vec![ReaderRow::default()];
     result.findings.exempted = vec![Exemption::new("acked-durable", 24, "of an election")];

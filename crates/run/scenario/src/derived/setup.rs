@@ -33,8 +33,8 @@ pub fn setup(scenario: &Scenario) -> Setup {
     });
     let (nodes, topics) =
         if scenario.needs_cluster() { (nodes.collect(), topics.collect()) } else { Default::default() };
-    let clocks_lie = scenario.faults.iter().map(|fault| fault.action.word()).any(is_of_clocks)
-        || scenario.chaos.iter().flat_map(|chaos| &chaos.menu).any(|(word, _)| is_of_clocks(word.word()));
+    let clocks_lie = scenario.faults.iter().any(|fault| fault.action.kind().is_of_clocks())
+        || scenario.chaos.iter().flat_map(|chaos| &chaos.menu).any(|(kind, _)| kind.is_of_clocks());
     let elr = timers::number(scenario, "wavetank.eligible.leader.replicas.version") > 0;
     let producers_expire_ms = least(scenario, "producer.id.expiration.ms").filter(|ms| *ms < DAY_MS);
     Setup {
@@ -62,10 +62,6 @@ pub fn unclean_topics(scenario: &Scenario) -> SortedSet<String> {
     let all = own.chain([(OFFSETS_TOPIC, effective.inherited(KEY))]);
     let allows = |values: &SortedSet<String>| values.iter().any(|value| value.eq_ignore_ascii_case("true"));
     all.filter(|(_, values)| allows(values)).map(|(name, _)| name.to_owned()).collect()
-}
-
-fn is_of_clocks(word: &str) -> bool {
-    word.starts_with("clock_")
 }
 
 /// The lowest value that a node has for a property.

@@ -16,6 +16,7 @@ use crate::derived::index::Index;
 use crate::derived::node;
 use crate::derived::queues::{GroupNumber, NUMBERS};
 use crate::derived::timers::{client_config, client_of};
+use crate::fault::FaultKind;
 use crate::fault::{Action, ProcessAction};
 use crate::model::shape::RateSource;
 use crate::model::{Group, Load, Produce, Scenario, Work};
@@ -260,7 +261,7 @@ impl Node<'_> {
         self.at_least("group.share.max.size", members, &format!("group `{group}` has that many members"));
         let brokers = i64::from(self.scenario.cluster.brokers);
         self.at_most("share.coordinator.state.topic.replication.factor", brokers, "the cluster has that many brokers");
-        let is_upgraded = self.scenario.faults.iter().any(|fault| fault.action.word() == "upgrade");
+        let is_upgraded = self.scenario.faults.iter().any(|fault| fault.action.kind() == FaultKind::Upgrade);
         for (name, least) in [("wavetank.metadata.version", 28), (config::share::LEVEL_OF_NEW, 1)] {
             if self.is_named(name) && !is_upgraded {
                 self.at_least(name, least, "otherwise share groups are disabled");

@@ -1,5 +1,6 @@
 //! The phases of a timeline.
 
+use crate::fault::FaultKind;
 use crate::fault::{Action, At, FaultLine};
 use crate::model::shape;
 use crate::syntax::diagnostic::Spanned;
@@ -35,6 +36,7 @@ impl Phase {
 
     /// Whether a fault is a `roll` whose `at` names this phase.
     pub fn begins_roll(&self, fault: &FaultLine) -> bool {
-        fault.action.word() == "roll" && matches!(&fault.at.value, At::Phase(name, _) if *name == self.name.value)
+        fault.action.kind() == FaultKind::Roll
+            && matches!(&fault.at.value, At::Phase(name, _) if *name == self.name.value)
     }
 }

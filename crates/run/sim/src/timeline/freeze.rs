@@ -66,7 +66,7 @@ impl Driver<'_> {
             // A pause does not count, because it ends with its process.
             let is_isolated = self.timeline.faults.iter().any(|scenario_runner::BegunFault { span, ended, .. }| {
                 let of_the_rest = span.hosts.iter().all(|host| !core.contains(host));
-                !ended && of_the_rest && span.kind == "isolate" && span.hosts.contains(&host)
+                !ended && of_the_rest && span.is(FaultKind::Isolate) && span.hosts.contains(&host)
             });
             let how = match (self.cluster.is_up(&host), is_isolated) {
                 (false, _) => "down",

@@ -25,7 +25,7 @@ impl Driver<'_> {
         let placed = self.present_racks();
         let lost = self.racks_lost_by(index, &placed);
         let span = &self.timeline.faults[index].span;
-        let isolates = span.kind == FaultKind::Isolate.word();
+        let isolates = span.is(FaultKind::Isolate);
         for (position, host) in span.hosts.iter().enumerate() {
             if let Some(rack) = placed.get(host).filter(|rack| lost.contains(*rack))
                 && let Some((load, _)) = self.scenario.client_on(host)

@@ -121,7 +121,7 @@ impl<'a> Target<'a> for Driver<'a> {
     fn after_end(&mut self, index: usize) {
         let fault = &self.timeline.faults[index].span;
         let lacked_room = |host: &String| self.with_watch(|watch| watch.processes.has_lacked_room(node_id(host)));
-        if fault.kind == FaultKind::DiskFull.word()
+        if fault.is(FaultKind::DiskFull)
             && (self.scenario.cluster.conduct().is_kafka() || fault.hosts.iter().any(lacked_room))
         {
             faults::restart(self, index);

@@ -19,7 +19,7 @@ pub(crate) mod volumes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cluster_checks::event::{Stamped, StampedFact, is_milestone, offline_note, partition_of};
+use cluster_checks::event::{Stamped, StampedFact, is_milestone, partition_of};
 use cluster_checks::topics::{PresentEvent, Topics};
 use cluster_checks::{Auditor, DiskChange, HostDisk, Inspection};
 use collections::SortedMap;
@@ -367,7 +367,9 @@ impl Watch {
                 self.milestones.push(stamp(Observation::Note { what: format!("takes {directory} offline: {why}") }));
                 self.triggers.wake().notify_one();
             }
-            Fact::ReplicaOffline { partition, .. } => self.milestones.push(stamp(offline_note(partition))),
+            Fact::ReplicaOffline { partition, .. } => {
+                self.milestones.push(stamp(Observation::ReplicaOffline { partition: partition.clone() }));
+            }
             _ => {}
         }
     }

@@ -15,6 +15,7 @@ use report::measure::FaultSpan;
 use report::{CoreRow, StoryRow, ViolationRow, duration};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
+use scenario::FaultKind;
 use transcript::words;
 
 use super::acknowledgement;
@@ -188,9 +189,14 @@ impl<'a> Outline<'a> {
             _ => false,
         });
         if let Some(event @ Stamped { what: Observation::FaultStruck { label, what }, .. }) = message {
-            let text = match self.faults.iter().find(|span| span.label == *label).map(|span| span.kind.as_str()) {
-                Some("force_error") => format!("{what} gets an injected error (force_error)"),
-                Some("lost_message") => format!("{what} is lost"),
+            let text = match self
+                .faults
+                .iter()
+                .find(|span| span.label == *label)
+                .and_then(|span| FaultKind::named(&span.kind))
+            {
+                Some(FaultKind::ForceError) => format!("{what} gets an injected error (force_error)"),
+                Some(FaultKind::LostMessage) => format!("{what} is lost"),
                 _ => format!("{what} is delayed"),
             };
             self.faults.retain(|span| span.label != *label);

@@ -28,6 +28,7 @@ mod trouble;
 
 use std::time::Duration;
 
+use cluster_checks::event::describe;
 use collections::StableSort;
 use protocol::run_time::Time;
 use report::screen::Failure;
@@ -172,8 +173,10 @@ impl Diagnosis {
         let mut warnings = Vec::new();
         for event in &recorded.evidence.milestones {
             match &event.what {
-                Observation::FaultBegan { what, .. } => faults.push((event, what)),
-                Observation::Note { what } => warnings.push((event, what)),
+                Observation::FaultBegan { what, .. } => faults.push((event, what.clone())),
+                Observation::Note { .. } | Observation::ReplicaOffline { .. } => {
+                    warnings.push((event, describe(&event.what)));
+                }
                 _ => {}
             }
         }
@@ -181,7 +184,7 @@ impl Diagnosis {
         for mut events in [faults, warnings] {
             events.stable_sort_by_key(|(event, _)| event.at_ns.abs_diff(failed_ns));
             for (event, text) in events.into_iter().take(MAX_ROWS_OF_KIND) {
-                if story.iter().any(|row| row.at_ns == event.at_ns && row.text.contains(text)) {
+                if story.iter().any(|row| row.at_ns == event.at_ns && row.text.contains(&text)) {
                     continue;
                 }
                 let index = story.partition_point(|row| row.at_ns <= event.at_ns);
@@ -190,7 +193,6 @@ impl Diagnosis {
                 }
                 let at_ns = event.at_ns;
                 let host = event.host.to_string();
-                let text = text.clone();
                 story.insert(index, StoryRow { at_ns, host, text, first_wrong: false, id: 0, by_check: false });
             }
         }

@@ -265,13 +265,13 @@ impl Stall {
     /// Adds the nodes that are down, are fenced, know no quorum leader, or have long been behind the metadata log.
     fn add_node_states(&mut self, run: &RunIndex<'_>, earlier_events: &[&Stamped], at: Moment) {
         // Find the last event of each host for each aspect of its state.
-        let mut last: SortedMap<(String, &str), &Stamped> = SortedMap::new();
+        let mut last: SortedMap<(String, Aspect), &Stamped> = SortedMap::new();
         for event in earlier_events {
             let (host, aspect) = match &event.what {
-                Observation::ProcessStarted | Observation::ProcessEnded { .. } => (&*event.host, "process"),
-                Observation::BrokerCommitted { broker, .. } => (&*host_of(*broker), "fencing"),
-                Observation::ImageApplied { .. } => (&*event.host, "image"),
-                Observation::QuorumState { .. } => (&*event.host, "quorum"),
+                Observation::ProcessStarted | Observation::ProcessEnded { .. } => (&*event.host, Aspect::Process),
+                Observation::BrokerCommitted { broker, .. } => (&*host_of(*broker), Aspect::Fencing),
+                Observation::ImageApplied { .. } => (&*event.host, Aspect::Image),
+                Observation::QuorumState { .. } => (&*event.host, Aspect::Quorum),
                 _ => continue,
             };
             last.insert((host.to_owned(), aspect), event);
@@ -281,13 +281,15 @@ impl Stall {
             |event: &Stamped| if let Observation::ImageApplied { offset, .. } = event.what { offset.0 } else { -1 };
         let newest = last.values().map(|it| image(it)).max().unwrap_or(0);
         let is_down = |host: &str| {
-            last.get(&(host.to_owned(), "process")).is_some_and(|it| it.what != Observation::ProcessStarted)
+            last.get(&(host.to_owned(), Aspect::Process)).is_some_and(|it| it.what != Observation::ProcessStarted)
         };
 
         for ((host, aspect), event) in last.iter().filter(|((host, _), _)| !node_id(host).is_none()) {
             let text = match &event.what {
                 Observation::ProcessEnded { .. } => format!("is down: {}", describe(&event.what)),
-                _ if is_down(host) || (time(at) - time(moment(event)) < MIN_STUCK_TIME && *aspect != "quorum") => {
+                _ if is_down(host)
+                    || (time(at) - time(moment(event)) < MIN_STUCK_TIME && *aspect != Aspect::Quorum) =>
+                {
                     continue;
                 }
                 Observation::BrokerCommitted { fenced: true, .. } => "is fenced".to_owned(),
@@ -295,7 +297,7 @@ impl Stall {
                     self.lagging.get_or_insert((host.clone(), metadata_log()));
                     format!("is {}", describe(&event.what))
                 }
-                _ if *aspect == "image" && image(event) < newest => {
+                _ if *aspect == Aspect::Image && image(event) < newest => {
                     self.lagging.get_or_insert((host.clone(), metadata_log()));
                     self.lines.push(Line::of_event(event, LineClass::Pinned));
                     let fetch = self.describe_last_fetch(run, host, &metadata_log(), at);
@@ -306,6 +308,15 @@ impl Stall {
             self.add("node", format!("{host} since {} {text}", story_time(event.at_ns)));
         }
     }
+}
+
+/// A part of a node's state. The evidence about one node has this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Aspect {
+    Fencing,
+    Image,
+    Process,
+    Quorum,
 }
 
 /// Finds the requests that, at the moment `at`, have been getting an error or no response for a long time.

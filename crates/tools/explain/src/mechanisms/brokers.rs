@@ -15,7 +15,7 @@ const CHURN_CONNECTIONS: u64 = 10;
 
 /// Finds a full disk that made writes fail, and points to the retention settings of the topic that got the most data.
 pub(super) fn find_full_disk(run: &Run<'_>, is_wanted: &dyn Fn(&FaultSpan) -> bool) -> Option<Mechanism> {
-    let spans = Vec::from_iter(run.faults().filter(|span| span.kind == FaultKind::DiskFull.word() && is_wanted(span)));
+    let spans = Vec::from_iter(run.faults().filter(|span| span.is(FaultKind::DiskFull) && is_wanted(span)));
     let span = spans.first()?;
     let hosts = SortedSet::from_iter(spans.iter().flat_map(|span| &span.hosts).map(String::as_str));
     let has_exited =

@@ -87,7 +87,7 @@ impl Requests<'_> {
     /// Whether a socket buffer of these clients was full for most of the time in which a link was slow.
     fn is_socket_buffer_full(&self, at_ns: u64) -> bool {
         let run = self.run;
-        let fault = run.active_faults(at_ns).find(|span| span.kind == FaultKind::SlowLink.word());
+        let fault = run.active_faults(at_ns).find(|span| span.is(FaultKind::SlowLink));
         let Some((fault, phase)) = fault.zip(run.phase_at(at_ns)) else { return false };
 
         let slow_ns = fault.end_ns.min(phase.end_ns) - fault.start_ns.max(phase.start_ns);

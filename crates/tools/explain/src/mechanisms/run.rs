@@ -214,7 +214,7 @@ impl<'a> Run<'a> {
     }
 
     pub fn has_fault(&self, host: &str, kind: FaultKind, at_ns: u64) -> bool {
-        self.active_faults(at_ns).any(|span| span.kind == kind.word() && span.hosts.iter().any(|it| it == host))
+        self.active_faults(at_ns).any(|span| span.is(kind) && span.hosts.iter().any(|it| it == host))
     }
 
     /// Describes the fault on a host's disk at `at_ns`, for example "the disk of b1 was slow (slow_disk)".

@@ -7,7 +7,6 @@ use history::{ClientId, LoadInfo, SendOutcome, SendRef};
 use instrument::TimerKind;
 use protocol::ApiKey;
 use protocol::run_time::Time;
-use runtime::Observation;
 use runtime::cause::Cause;
 use world::HostId;
 use world::causes::{CausedEvent, Occurrence};

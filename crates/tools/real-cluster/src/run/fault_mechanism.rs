@@ -3,8 +3,8 @@
 use history::hosts::node_id;
 use protocol::ApiKey;
 use scenario::{
-    Action, Details, FaultLine, NodeTerm, ProcessAction, Reassignment, ReassignmentGoal, Scenario, Support, Target,
-    TopicOrder,
+    Action, Details, FaultKind, FaultLine, NodeTerm, ProcessAction, Reassignment, ReassignmentGoal, Scenario, Support,
+    Target, TopicOrder,
 };
 use transport::ApiRanges;
 
@@ -89,9 +89,9 @@ pub enum UnsupportedPlan {
     NoProducer,
 }
 
-/// The word under which the machines know a fault.
-pub fn word_of(action: &Action) -> &'static str {
-    if let Support::HookOf(other) = action.traits().on_real_cluster { other.word() } else { action.word() }
+/// The kind under which the machines know a fault.
+pub fn machine_kind(action: &Action) -> FaultKind {
+    if let Support::HookOf(other) = action.traits().on_real_cluster { other } else { action.kind() }
 }
 
 fn is_client(term: &NodeTerm) -> bool {
@@ -130,7 +130,7 @@ impl Abilities {
         if fault.on.is_some() {
             return Err(UnsupportedFault::FollowsEvent);
         }
-        let word = word_of(&fault.action);
+        let word = machine_kind(&fault.action).word();
         let support = fault.action.traits().on_real_cluster;
         match &fault.action {
             Action::Heal(_) => return Ok(FaultMechanism::Player),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::{NodeId, Uuid};
 use runtime::Address;
-use scenario::Implementation;
+use scenario::{FaultKind, Implementation};
 
 /// A node of a real cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,8 +27,8 @@ impl Node {
 /// The beginning or the end of a fault on one node.
 #[derive(Clone, Debug)]
 pub struct Step {
-    /// The fault's word; `stop` for each node of a `roll`.
-    pub word: &'static str,
+    /// `stop` for each node of a `roll`.
+    pub kind: FaultKind,
     pub label: String,
     pub is_end: bool,
     pub node: Node,

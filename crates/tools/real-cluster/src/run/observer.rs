@@ -12,7 +12,7 @@ use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{DescribeQuorumRequest, MetadataRequest};
 use protocol::run_time::Time;
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{LeaderEpoch, NodeId, Request, Str, TopicPartition};
+use protocol::{LeaderEpoch, NodeId, Str, TopicPartition};
 use report::gauges::PartitionState;
 use runtime::{Env, lock};
 use scenario_runner::observer::{RESPONSE_TIMEOUT, all_topics_request, ask};

@@ -21,8 +21,8 @@ use protocol::{Str, TopicPartition};
 use report::measure::Window;
 use runtime::{Env, Listener, Observation, lock};
 use scenario::setup::setup;
-use scenario::timers;
 use scenario::{Action, Scenario, TopicOrder};
+use scenario::{FaultKind, timers};
 
 use super::arrivals::await_arrivals;
 use super::broker_usage;
@@ -157,11 +157,11 @@ impl RealCluster<'_> {
                 (true, None) => OBSERVE_RARELY,
             },
             follows_processes: self.site.abilities.takes_hooks
-                && self.plan.faults.iter().any(|fault| fault.action.word() == "kill"),
+                && self.plan.faults.iter().any(|fault| fault.action.kind() == FaultKind::Kill),
             // Never on a user's cluster, which has other people's topics.
             accepts_losses: !self.site.abilities.takes_hooks
                 && self.plan.expect.keep == Keep::Nothing
-                && self.plan.faults.iter().any(|fault| fault.action.word() == "wipe"),
+                && self.plan.faults.iter().any(|fault| fault.action.kind() == FaultKind::Wipe),
             shrinking,
             ids: ids.clone(),
             view: Arc::clone(&self.view),

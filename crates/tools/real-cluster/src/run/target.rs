@@ -14,14 +14,14 @@ use rand_chacha::ChaCha8Rng;
 use report::measure::Window;
 use runtime::observation::ProcessEnd;
 use runtime::{Env, Observation, lock};
-use scenario::{Action, ProcessAction, Reassignment, Scenario, TopicOrder, timers};
+use scenario::{Action, FaultKind, ProcessAction, Reassignment, Scenario, TopicOrder, timers};
 
 use super::budget::Situation;
 use super::changes::{Change, ChangeOutcome, Changes};
 use super::clients::Clients;
 use super::cluster_view::ClusterView;
 use super::error::{Halt, RunError, StopReason};
-use super::fault_mechanism::{FaultMechanism, word_of};
+use super::fault_mechanism::{FaultMechanism, machine_kind};
 use super::kills::{BrokerState, Kill};
 use super::links::Rule;
 use super::machines::{CpuTime, Machines, Node, Step};
@@ -142,7 +142,7 @@ impl RealCluster<'_> {
             }
         }
         let step = |host: &String, peers: &[String]| Step {
-            word: word_of(action),
+            kind: machine_kind(action),
             label: fault.line.label.clone(),
             is_end: false,
             node: self.node(host),
@@ -166,7 +166,7 @@ impl RealCluster<'_> {
         if self.state.down.contains_key(&host) {
             return false;
         }
-        let how = if step.word == "stop" { ProcessEnd::Exited } else { ProcessEnd::Killed };
+        let how = if step.kind == FaultKind::Stop { ProcessEnd::Exited } else { ProcessEnd::Killed };
         lock(&self.view).record_event(self.now(), &host, Observation::ProcessEnded { how, why: step.label.clone() });
         self.state.down.insert(host, step.clone());
         self.machines.act(step);
@@ -185,7 +185,7 @@ impl RealCluster<'_> {
             let mut hits = 0;
             for step in steps {
                 let host = step.node.host.clone();
-                let is_checked = step.word == "kill" && self.site.abilities.takes_hooks;
+                let is_checked = step.kind == FaultKind::Kill && self.site.abilities.takes_hooks;
                 if self.take_down(step) {
                     hits += 1;
                     if is_checked {
@@ -317,7 +317,7 @@ impl RealCluster<'_> {
             }
         }
         self.recorder.set_resting(resting);
-        let acting = self.timeline.faults.iter().filter(|fault| !fault.ended && fault.span.kind != "roll");
+        let acting = self.timeline.faults.iter().filter(|fault| !fault.ended && !fault.span.is(FaultKind::Roll));
         let hosts = acting.flat_map(|fault| &fault.span.hosts).chain(self.state.down.keys());
         lock(&self.view).faulty_hosts = hosts.cloned().collect();
     }

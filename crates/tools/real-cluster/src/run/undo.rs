@@ -52,7 +52,7 @@ pub(super) fn end_steps(begun: Vec<Step>, lasting: &mut [Undo]) -> Vec<Step> {
 
 fn overlaps(one: &Step, other: &Step) -> bool {
     let is_shared = |peer: &Node| other.peers.iter().any(|it| it.id == peer.id);
-    one.word == other.word && one.node.id == other.node.id && (one.peers.is_empty() || one.peers.iter().any(is_shared))
+    one.kind == other.kind && one.node.id == other.node.id && (one.peers.is_empty() || one.peers.iter().any(is_shared))
 }
 
 fn is_same(one: &Step, other: &Step) -> bool {
@@ -90,7 +90,7 @@ mod tests {
 
     fn slow_disk(label: &str, fsync: &str) -> Step {
         Step {
-            word: "slow_disk",
+            kind: scenario::FaultKind::SlowDisk,
             label: label.to_owned(),
             is_end: false,
             node: Node::new("b1".to_owned(), NodeId(1), None),

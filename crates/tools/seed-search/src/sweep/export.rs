@@ -70,12 +70,9 @@ pub(super) fn json(about: &About, records: &[Record], columns: &Columns, rows: &
     bytes
 }
 
-/// The status of a test case that did not pass, with its reason in one line and at length. An inconclusive run counts
-/// as a failure.
-fn not_passed(verdict: &str, message: &str, description: &str) -> TestCaseStatus {
-    let is_error = matches!(verdict, "hung" | "bug" | "nondeterministic" | "incomplete");
-    let mut status =
-        TestCaseStatus::non_success(if is_error { NonSuccessKind::Error } else { NonSuccessKind::Failure });
+/// The status of a test case that did not pass, with its reason in one line and at length.
+fn not_passed(kind: NonSuccessKind, verdict: &str, message: &str, description: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::non_success(kind);
     status.set_type(verdict).set_message(legal(message)).set_description(legal(description));
     status
 }
@@ -152,7 +149,12 @@ fn test_suite<'a>(
             status.set_type(word).set_message(legal(&message)).set_description(legal(description.trim()));
             status
         } else {
-            not_passed(verdict.name(), why, description.trim())
+            // An inconclusive run counts as a failure.
+            let kind = match verdict {
+                SweepVerdict::Hung | SweepVerdict::Bug | SweepVerdict::Nondeterministic => NonSuccessKind::Error,
+                _ => NonSuccessKind::Failure,
+            };
+            not_passed(kind, verdict.name(), why, description.trim())
         };
         let not_checked = line.as_ref().map_or(&[][..], |line| &line.not_judged);
         add(&name, Duration::from_millis(wall_ms.unwrap_or(0)), status, not_checked);
@@ -160,11 +162,13 @@ fn test_suite<'a>(
     if !incomplete.is_empty() {
         let message = incomplete.join("; ");
         let description = format!("{message}\n{command}");
-        add("the whole sweep", Duration::ZERO, not_passed("incomplete", &message, &description), &[]);
+        let status = not_passed(NonSuccessKind::Error, "incomplete", &message, &description);
+        add("the whole sweep", Duration::ZERO, status, &[]);
     }
     let expired = nightly.map(NightlySweep::expired).unwrap_or_default().join("; ");
     if !expired.is_empty() {
-        add("the known alarms", Duration::ZERO, not_passed("expired", &expired, &expired), &[]);
+        let status = not_passed(NonSuccessKind::Failure, "expired", &expired, &expired);
+        add("the known alarms", Duration::ZERO, status, &[]);
     }
     suite.set_time(total);
     suite

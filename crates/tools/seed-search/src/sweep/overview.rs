@@ -42,8 +42,8 @@ impl<'a> Overview<'a> {
     }
 
     /// The commands that repeat the sweep.
-    pub fn commands(&self) -> Vec<String> {
-        distinct(self.parts.iter().map(|part| part.head.order.command()))
+    pub fn commands(&self, options: &str) -> Vec<String> {
+        distinct(self.parts.iter().map(|part| part.head.order.command_with(options)))
     }
 
     /// How rare a bug must be to have stayed unseen. Changed plans do not count, since they are not independent.
@@ -167,7 +167,7 @@ impl<'a> Overview<'a> {
             "schema_version": 1,
             "verdict": verdict,
             "build": self.parts[0].head.build,
-            "commands": self.commands(),
+            "commands": self.commands(""),
             "root": root,
             "canary": self.canary().map(Canary::sentence),
             "corpus": self.corpus(),

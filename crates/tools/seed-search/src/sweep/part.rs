@@ -85,8 +85,13 @@ impl Order {
 
     /// The command that repeats the sweep. It omits [`Self::corpus`], for which `simctl sweep` has no option.
     pub fn command(&self) -> String {
+        self.command_with("")
+    }
+
+    /// The same with further options, each after a space. They precede the commands of programs, which must be last.
+    pub fn command_with(&self, options: &str) -> String {
         let word = if self.command_places.is_some() { "test" } else { "sweep" };
-        let mut text = format!("simctl {word} {} --seeds {}{}", self.file_words(), self.seeds, self.options());
+        let mut text = format!("simctl {word} {}{options} --seeds {}{}", self.file_words(), self.seeds, self.options());
         if self.double_run > 0 {
             text.push_str(&format!(" --double-run {}", show_share(self.double_run)));
         }

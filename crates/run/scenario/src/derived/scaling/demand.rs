@@ -202,7 +202,7 @@ fn lowest_throttle(scenario: &Scenario) -> u64 {
     }
 
     for (_, quotas) in scenario.security.iter().flat_map(|security| &security.quotas) {
-        let byte_rates = quotas.iter().filter(|(kind, _)| kind.name().ends_with("byte_rate"));
+        let byte_rates = quotas.iter().filter(|(kind, _)| kind.is_byte_rate());
         limits.extend(byte_rates.map(|(_, thousandths)| thousandths / 1_000));
     }
     limits.into_iter().min().unwrap_or(u64::MAX)

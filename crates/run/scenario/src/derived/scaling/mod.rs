@@ -136,7 +136,7 @@ fn scale_limits(factors: &Factors, scenario: &mut Scenario) {
     let Some(security) = &mut scenario.security else { return };
     for (_, quotas) in &mut security.quotas {
         for (kind, value) in quotas {
-            if kind.name().ends_with("byte_rate") {
+            if kind.is_byte_rate() {
                 // Quotas are stored in thousandths, and Kafka accepts only whole bytes.
                 *value = 1_000 * per_broker(*value / 1_000);
             }

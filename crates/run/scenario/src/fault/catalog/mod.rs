@@ -74,8 +74,13 @@ impl FaultKind {
         matches!(self, Self::FailDisk | Self::BadStart) || disk::FAMILY.faults.iter().any(|spec| spec.kind == self)
     }
 
+    /// Whether it makes a host's clock wrong.
+    pub(crate) const fn is_of_clocks(self) -> bool {
+        matches!(self, Self::ClockOffset | Self::ClockDrift | Self::ClockJump | Self::ClockFreeze)
+    }
+
     /// Whether it changes the voters. Few seeds can, so none of them leaves these words out.
-    pub(crate) const fn is_of_voters(self) -> bool {
+    pub const fn is_of_voters(self) -> bool {
         matches!(self, Self::AddVoter | Self::RemoveVoter | Self::ReplaceVoter)
     }
 

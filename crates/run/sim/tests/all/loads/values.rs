@@ -1,5 +1,7 @@
 //! What records contain, and how they compress.
 
+use report::HostKind;
+
 use super::{assert_near, passed, problems_of, row};
 
 /// The bytes on the wire for the records of the writers, in full batches.
@@ -27,7 +29,7 @@ fn producers_brokers_and_consumers_pay_for_their_codec() {
         let records = ["load.writers.record=2KiB", "load.writers.compressible=3x"];
         let result = passed(&[&["hardware.profile=kafka", &codec][..], &records].concat());
         let work = &result.measurements.usage.work;
-        [("clients", "compress"), ("nodes", "decompress"), ("clients", "decompress")]
+        [(HostKind::Clients, "compress"), (HostKind::Nodes, "decompress"), (HostKind::Clients, "decompress")]
             .map(|wanted| work.iter().find(|row| (row.of, row.kind) == wanted).expect("a row").cpu_ns)
     };
     assert_eq!(cpu_ns("none"), [0; 3]);
