@@ -4,7 +4,9 @@ use std::io;
 use std::sync::Arc;
 
 use log::BadBatch;
-use protocol::{LeaderEpoch, Offset};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
+
+use crate::names::DirKind;
 
 /// A disk refused a write in order to preserve its reserved space. A log that is being closed then skips the files that
 /// [`Log::open`](crate::Log::open) can rebuild. For all other writes this error means that the disk is full.
@@ -144,6 +146,20 @@ pub enum OpenError {
     Malformed { path: String, why: String },
 }
 
+impl OpenError {
+    /// The partition whose directory has the error. `None` if the error concerns the log directory itself.
+    pub fn log(&self) -> Option<TopicPartition> {
+        let path: &str = match self {
+            Self::Disk(error) => &error.path,
+            Self::Overlap { dir: path, .. } | Self::Corrupt { path, .. } | Self::Malformed { path, .. } => path,
+        };
+        path.rsplit('/').find_map(|name| match DirKind::parse(name)? {
+            DirKind::Partition(partition) => Some(partition),
+            _ => None,
+        })
+    }
+}
+
 /// Explains why a small file is malformed. An empty or zeroed file is attributed to a power failure instead of `why`.
 pub(crate) fn describe_damage(text: &str, why: impl Into<String>) -> String {
     if text.is_empty() {
@@ -161,4 +177,12 @@ pub(crate) fn clone_io_error(error: &io::Error) -> io::Error {
         Some(code) => io::Error::from_raw_os_error(code),
         None => io::Error::new(error.kind(), error.to_string()),
     }
+}
+
+#[test]
+fn the_path_of_an_error_tells_its_log() {
+    let log = |path: &str| OpenError::Malformed { path: path.to_owned(), why: String::new() }.log();
+    assert_eq!(log("a-1/partition.metadata"), Some(TopicPartition::new("a", 1)));
+    assert_eq!(log("data/a-10"), Some(TopicPartition::new("a", 10)));
+    assert_eq!(log("replication-offset-checkpoint"), None);
 }
