@@ -69,6 +69,7 @@ pub use result::rows::{
 };
 pub use result::simulation_mode::{SimulationMode, TracedBroker};
 pub use result::step_rank::StepRank;
+pub use stored::delivery::StoredDelivery;
 pub use stored::measured::{StoredMeasured, StoredRamp, StoredStep};
 pub use stored::read::{ReadError, read_result};
 pub use stored::result::StoredResult;

@@ -9,7 +9,7 @@ use runtime::Observation;
 use scenario::timers::Bound;
 
 use super::*;
-use crate::measure::{Bin, FaultSpan, Gauge, Input, Leadership, Window, gaps, measure};
+use crate::measure::{Bin, FaultDelivery, FaultSpan, Gauge, Input, Leadership, PhaseDelivery, Window, gaps, measure};
 
 /// One second in nanoseconds.
 pub(crate) const S: u64 = 1_000_000_000;
@@ -139,6 +139,14 @@ pub(crate) fn result() -> RunResult {
         }),
         ..Evaluation::default()
     };
+    // The run has no data about its consumers, unless a test adds some.
+    let mut measured = measure(&input);
+    for row in &mut measured.phases {
+        row.delivery = PhaseDelivery::default();
+    }
+    for row in &mut measured.faults {
+        row.delivery = FaultDelivery::default();
+    }
     let measurements = Measurements {
         counters: Counters {
             virtual_ns: 20 * S,
@@ -147,7 +155,7 @@ pub(crate) fn result() -> RunResult {
             requests: 70_000,
             ..Counters::default()
         },
-        measured: measure(&input),
+        measured,
         windows,
         outages: vec![OutageRow {
             from_ns: 10 * S,
@@ -380,8 +388,7 @@ fn the_headline_and_the_tables_mark_the_same_lower_bounds() {
     result.measurements.outages[0].to_ns = 20 * S;
     let last = result.measurements.measured.phases.len() - 1;
     result.measurements.measured.phases[last].latency.max_us = 3_000_000;
-    result.measurements.delivery.phases.resize_with(last + 1, Default::default);
-    result.measurements.delivery.phases[last].censored_us = Some((2_500_000, 3_000_000));
+    result.measurements.measured.phases[last].delivery.censored_us = Some((2_500_000, 3_000_000));
     let text = flat_summary(&result, false);
     for words in ["outage > 2.00s from 18.0s", " 0 > 2.00s ", "up to 2.00s or more", "2.0ms > 3.00s"] {
         assert_contains(&text, words);

@@ -5,7 +5,6 @@ use std::cmp::Reverse;
 use collections::{SortedMap, SortedSet};
 use history::{ClientId, GroupAct, QueueAct};
 use protocol::run_time::Time;
-use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
 use crate::measure::applications::ApplicationRow;
@@ -15,56 +14,30 @@ use crate::measure::commits::CommitProgress;
 use crate::measure::consumption::{Reader, RecordOutcome};
 use crate::measure::duplicates::DuplicateRow;
 use crate::measure::group_sizes::GroupSize;
-use crate::measure::groups::GroupRow;
 use crate::measure::input::Input;
 use crate::measure::lag_trend::LagTrend;
-use crate::measure::latency::{Latency, lower_bound_from_us};
+use crate::measure::latency::Latency;
 use crate::measure::partitions::PartitionRow;
 use crate::measure::queues::{QueueRow, instants};
 use crate::measure::rows::PhaseRow;
 use crate::measure::totals::Totals;
 
-/// The measurements that complement [`Measured`](super::Measured). A result stores them under `usage`.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// What became of the records on their way to the consumers, in all phases.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Delivery {
-    /// An entry for each row of `Measured::phases`, in the same order.
-    pub phases: Vec<PhaseDelivery>,
-    /// An entry for each row of `Measured::faults`, in the same order.
-    pub faults: Vec<FaultDelivery>,
     pub readers: Vec<ReaderRow>,
     /// The hot partitions, then the busiest of the others; at most 24.
     pub partitions: Vec<PartitionRow>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub applications: Vec<ApplicationRow>,
     /// Each change of the number of a group's members.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub group_sizes: Vec<GroupSize>,
     /// Empty if the run did not count duplicates.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) duplicates: Vec<DuplicateRow>,
     /// The rows whose lost records add up to the metric `lost`.
-    #[serde(skip)]
     pub(crate) losses: Vec<AcksRow>,
 }
 
 impl Delivery {
-    /// The lag of these consumer groups and of all share groups, by group name and then by the start of the bin.
-    pub fn lag_by_group<'a>(
-        &'a self,
-        groups: impl Iterator<Item = &'a GroupRow>,
-    ) -> SortedMap<&'a str, SortedMap<u64, u64>> {
-        let queues = self.readers.iter().filter_map(|row| Some((&row.reader, &row.queue.as_ref()?.lag)));
-        let mut all: SortedMap<&str, SortedMap<u64, u64>> = SortedMap::new();
-        for (name, lag) in groups.map(|row| (&row.group, &row.lag)).chain(queues) {
-            let sums = all.entry(name).or_default();
-            for (at_ns, records) in lag {
-                let sum = sums.entry(*at_ns).or_default();
-                *sum = sum.saturating_add(*records);
-            }
-        }
-        all
-    }
-
     /// The readers with the highest lag.
     pub fn slowest_readers(&self, most: usize) -> Vec<&ReaderRow> {
         let mut readers: Vec<&ReaderRow> = self.readers.iter().collect();
@@ -74,7 +47,7 @@ impl Delivery {
     }
 }
 
-/// The values that complement the [`PhaseRow`] of one load in one phase.
+/// The records of a [`PhaseRow`] that expired, were aborted or outlasted a phase, and the row's histograms.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct PhaseDelivery {
     /// Records that were deleted from their log in the phase, before a reader of their topic had read them.
@@ -103,22 +76,6 @@ pub struct PhaseDelivery {
 
 const fn is_zero(records: &u64) -> bool {
     *records == 0
-}
-
-impl PhaseDelivery {
-    /// Returns the number of unfinished records if they make a latency statistic a mere lower bound. That is so if the
-    /// oldest has waited for more than 500 ms, and the youngest is not above the statistic. Unfinished means without an
-    /// outcome, or with `is_e2e` without an arrival at a consumer.
-    pub(crate) fn unfinished(&self, row: &PhaseRow, is_e2e: bool, statistic: Statistic) -> Option<u64> {
-        let (latency, ages) = if is_e2e { (&row.e2e, self.censored_e2e_us) } else { (&row.latency, self.censored_us) };
-        let youngest_us = lower_bound_from_us(ages)?;
-        (statistic == Statistic::Mean || youngest_us <= latency.us(statistic)).then_some(latency.censored)
-    }
-
-    /// The backlog, if it accounts for more than 1 % of the phase's throughput.
-    pub(crate) fn notable_backlog(&self, row: &PhaseRow) -> Option<u64> {
-        Some(self.backlog).filter(|backlog| backlog * 100 > row.acked_within)
-    }
 }
 
 /// The records of a phase that were still in flight when a fault of a later phase began.
@@ -204,12 +161,12 @@ pub struct ReaderRow {
     pub e2e: Latency,
     /// The phase rows that the topic would have if this were its only reader. They have no lag.
     #[serde(skip)]
-    pub(crate) phases: Vec<(PhaseRow, PhaseDelivery)>,
+    pub(crate) phases: Vec<PhaseRow>,
 }
 
 impl ReaderRow {
-    pub(super) fn of(reader: &Reader, input: &Input<'_>, phases: Vec<(PhaseRow, PhaseDelivery)>) -> Self {
-        let e2e = Totals::of(phases.iter().map(|(row, _)| row).filter(|row| row.measured)).e2e;
+    pub(super) fn of(reader: &Reader, input: &Input<'_>, phases: Vec<PhaseRow>) -> Self {
+        let e2e = Totals::of(phases.iter().filter(|row| row.measured)).e2e;
         let mut row = Self { reader: reader.name.clone(), topic: reader.topic.clone(), e2e, phases, ..Self::default() };
         row.lag_by_bin = (0..input.bins()).map(|bin| reader.lag_in(bin)).collect();
         if reader.is_group {
@@ -254,7 +211,7 @@ impl ReaderRow {
 
     /// The row of each producing load in each phase, with the end-to-end latency of this reader.
     pub fn phase_rows(&self) -> impl Iterator<Item = &PhaseRow> {
-        self.phases.iter().map(|(row, _)| row)
+        self.phases.iter()
     }
 
     /// The time of each repeated read.

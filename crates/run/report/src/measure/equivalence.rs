@@ -196,7 +196,7 @@ fn a_transaction_that_was_aborted_on_purpose_is_no_error() {
         assert_eq!(result.measurements.measured.phases.iter().map(PhaseRow::errors).sum::<u64>(), errors);
         assert_eq!(result.measurements.measured.bins.iter().map(|bin| bin.errors).sum::<u64>(), errors);
         assert_eq!(result.measurements.measured.faults[0].errors, errors);
-        assert_eq!(result.measurements.delivery.phases.iter().map(|row| row.aborted).sum::<u64>(), 5 - errors);
+        assert_eq!(result.measurements.measured.phases.iter().map(|row| row.delivery.aborted).sum::<u64>(), 5 - errors);
     }
 }
 
@@ -217,13 +217,14 @@ proptest! {
             prop_assert_ne!(result.verdict(), Verdict::Bug, "{:?}", result.why());
         }
         for (row, other) in exact.measurements.measured.phases.iter().zip(&counted.measurements.measured.phases) {
-            prop_assert_eq!(row, &PhaseRow { schedule_lag: row.schedule_lag, ..other.clone() });
+            let delivery = row.delivery.clone();
+            prop_assert_eq!(delivery.latency_buckets.iter().map(|it| it.records).sum::<u64>(), row.latency.samples);
+            prop_assert_eq!(&delivery.latency_buckets, &other.delivery.latency_buckets);
+            prop_assert_eq!(row, &PhaseRow { schedule_lag: row.schedule_lag, delivery, ..other.clone() });
         }
-        for ((row, extra), other) in exact.measurements.delivered_phases().zip(&counted.measurements.delivery.phases) {
-            prop_assert_eq!(extra.latency_buckets.iter().map(|it| it.records).sum::<u64>(), row.latency.samples);
-            prop_assert_eq!(&extra.latency_buckets, &other.latency_buckets);
-        }
-        prop_assert_eq!(&exact.measurements.delivery.faults, &counted.measurements.delivery.faults);
+        let faults = [&exact, &counted].map(|result| &result.measurements.measured.faults);
+        let [of_exact, of_counted] = faults.map(|rows| Vec::from_iter(rows.iter().map(|row| &row.delivery)));
+        prop_assert_eq!(of_exact, of_counted);
 
         let row = &exact.measurements.measured.faults[0];
         let other = &counted.measurements.measured.faults[0];

@@ -89,12 +89,12 @@ pub(super) struct FaultContext<'a> {
 }
 
 impl FaultContext<'_> {
-    pub(super) fn rows(&self) -> Vec<(FaultRow, FaultDelivery)> {
+    pub(super) fn rows(&self) -> Vec<FaultRow> {
         (0..self.faults.len()).map(|index| self.row(index)).collect()
     }
 
     /// Measures fault `index` up to the next fault or the end of the run. An outage that lasts longer counts in full.
-    fn row(&self, index: usize) -> (FaultRow, FaultDelivery) {
+    fn row(&self, index: usize) -> FaultRow {
         let Self { faults, end_ns, sends, .. } = *self;
         let span = &faults[index];
         let start = span.start_ns;
@@ -120,7 +120,7 @@ impl FaultContext<'_> {
             Recovery::At(at) => (Some(at - start), None, None),
             Recovery::NotBefore(at, why) => (None, (at > start).then_some(at - start), Some(why)),
         };
-        let row = FaultRow {
+        FaultRow {
             span: span.clone(),
             unavailable_ns,
             partitions_affected,
@@ -130,11 +130,10 @@ impl FaultContext<'_> {
             delayed: sent.slow,
             errors: sent.errors,
             recover_after_ns,
-        };
-        let delivery = FaultDelivery {
-            no_progress_ns: self.readers.iter().map(|waits| period.longest(&waits.gaps)).max(),
-            standstill_ns: all().map(|waits| waits.standstill_ns).fold(OUTAGE_NS, u64::max),
-        };
-        (row, delivery)
+            delivery: FaultDelivery {
+                no_progress_ns: self.readers.iter().map(|waits| period.longest(&waits.gaps)).max(),
+                standstill_ns: all().map(|waits| waits.standstill_ns).fold(OUTAGE_NS, u64::max),
+            },
+        }
     }
 }

@@ -79,23 +79,14 @@ impl LowerBounds {
         let mut end = PhasesEnd::of(&measured.phases, &measured.faults);
         // On real brokers, the last record may fail while a fault that the scenario did not inject goes on.
         end.is_abrupt |= result.identity.real.is_some();
-        let mut phases = vec![PhaseBounds::default(); measured.phases.len()];
-        for (bounds, extra) in phases.iter_mut().zip(&delivery.phases) {
-            bounds.latency_from_us = lower_bound_from_us(extra.censored_us);
-            bounds.e2e_from_us = lower_bound_from_us(extra.censored_e2e_us);
-        }
         Self {
             faults: fault_bounds(result, end),
             outages: result.measurements.outages.iter().map(|it| end.cuts(Time(it.from_ns), Time(it.to_ns))).collect(),
             groups: measured.groups.iter().map(|row| group_bounds(row, end)).collect(),
             readers: delivery.readers.iter().map(is_reader_bound).collect(),
-            partitions: delivery
-                .partitions
-                .iter()
-                .map(|it| is_partition_bound(it, &measured.phases, &phases))
-                .collect(),
+            partitions: delivery.partitions.iter().map(|it| is_partition_bound(it, &measured.phases)).collect(),
             steps: measured.ramps.iter().map(|ramp| ramp.steps.iter().map(StepRow::has_bounds).collect()).collect(),
-            phases,
+            phases: measured.phases.iter().map(phase_bounds).collect(),
         }
     }
 }
@@ -140,6 +131,13 @@ fn fault_bounds(result: &RunResult, end: PhasesEnd) -> Vec<FaultBounds> {
     all
 }
 
+fn phase_bounds(row: &PhaseRow) -> PhaseBounds {
+    PhaseBounds {
+        latency_from_us: lower_bound_from_us(row.delivery.censored_us),
+        e2e_from_us: lower_bound_from_us(row.delivery.censored_e2e_us),
+    }
+}
+
 fn group_bounds(row: &GroupRow, end: PhasesEnd) -> GroupBounds {
     GroupBounds {
         rebalances: row.rebalances.iter().any(|rebalance| rebalance.end_ns >= end.at.0),
@@ -149,14 +147,13 @@ fn group_bounds(row: &GroupRow, end: PhasesEnd) -> GroupBounds {
 
 fn is_reader_bound(reader: &ReaderRow) -> bool {
     let p99 = Statistic::Quantile(990);
-    reader.phases.iter().any(|(row, extra)| row.measured && extra.unfinished(row, true, p99).is_some())
+    reader.phases.iter().any(|row| row.measured && row.unfinished(true, p99).is_some())
 }
 
 /// Whether a partition's end-to-end p99 is a lower bound. Only phase rows know the ages of unread records, so those of
 /// the partition's topic decide.
-fn is_partition_bound(partition: &PartitionRow, rows: &[PhaseRow], bounds: &[PhaseBounds]) -> bool {
-    let (Some(micros), Some((topic, _))) = (partition.e2e_p99_us, partition.partition.rsplit_once('/')) else {
-        return false;
-    };
-    rows.iter().zip(bounds).any(|(row, it)| row.measured && row.topic == topic && is_open(micros, it.e2e_from_us))
+fn is_partition_bound(partition: &PartitionRow, rows: &[PhaseRow]) -> bool {
+    let Some(micros) = partition.e2e_p99_us else { return false };
+    let mut own = rows.iter().filter(|row| row.measured && row.topic == partition.topic());
+    own.any(|row| is_open(micros, phase_bounds(row).e2e_from_us))
 }

@@ -148,8 +148,8 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption, aborted: &Abor
     let arrived = &consumption.arrivals(&consumption.readers, input.history);
     let bins = series::bins(input, arrived, consumption, aborted);
     let context = PhaseContext::new(input, &consumption.readers, arrived, &bins, aborted);
-    let (phases, phase_delivery) = context.rows(None).unzip();
-    let (faults, fault_delivery) = fault_rows(input, consumption, aborted).into_iter().unzip();
+    let phases = context.rows(None).collect();
+    let faults = fault_rows(input, consumption, aborted);
 
     // Each reader also gets the phase rows that its topic would have without the other readers.
     let readers = consumption.readers.iter().map(|reader| {
@@ -159,8 +159,6 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption, aborted: &Abor
         ReaderRow::of(reader, input, context.rows(Some(&reader.topic)).collect())
     });
     let delivery = Delivery {
-        phases: phase_delivery,
-        faults: fault_delivery,
         readers: readers.collect(),
         partitions: partitions::busiest(input, arrived),
         applications: applications::applications(input.history, input.end_ns),
@@ -170,7 +168,7 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption, aborted: &Abor
     (Measured { phases, faults, bins, overall: overall_latency(input), unserved, ..Measured::default() }, delivery)
 }
 
-fn fault_rows(input: &Input<'_>, consumption: &Consumption, aborted: &AbortedSends) -> Vec<(FaultRow, FaultDelivery)> {
+fn fault_rows(input: &Input<'_>, consumption: &Consumption, aborted: &AbortedSends) -> Vec<FaultRow> {
     let Some(first) = input.faults.first() else { return Vec::new() };
     let partitions =
         input.gaps.values().map(|gaps| GapList::new(gaps.into(), Backlog::NoReader, first.start_ns)).collect();

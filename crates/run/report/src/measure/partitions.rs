@@ -30,6 +30,12 @@ pub struct PartitionRow {
     pub e2e_p99_us: Option<u64>,
 }
 
+impl PartitionRow {
+    pub(crate) fn topic(&self) -> &str {
+        self.partition.rsplit_once('/').map_or("", |(topic, _)| topic)
+    }
+}
+
 #[derive(Default)]
 struct Tally {
     records: u64,

@@ -4,7 +4,7 @@ use history::SendOutcome;
 
 use crate::measure::aborted::AbortedSends;
 use crate::measure::consumption::{Reader, RecordOutcome};
-use crate::measure::delivery::{PhaseDelivery, Spill};
+use crate::measure::delivery::Spill;
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
 use crate::measure::latency::{Elapsed, LatencyHistogram, SendLatencies};
@@ -41,30 +41,29 @@ impl<'a> PhaseContext<'a> {
     }
 
     /// For each phase, a row for each load that produces to `topic`, or for every producing load if it is `None`.
-    pub(super) fn rows(&self, topic: Option<&str>) -> impl Iterator<Item = (PhaseRow, PhaseDelivery)> {
+    pub(super) fn rows(&self, topic: Option<&str>) -> impl Iterator<Item = PhaseRow> {
         let loads = self.input.history.loads.iter().enumerate();
         let loads = loads.filter(move |(_, load)| load.produces && topic.is_none_or(|topic| load.topic == topic));
         self.input.windows.iter().flat_map(move |window| loads.clone().map(move |(load, _)| self.row(window, load)))
     }
 
-    fn row(&self, window: &Window, load: usize) -> (PhaseRow, PhaseDelivery) {
+    fn row(&self, window: &Window, load: usize) -> PhaseRow {
         let input = self.input;
         let info = &input.history.loads[load];
         let within = |at: u64| (window.start_ns..window.end_ns).contains(&at);
         let is_consumed = input.is_consumed(&info.topic);
         let [mut latency, mut service, mut e2e, mut schedule_lag] = [(); 4].map(|()| LatencyHistogram::default());
         let mut row = empty_row(window, &info.name, &info.topic, self.bins, input.end_ns);
-        let mut extra = PhaseDelivery::default();
         let next_fault = input.faults.iter().find(|fault| fault.start_ns >= window.end_ns);
         let mut spill = Spill::default();
 
         for (id, send) in input.history.sends.of_load(load) {
             // Expirations and acknowledgements count in the phase in which they happened.
-            extra.expired += u64::from(self.expired_ns.get(id).copied().is_some_and(within));
+            row.delivery.expired += u64::from(self.expired_ns.get(id).copied().is_some_and(within));
             if matches!(send.outcome, SendOutcome::Ok(_)) && within(send.done_ns) {
                 row.acked_within += 1;
                 row.bytes_within += u64::from(send.size);
-                extra.backlog += u64::from(send.intended_ns + OUTAGE_NS < window.start_ns);
+                row.delivery.backlog += u64::from(send.intended_ns + OUTAGE_NS < window.start_ns);
             }
 
             // Everything else counts in the phase in which the send was intended.
@@ -85,7 +84,7 @@ impl<'a> PhaseContext<'a> {
             schedule_lag.add(Elapsed::until_sent(send));
             match send.outcome {
                 SendOutcome::Ok(_) => row.acked += 1,
-                SendOutcome::Failed(_) if self.aborted.has(send) => extra.aborted += 1,
+                SendOutcome::Failed(_) if self.aborted.has(send) => row.delivery.aborted += 1,
                 SendOutcome::Failed(_) => row.failed += 1,
                 SendOutcome::Unknown(_) => row.unknown += 1,
                 SendOutcome::Unresolved => row.unresolved += 1,
@@ -96,16 +95,16 @@ impl<'a> PhaseContext<'a> {
         row.service = service.summary();
         row.e2e = e2e.summary();
         row.schedule_lag = schedule_lag.summary();
-        extra.censored_us = latency.censored_us;
-        extra.censored_e2e_us = e2e.censored_us;
-        extra.latency_buckets = latency.buckets();
-        extra.e2e_buckets = e2e.buckets();
+        row.delivery.censored_us = latency.censored_us;
+        row.delivery.censored_e2e_us = e2e.censored_us;
+        row.delivery.latency_buckets = latency.buckets();
+        row.delivery.e2e_buckets = e2e.buckets();
         if let Some(fault) = next_fault
             && spill.records > 0
         {
-            extra.spill = Some(Spill { fault: fault.label.clone(), ..spill });
+            row.delivery.spill = Some(Spill { fault: fault.label.clone(), ..spill });
         }
-        (row, extra)
+        row
     }
 }
 

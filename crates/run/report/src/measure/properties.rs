@@ -78,7 +78,7 @@ proptest! {
         let row = &metrics.delivery.readers[1];
         let expired = acks().filter_map(expiry).count() as u64;
         prop_assert_eq!((row.read, row.expired, row.lag), (reads.len() as u64, expired, lag_at(END)));
-        prop_assert_eq!(metrics.delivery.phases.iter().map(|row| row.expired).sum::<u64>(), expired);
+        prop_assert_eq!(metrics.measured.phases.iter().map(|row| row.delivery.expired).sum::<u64>(), expired);
     }
 
     #[test]
@@ -87,7 +87,7 @@ proptest! {
         let mut acks = arrivals.iter().map(|at| at + ACK);
         let Some(first) = acks.find(|at| (FAULT - READ..stall.end - S / 2).contains(at)) else { return Ok(()) };
         let metrics = run_with_group(&arrivals, stall.clone()).measure();
-        prop_assert_eq!(metrics.delivery.faults[0].no_progress_ns, Some(stall.end - first.max(FAULT)));
+        prop_assert_eq!(metrics.measured.faults[0].delivery.no_progress_ns, Some(stall.end - first.max(FAULT)));
         // A record that is acknowledged in the last instant of the stall is read just after it.
         let last_ack = arrivals.iter().map(|at| at + ACK).rfind(|at| *at < stall.end).unwrap_or(first);
         prop_assert_eq!(recovery_ns(&metrics.measured.faults[0]), stall.end.max(last_ack + READ) - FAULT);
@@ -125,7 +125,10 @@ fn the_latency_of_a_stopped_pipeline_is_the_age_of_its_oldest_unprocessed_input(
 fn a_consumer_that_the_scenario_pauses_delays_no_recovery() {
     let run = run_with_group(&steady(), FAULT..END);
     let metrics = run.measure_with(&run.logs(), &|load, phase| (load, phase) == ("billing", "hurt"));
-    assert_eq!((metrics.measured.faults[0].recover_ns, metrics.delivery.faults[0].no_progress_ns), (Some(0), Some(0)));
+    assert_eq!(
+        (metrics.measured.faults[0].recover_ns, metrics.measured.faults[0].delivery.no_progress_ns),
+        (Some(0), Some(0))
+    );
     assert_eq!(run.measure().measured.faults[0].recover_after_ns, Some(45 * S));
 }
 
@@ -244,8 +247,7 @@ fn a_percentile_is_a_lower_bound_if_an_unfinished_record_is_younger_than_it() {
     let unfinished = |stall: Range<u64>| {
         let mut run = run_with_group(&steady(), stall);
         run.history.reads.edit(|reads| reads.retain(|read| read.offset < Offset(170)));
-        let Metrics { measured, delivery, .. } = run.measure();
-        delivery.phases[2].unfinished(&measured.phases[2], true, Statistic::Quantile(500))
+        run.measure().measured.phases[2].unfinished(true, Statistic::Quantile(500))
     };
     assert_eq!(unfinished(0..0), None);
     assert_eq!(unfinished(FAULT..55 * S), Some(45));

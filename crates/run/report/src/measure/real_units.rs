@@ -10,7 +10,7 @@ use scenario::{RateSource, Scenario, initial_load};
 use crate::measure::circumstances::{AcksRow, OutageRow, OverloadRow};
 use crate::measure::scale::Scale;
 use crate::measure::usage::Usage;
-use crate::measure::{Bin, Delivery, Measured, PhaseDelivery, PhaseRow};
+use crate::measure::{Bin, Delivery, Measured, PhaseRow};
 use crate::result::measurements::Measurements;
 
 /// The factors of one scaled run. A record factor is the number of real records for which a simulated record stands.
@@ -92,8 +92,8 @@ impl<'a> RealUnits<'a> {
 
         self.convert_faults(measured, outages);
         self.convert_series(measured);
-        for (row, extra) in measured.phases.iter_mut().zip(&mut delivery.phases) {
-            self.convert_phase(row, extra);
+        for row in &mut measured.phases {
+            self.convert_phase(row);
         }
         self.convert_delivery(delivery);
         self.convert_usage(usage);
@@ -181,15 +181,15 @@ impl<'a> RealUnits<'a> {
         }
     }
 
-    fn convert_phase(&self, row: &mut PhaseRow, extra: &mut PhaseDelivery) {
+    fn convert_phase(&self, row: &mut PhaseRow) {
         let factor = self.writer_factor(&row.load);
         multiply([&mut row.offered, &mut row.acked, &mut row.acked_within], factor);
         multiply([&mut row.failed, &mut row.unknown, &mut row.unresolved], factor);
         row.lag_max *= self.scale.records_of(&row.topic);
         row.bytes_within = scaled(row.bytes_within, self.value_bytes_factor(&row.topic));
 
-        multiply([&mut extra.expired, &mut extra.backlog, &mut extra.aborted], factor);
-        if let Some(spill) = &mut extra.spill {
+        multiply([&mut row.delivery.expired, &mut row.delivery.backlog, &mut row.delivery.aborted], factor);
+        if let Some(spill) = &mut row.delivery.spill {
             multiply([&mut spill.records, &mut spill.errors], factor);
         }
     }
@@ -206,8 +206,8 @@ impl<'a> RealUnits<'a> {
             }
             multiply(row.repeated_by_bin.iter_mut().map(|(_, repeated)| repeated), factor);
             multiply(&mut row.lag_by_bin, factor);
-            for (phase, extra) in &mut row.phases {
-                self.convert_phase(phase, extra);
+            for phase in &mut row.phases {
+                self.convert_phase(phase);
             }
         }
 
@@ -219,7 +219,7 @@ impl<'a> RealUnits<'a> {
             row.records *= self.writer_factor(&row.load);
         }
         for row in &mut delivery.partitions {
-            let topic = row.partition.rsplit_once('/').map_or("", |(topic, _)| topic);
+            let topic = &row.topic().to_owned();
             let partitions = self.scale.partitions_of(topic);
             row.records = scaled(row.records, self.scale.records_of(topic) as f64 / partitions);
             row.bytes = scaled(row.bytes, self.value_bytes_factor(topic) / partitions);

@@ -1,10 +1,12 @@
 //! The rows of a measurement: phases, faults and states of the cluster.
 
 use history::Seconds;
+use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::delivery::{FaultDelivery, PhaseDelivery};
 use crate::measure::fault_span::FaultSpan;
-use crate::measure::latency::Latency;
+use crate::measure::latency::{Latency, lower_bound_from_us};
 
 /// A phase of the scenario, with the times at which it actually ran.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -62,6 +64,9 @@ pub struct PhaseRow {
     pub schedule_lag: Latency,
     /// The highest lag of the topic, with the records of all its loads, at the end of a bin.
     pub lag_max: u64,
+    /// A file has this part of the row in [`crate::StoredDelivery`].
+    #[serde(skip)]
+    pub delivery: PhaseDelivery,
 }
 
 impl PhaseRow {
@@ -78,6 +83,21 @@ impl PhaseRow {
     /// Acknowledgements per second.
     pub fn throughput(&self) -> f64 {
         if self.end_ns > self.start_ns { self.acked_within as f64 / self.seconds() } else { 0.0 }
+    }
+
+    /// Returns the number of unfinished records if they make a latency statistic a mere lower bound. That is so if the
+    /// oldest has waited for more than 500 ms, and the youngest is not above the statistic. Unfinished means without an
+    /// outcome, or with `is_e2e` without an arrival at a consumer.
+    pub(crate) fn unfinished(&self, is_e2e: bool, statistic: Statistic) -> Option<u64> {
+        let PhaseDelivery { censored_us, censored_e2e_us, .. } = self.delivery;
+        let (latency, ages) = if is_e2e { (&self.e2e, censored_e2e_us) } else { (&self.latency, censored_us) };
+        let youngest_us = lower_bound_from_us(ages)?;
+        (statistic == Statistic::Mean || youngest_us <= latency.us(statistic)).then_some(latency.censored)
+    }
+
+    /// The backlog, if it accounts for more than 1 % of the phase's throughput.
+    pub(crate) fn notable_backlog(&self) -> Option<u64> {
+        Some(self.delivery.backlog).filter(|backlog| backlog * 100 > self.acked_within)
     }
 }
 
@@ -104,4 +124,7 @@ pub struct FaultRow {
     pub errors: u64,
     /// If `recover_ns` is missing: how long after the beginning of the fault the service was certainly not normal.
     pub recover_after_ns: Option<u64>,
+    /// A file has this part of the row in [`crate::StoredDelivery`].
+    #[serde(skip)]
+    pub delivery: FaultDelivery,
 }

@@ -13,7 +13,8 @@ use crate::measure::lower_bounds::PhasesEnd;
 use crate::measure::operations::{Operations, sampled_metrics};
 use crate::measure::racks::TrafficKind;
 use crate::measure::responses::Responses;
-use crate::measure::{BIN_NS, Delivery, FaultRow, Latency, OUTAGE_NS, PhaseRow, Totals, Window};
+use crate::measure::{BIN_NS, FaultRow, Latency, OUTAGE_NS, PhaseRow, Totals, Window};
+use crate::stored::delivery::StoredDelivery;
 use crate::stored::measured::StoredMeasured;
 use crate::stored::usage::StoredUsage;
 
@@ -116,13 +117,13 @@ impl<'a> Tables<'a> {
     }
 
     fn record_latencies(self, metrics: &mut Recorder) {
-        for (index, row) in self.measured.phases.iter().enumerate().filter(|(_, row)| self.has_row(row)) {
+        for row in self.rows() {
             let mut record = |metric, latency: &CensoredLatency, statistic| {
                 if let Some(amount) = latency.amount(statistic) {
                     metrics.record_for(metric, &row.load, amount);
                 }
             };
-            let [acked, e2e] = self.latencies(index);
+            let [acked, e2e] = self.latencies(row);
             for &(_, statistic) in Statistic::WORDS {
                 record(Metric::Produce(statistic), &acked, statistic);
                 record(Metric::EndToEnd(statistic), &e2e, statistic);
@@ -210,10 +211,9 @@ impl<'a> Tables<'a> {
         }
     }
 
-    fn record_consumers(self, metrics: &mut Recorder, delivery: &Delivery) {
-        let phases = &self.measured.phases;
-        for (_, delivered) in phases.iter().zip(&delivery.phases).filter(|(row, _)| self.has_row(row)) {
-            metrics.record(Metric::Expired, delivered.expired);
+    fn record_consumers(self, metrics: &mut Recorder, delivery: &StoredDelivery) {
+        for row in self.rows() {
+            metrics.record(Metric::Expired, row.delivery.expired);
         }
         if !delivery.readers.is_empty() {
             let bins = self.measured.bins.iter().filter(|bin| self.has_instant(bin.at_ns));
@@ -223,8 +223,8 @@ impl<'a> Tables<'a> {
         for reader in delivery.readers.iter().filter(|reader| reader.e2e.samples > 0) {
             // Only the producers' rows have the ages of the records that no consumer got.
             let mut is_open = false;
-            for (index, _) in phases.iter().enumerate().filter(|(_, row)| row.measured && row.topic == reader.topic) {
-                let [_, e2e] = self.latencies(index);
+            for row in self.measured.phases.iter().filter(|row| row.measured && row.topic == reader.topic) {
+                let [_, e2e] = self.latencies(row);
                 is_open |= e2e.censored_from_us.is_some_and(|from| from <= reader.e2e.p99_us);
             }
             let amount = Amount { value: reader.e2e.p99_us as f64, is_lower_bound: is_open && reader.e2e.censored > 0 };
@@ -253,7 +253,7 @@ impl<'a> Tables<'a> {
         }
     }
 
-    fn record_harm(self, metrics: &mut Recorder, delivery: &Delivery) {
+    fn record_harm(self, metrics: &mut Recorder, delivery: &StoredDelivery) {
         for row in delivery.readers.iter().filter(|row| row.acked > 0) {
             metrics.record_for(Metric::Unread, &row.reader, row.missed());
             if let Some(commits) = &row.commits {
@@ -270,7 +270,7 @@ impl<'a> Tables<'a> {
         }
     }
 
-    fn record_members(self, metrics: &mut Recorder, delivery: &Delivery) {
+    fn record_members(self, metrics: &mut Recorder, delivery: &StoredDelivery) {
         for size in &delivery.group_sizes {
             metrics.record_for(Metric::Consumers, &size.group, u64::from(size.members));
         }
@@ -364,10 +364,9 @@ impl<'a> Tables<'a> {
         }
     }
 
-    /// The produce latency and the end-to-end latency of the phase row with this index.
-    pub(super) fn latencies(self, index: usize) -> [CensoredLatency; 2] {
-        let row = &self.measured.phases[index];
-        let delivered = self.delivery().and_then(|delivery| delivery.phases.get(index));
+    /// The produce latency and the end-to-end latency of a phase row.
+    pub(super) fn latencies(self, row: &PhaseRow) -> [CensoredLatency; 2] {
+        let delivered = self.delivery().is_some().then_some(&row.delivery);
         let mut latencies = [
             CensoredLatency::new(row.latency, delivered.and_then(|delivered| delivered.censored_us)),
             CensoredLatency::new(row.e2e, delivered.and_then(|delivered| delivered.censored_e2e_us)),
@@ -413,7 +412,7 @@ impl<'a> Tables<'a> {
         self.windows.iter().filter(move |window| self.selects_phase(&window.name, window.measured))
     }
 
-    fn delivery(self) -> Option<&'a Delivery> {
+    fn delivery(self) -> Option<&'a StoredDelivery> {
         self.usage?.delivery.as_ref()
     }
 

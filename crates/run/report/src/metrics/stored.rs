@@ -41,7 +41,7 @@ fn read_old_slo(result: &StoredResult, row: &SloRow, kind: &Kind, amounts: &Amou
     let mut is_lower_bound =
         row.value.starts_with('>') || amounts.get(&kind.family).copied().is_some_and(is_same_bound);
     if kind.unit == Unit::Micros {
-        for latency in (0..phases.len()).flat_map(|index| result.tables().latencies(index)) {
+        for latency in phases.iter().flat_map(|phase| result.tables().latencies(phase)) {
             is_lower_bound |= Statistic::WORDS.iter().filter_map(|(_, it)| latency.amount(*it)).any(is_same_bound);
         }
     }

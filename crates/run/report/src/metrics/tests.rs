@@ -2,7 +2,7 @@
 
 use protocol::run_time::SECOND;
 
-use crate::measure::{Delivery, FaultRow, GroupRow, Latency, PhaseDelivery, PhaseRow, ReaderRow};
+use crate::measure::{FaultDelivery, FaultRow, GroupRow, Latency, PhaseRow, ReaderRow};
 use crate::tests::{fault_span, slo_row};
 use crate::{OutageRow, RealTarget, StoredResult};
 
@@ -32,13 +32,8 @@ fn result() -> StoredResult {
     result.measured.groups = Some(vec![GroupRow { group: "g".to_owned(), lag: vec![(0, 7)], ..GroupRow::default() }]);
     let reader =
         ReaderRow { reader: "g".into(), topic: "a".into(), repeated: 12, evictions: 2, ..ReaderRow::default() };
-    delivery(&mut result).readers = vec![reader];
-    delivery(&mut result).phases = vec![PhaseDelivery::default(); 2];
+    result.usage.as_mut().unwrap().delivery.as_mut().unwrap().readers = vec![reader];
     result
-}
-
-fn delivery(result: &mut StoredResult) -> &mut Delivery {
-    result.usage.as_mut().unwrap().delivery.get_or_insert_default()
 }
 
 /// A fault with an outage of 3 s. `recover_s` is its recovery time, and `recover_after_s` a lower bound for that time.
@@ -53,6 +48,7 @@ fn fault(recover_s: Option<u64>, recover_after_s: Option<u64>) -> FaultRow {
         delayed: 0,
         errors: 0,
         recover_after_ns: recover_after_s.map(|seconds| seconds * SECOND),
+        delivery: FaultDelivery::default(),
     }
 }
 
@@ -115,7 +111,7 @@ fn unfinished_records_make_a_percentile_and_its_slo_value_lower_bounds() {
     let keys = ["p50", "p99", "p99(a)", "p99(b)", "slo: p99(b)"];
     assert_eq!(keys.map(|key| shown(&result, key)), ["1.00ms", "4.00s", "2.00ms", "4.00s", "4.00s"]);
     result.measured.phases[1].latency.censored = 9;
-    delivery(&mut result).phases[1].censored_us = Some((3_000_000, 4_000_000));
+    result.measured.phases[1].delivery.censored_us = Some((3_000_000, 4_000_000));
     assert_eq!(keys.map(|key| shown(&result, key)), ["1.00ms", "> 4.00s", "2.00ms", "> 4.00s", "> 4.00s"]);
 }
 

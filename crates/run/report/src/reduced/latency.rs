@@ -8,7 +8,7 @@ use scenario::{Metric, Statistic};
 
 use crate::measure::mixture::Mixture;
 use crate::measure::samples::Path;
-use crate::measure::{BIN_NS, Latency, PhaseDelivery, PhaseRow, Totals};
+use crate::measure::{BIN_NS, Latency, PhaseRow, Totals};
 use crate::reduced::classify::{Classified, ClassifiedSeries};
 use crate::reduced::input::FullSize;
 use crate::result::measurements::Measurements;
@@ -16,8 +16,8 @@ use crate::result::reduction::Source;
 
 pub(super) fn rewrite(run: &mut Measurements, classified: &Classified) {
     let mut overall = Mixture::default();
-    for (row, delivered) in run.measured.phases.iter_mut().zip(&mut run.delivery.phases) {
-        rewrite_row(row, delivered, &Path::EndToEnd, classified);
+    for row in &mut run.measured.phases {
+        rewrite_row(row, &Path::EndToEnd, classified);
         if let Some(series) = classified.get(&row.load, &Path::Produce)
             && row.measured
         {
@@ -29,10 +29,10 @@ pub(super) fn rewrite(run: &mut Measurements, classified: &Classified) {
 
     for reader in &mut run.delivery.readers {
         let path = Path::Reader(reader.reader.clone());
-        for (row, delivered) in &mut reader.phases {
-            rewrite_row(row, delivered, &path, classified);
+        for row in &mut reader.phases {
+            rewrite_row(row, &path, classified);
         }
-        reader.e2e = Totals::of(reader.phases.iter().map(|(row, _)| row).filter(|row| row.measured)).e2e;
+        reader.e2e = Totals::of(reader.phases.iter().filter(|row| row.measured)).e2e;
     }
 
     for bin in &mut run.measured.bins {
@@ -67,19 +67,19 @@ pub(super) fn mix(classified: &ClassifiedSeries, time: &Range<u64>) -> Mixture {
     mixture
 }
 
-fn rewrite_row(row: &mut PhaseRow, delivered: &mut PhaseDelivery, e2e_path: &Path, classified: &Classified) {
+fn rewrite_row(row: &mut PhaseRow, e2e_path: &Path, classified: &Classified) {
     let time = row.start_ns..row.end_ns;
     let mixed = |path: &Path| classified.get(&row.load, path).map(|series| mix(series, &time));
 
     if let Some(mut mixture) = mixed(&Path::Produce) {
         row.latency = mixture.summarize();
-        delivered.latency_buckets = mixture.buckets();
-        delivered.censored_us = mixture.censored_us;
+        row.delivery.latency_buckets = mixture.buckets();
+        row.delivery.censored_us = mixture.censored_us;
     }
     if let Some(mut mixture) = mixed(e2e_path) {
         row.e2e = mixture.summarize();
-        delivered.e2e_buckets = mixture.buckets();
-        delivered.censored_e2e_us = mixture.censored_us;
+        row.delivery.e2e_buckets = mixture.buckets();
+        row.delivery.censored_e2e_us = mixture.censored_us;
     }
     if let Some(mut mixture) = mixed(&Path::Service) {
         row.service = mixture.summarize();
@@ -91,7 +91,7 @@ fn rewrite_row(row: &mut PhaseRow, delivered: &mut PhaseDelivery, e2e_path: &Pat
 
 /// Marks the percentiles that the records of unmeasured states could raise.
 pub(super) fn mark_lower_bounds(run: &mut Measurements, classified: &Classified, full_size: &FullSize) {
-    let mark = |row: &PhaseRow, delivered: &mut PhaseDelivery, e2e_path: &Path| {
+    let mark = |row: &mut PhaseRow, e2e_path: &Path| {
         let time = row.start_ns..row.end_ns;
         let from_us = [&Path::Produce, e2e_path].map(|path| {
             let series = classified.get(&row.load, path)?;
@@ -103,16 +103,16 @@ pub(super) fn mark_lower_bounds(run: &mut Measurements, classified: &Classified,
             })
         });
         if from_us != [None; 2] {
-            delivered.unmeasured_from_us = Some(from_us.map(|from_us| from_us.unwrap_or(row.e2e.max_us + 1)));
+            row.delivery.unmeasured_from_us = Some(from_us.map(|from_us| from_us.unwrap_or(row.e2e.max_us + 1)));
         }
     };
 
-    for (row, delivered) in run.measured.phases.iter().zip(&mut run.delivery.phases) {
-        mark(row, delivered, &Path::EndToEnd);
+    for row in &mut run.measured.phases {
+        mark(row, &Path::EndToEnd);
     }
     for reader in &mut run.delivery.readers {
-        for (row, delivered) in &mut reader.phases {
-            mark(row, delivered, &Path::Reader(reader.reader.clone()));
+        for row in &mut reader.phases {
+            mark(row, &Path::Reader(reader.reader.clone()));
         }
     }
 }

@@ -90,56 +90,55 @@ pub(super) fn broker_usage_csv(usage: &BrokerUsage) -> String {
 }
 
 /// One row for each workload and phase.
-pub(super) fn phases_csv(Measurements { measured, delivery, .. }: &Measurements) -> String {
-    let mut table = TableBuilder::new(measured.phases.iter().enumerate());
-    table.add("phase", |(_, row)| &row.phase);
-    table.add("start_s", |(_, row)| seconds(row.start_ns));
-    table.add("end_s", |(_, row)| seconds(row.end_ns));
-    table.add("load", |(_, row)| &row.load);
-    table.add("offered", |(_, row)| row.offered);
-    table.add("acked", |(_, row)| row.acked);
-    table.add("failed", |(_, row)| row.failed);
-    table.add("unresolved", |(_, row)| row.unknown + row.unresolved);
-    table.add("throughput_per_s", |(_, row)| format!("{:.3}", row.throughput()));
-    table.add("mib_per_s", |(_, row)| format!("{:.6}", per_second(row.bytes_within, row.seconds()) / MIB));
-    table.add("p50_us", |(_, row)| if_sampled(&row.latency, row.latency.p50_us));
-    table.add("p90_us", |(_, row)| if_sampled(&row.latency, row.latency.p90_us));
-    table.add("p99_us", |(_, row)| if_sampled(&row.latency, row.latency.p99_us));
-    table.add("p999_us", |(_, row)| if_sampled(&row.latency, row.latency.p999_us));
-    table.add("p9999_us", |(_, row)| if_sampled(&row.latency, row.latency.p9999_us));
-    table.add("max_us", |(_, row)| if_sampled(&row.latency, row.latency.max_us));
-    table.add("mean_us", |(_, row)| if_sampled(&row.latency, row.latency.mean_us));
-    table.add("svc_p99_us", |(_, row)| if_sampled(&row.service, row.service.p99_us));
-    table.add("e2e_p50_us", |(_, row)| if_sampled(&row.e2e, row.e2e.p50_us));
-    table.add("e2e_p99_us", |(_, row)| if_sampled(&row.e2e, row.e2e.p99_us));
-    table.add("schedule_lag_p99_us", |(_, row)| if_sampled(&row.schedule_lag, row.schedule_lag.p99_us));
-    table.add("p95_us", |(_, row)| if_sampled(&row.latency, row.latency.p95_us));
-    table.add("errors", |(_, row)| row.errors());
-    table.add("lag_max", |(_, row)| row.lag_max);
-    table.add("expired", |(index, _)| delivery.phases.get(index).map_or(0, |phase| phase.expired));
+pub(super) fn phases_csv(Measurements { measured, .. }: &Measurements) -> String {
+    let mut table = TableBuilder::new(measured.phases.iter());
+    table.add("phase", |row| &row.phase);
+    table.add("start_s", |row| seconds(row.start_ns));
+    table.add("end_s", |row| seconds(row.end_ns));
+    table.add("load", |row| &row.load);
+    table.add("offered", |row| row.offered);
+    table.add("acked", |row| row.acked);
+    table.add("failed", |row| row.failed);
+    table.add("unresolved", |row| row.unknown + row.unresolved);
+    table.add("throughput_per_s", |row| format!("{:.3}", row.throughput()));
+    table.add("mib_per_s", |row| format!("{:.6}", per_second(row.bytes_within, row.seconds()) / MIB));
+    table.add("p50_us", |row| if_sampled(&row.latency, row.latency.p50_us));
+    table.add("p90_us", |row| if_sampled(&row.latency, row.latency.p90_us));
+    table.add("p99_us", |row| if_sampled(&row.latency, row.latency.p99_us));
+    table.add("p999_us", |row| if_sampled(&row.latency, row.latency.p999_us));
+    table.add("p9999_us", |row| if_sampled(&row.latency, row.latency.p9999_us));
+    table.add("max_us", |row| if_sampled(&row.latency, row.latency.max_us));
+    table.add("mean_us", |row| if_sampled(&row.latency, row.latency.mean_us));
+    table.add("svc_p99_us", |row| if_sampled(&row.service, row.service.p99_us));
+    table.add("e2e_p50_us", |row| if_sampled(&row.e2e, row.e2e.p50_us));
+    table.add("e2e_p99_us", |row| if_sampled(&row.e2e, row.e2e.p99_us));
+    table.add("schedule_lag_p99_us", |row| if_sampled(&row.schedule_lag, row.schedule_lag.p99_us));
+    table.add("p95_us", |row| if_sampled(&row.latency, row.latency.p95_us));
+    table.add("errors", |row| row.errors());
+    table.add("lag_max", |row| row.lag_max);
+    table.add("expired", |row| row.delivery.expired);
     table.to_csv()
 }
 
-pub(super) fn faults_csv(Measurements { measured, delivery, .. }: &Measurements) -> String {
-    let no_progress_ns = |index: usize| delivery.faults.get(index)?.no_progress_ns;
-    let mut table = TableBuilder::new(measured.faults.iter().enumerate());
-    table.add("id", |(_, row)| &row.span.label);
-    table.add("kind", |(_, row)| &row.span.kind);
-    table.add("args", |(_, row)| row.span.describe());
-    table.add("start_s", |(_, row)| seconds(row.span.start_ns));
-    table.add("end_s", |(_, row)| seconds(row.span.end_ns));
-    table.add("nodes", |(_, row)| row.span.hosts.join(" "));
-    table.add("partitions_affected", |(_, row)| row.partitions_affected);
-    table.add("unavailable_s", |(_, row)| seconds(row.unavailable_ns));
-    table.add("recover_s", |(_, row)| optional(row.recover_ns.map(seconds)));
-    table.add("rate_dip_pct", |(_, row)| format!("{:.2}", row.dip_bp as f64 / 100.0));
-    table.add("records_delayed", |(_, row)| row.delayed);
-    table.add("errors", |(_, row)| row.errors);
-    table.add("hits", |(_, row)| row.span.hits);
-    table.add("not_recovered_after_s", |(_, row)| optional(row.recover_after_ns.map(seconds)));
-    table.add("outage_s", |(_, row)| seconds(row.unavailable_ns));
-    table.add("no_progress_s", |(index, _)| optional(no_progress_ns(index).map(seconds)));
-    table.add("recovered_s", |(_, row)| optional(row.recover_ns.map(seconds)));
+pub(super) fn faults_csv(Measurements { measured, .. }: &Measurements) -> String {
+    let mut table = TableBuilder::new(measured.faults.iter());
+    table.add("id", |row| &row.span.label);
+    table.add("kind", |row| &row.span.kind);
+    table.add("args", |row| row.span.describe());
+    table.add("start_s", |row| seconds(row.span.start_ns));
+    table.add("end_s", |row| seconds(row.span.end_ns));
+    table.add("nodes", |row| row.span.hosts.join(" "));
+    table.add("partitions_affected", |row| row.partitions_affected);
+    table.add("unavailable_s", |row| seconds(row.unavailable_ns));
+    table.add("recover_s", |row| optional(row.recover_ns.map(seconds)));
+    table.add("rate_dip_pct", |row| format!("{:.2}", row.dip_bp as f64 / 100.0));
+    table.add("records_delayed", |row| row.delayed);
+    table.add("errors", |row| row.errors);
+    table.add("hits", |row| row.span.hits);
+    table.add("not_recovered_after_s", |row| optional(row.recover_after_ns.map(seconds)));
+    table.add("outage_s", |row| seconds(row.unavailable_ns));
+    table.add("no_progress_s", |row| optional(row.delivery.no_progress_ns.map(seconds)));
+    table.add("recovered_s", |row| optional(row.recover_ns.map(seconds)));
     table.to_csv()
 }
 

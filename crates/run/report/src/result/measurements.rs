@@ -8,7 +8,7 @@ use crate::measure::operations::Operations;
 use crate::measure::shortfall::Shortfall;
 use crate::measure::usage::Usage;
 use crate::measure::users::UserRow;
-use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
+use crate::measure::{Delivery, Measured, Window};
 use crate::metrics::amount::Amounts;
 use crate::result::reduction::Reduction;
 use crate::result::rows::EventCount;
@@ -41,7 +41,6 @@ pub struct Measurements {
     pub windows: Vec<Window>,
     /// The tables of phases, faults, groups and seconds.
     pub measured: Measured,
-    /// What became of the records on their way to the consumers, in all phases.
     pub delivery: Delivery,
     /// Times in which partitions were unavailable, and the causes.
     pub outages: Vec<OutageRow>,
@@ -59,11 +58,4 @@ pub struct Measurements {
     pub reduction: Reduction,
     /// The metrics that a reduced run takes from a full-size window, and not from the tables above.
     pub(crate) window_metrics: Amounts,
-}
-
-impl Measurements {
-    /// The row of each load in each phase, with what became of its records.
-    pub(crate) fn delivered_phases(&self) -> impl Iterator<Item = (&PhaseRow, &PhaseDelivery)> {
-        self.measured.phases.iter().zip(&self.delivery.phases)
-    }
 }

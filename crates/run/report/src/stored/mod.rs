@@ -2,6 +2,7 @@
 //!
 //! The order of the fields is that of the keys. A key that an earlier release did not write is an `Option`.
 
+pub(crate) mod delivery;
 pub(crate) mod intervals;
 pub(crate) mod measured;
 pub(crate) mod read;

@@ -35,7 +35,12 @@ pub fn read_result(file: &Path, text: &str) -> Result<StoredResult, ReadError> {
     if version != SCHEMA_VERSION {
         return Err(ReadError::UnknownVersion { file: file.to_owned(), version });
     }
-    parse(file, text)
+
+    let mut result: StoredResult = parse(file, text)?;
+    if let Some(delivery) = result.usage.as_ref().and_then(|usage| usage.delivery.as_ref()) {
+        delivery.complete_rows(&mut result.measured);
+    }
+    Ok(result)
 }
 
 fn parse<T: DeserializeOwned>(file: &Path, text: &str) -> Result<T, ReadError> {

@@ -31,6 +31,8 @@ fn with_optional_keys() -> RunResult {
     result.measurements.usage.work = vec![WorkRow { of: "nodes", kind: "all", cpu_ns: 7, ..WorkRow::default() }];
     result.measurements.counters.happened = vec![EventCount { event: "fenced", times: 2 }];
     result.measurements.delivery.readers = vec![ReaderRow::default()];
+    result.measurements.measured.phases[1].delivery.expired = 3;
+    result.measurements.measured.faults[1].delivery.no_progress_ns = Some(4);
     result.findings.exempted = vec![Exemption::new("acked-durable", 24, "of an election")];
     result.identity.themes = vec!["disks".to_owned()];
     result.findings.loss_events = Some(vec![crate::LossEventRow::default()]);
@@ -56,6 +58,15 @@ fn exemptions_events_and_errors_are_stored_as_arrays_under_usage() {
     assert_eq!(usage["excused"], json!([["acked-durable", 24, "of an election"]]));
     assert_eq!(usage["happened"], json!([["fenced", 2]]));
     assert_eq!(usage["errors"], json!([["p50", [-5, 9]]]));
+}
+
+#[test]
+fn the_delivery_of_each_row_is_stored_under_usage_in_the_order_of_the_rows() {
+    let stored = json!(with_optional_keys());
+    assert_eq!(stored["usage"]["delivery"]["phases"][1]["expired"], 3);
+    assert_eq!(stored["usage"]["delivery"]["faults"][1]["no_progress_ns"], 4);
+    assert_eq!(stored["measured"]["phases"][1].get("delivery"), None);
+    assert_eq!(stored["measured"]["faults"][1].get("delivery"), None);
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::measure::Delivery;
 use crate::measure::bottleneck::Bottleneck;
 use crate::measure::racks::RackTraffic;
 use crate::measure::scale::Scale;
@@ -17,6 +16,7 @@ use crate::result::program_clock::ProgramClock;
 use crate::result::programs::ProgramRow;
 use crate::result::real_target::RealTarget;
 use crate::result::simulation_mode::SimulationMode;
+use crate::stored::delivery::StoredDelivery;
 
 /// [`crate::RunParts`] and [`crate::Usage`] describe the fields. The hardware counters are 0 in a run on real brokers.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -38,7 +38,7 @@ pub struct StoredUsage {
     /// See [`Self::times`].
     pub(super) happened: Vec<(String, u64)>,
     /// `None` in a result of the second release, which also lacks the keys from `excused` to `real`.
-    pub delivery: Option<Delivery>,
+    pub delivery: Option<StoredDelivery>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excused: Vec<Exemption>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -77,7 +77,7 @@ impl StoredUsage {
 
     /// Fills the fields that come from the identity and the measurements. The fields for findings stay empty.
     pub(crate) fn of_measurements(identity: &RunIdentity, measurements: &Measurements) -> Self {
-        let Measurements { usage, counters, delivery, .. } = measurements;
+        let Measurements { usage, counters, .. } = measurements;
         Self {
             machine: usage.machine.clone(),
             trust: usage.trust.clone(),
@@ -92,7 +92,7 @@ impl StoredUsage {
             sync_ns: usage.sync_ns,
             events: usage.events,
             happened: counters.happened.iter().map(|count| (count.event.to_owned(), count.times)).collect(),
-            delivery: Some(delivery.clone()),
+            delivery: Some(StoredDelivery::of(measurements)),
             users: counters.users.clone(),
             themes: identity.themes.clone(),
             real: identity.real.clone(),

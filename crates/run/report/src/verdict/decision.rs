@@ -182,9 +182,9 @@ fn report_no_slo(run: &RunParts) -> Option<VerdictReason> {
         return None;
     }
 
-    let Measurements { measured, delivery, counters, outages, .. } = &run.measurements;
+    let Measurements { measured, counters, outages, .. } = &run.measurements;
     let failed = Totals::of(&measured.phases).errors;
-    let expired: u64 = delivery.phases.iter().map(|row| row.expired).sum();
+    let expired: u64 = measured.phases.iter().map(|row| row.delivery.expired).sum();
     let mut remarks = Vec::new();
     if failed > 0 {
         remarks.push(format!("{} operations failed", count(failed)));

@@ -10,7 +10,7 @@ use protocol::TopicPartition;
 
 use crate::measure::Measured;
 use crate::measure::buckets;
-use crate::measure::delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow};
+use crate::measure::delivery::{Delivery, PhaseDelivery, ReaderRow};
 use crate::measure::fault_row::{Backlog, FaultContext, GapList};
 use crate::measure::fault_span::FaultSpan;
 use crate::measure::gaps::{Gap, UNSERVED_NS, unpaused};
@@ -57,8 +57,8 @@ pub(crate) fn measure_with(
     let bins = bins(counts, windows, gauges);
     let phases =
         Phases { counts, windows, sums: windows.iter().map(|window| sum_spans(counts, window)).collect(), bins: &bins };
-    let (rows, phase_delivery) = phases.rows(None).into_iter().unzip();
-    let (faults, fault_delivery) = fault_rows(counts, &gaps, windows, faults, is_paused).into_iter().unzip();
+    let rows = phases.rows(None);
+    let faults = fault_rows(counts, &gaps, windows, faults, is_paused);
     let readers = (0..counts.readers.len()).map(|reader| phases.reader(reader)).collect();
     let (ramps, of_ramp) = ramps(counts);
     let limited = of_ramp.or_else(|| phases.find_generator_limit());
@@ -69,7 +69,7 @@ pub(crate) fn measure_with(
     let unserved = gaps.iter().filter(|(_, gaps)| gaps.iter().any(is_unserved)).map(|(it, _)| it.to_string()).collect();
     let measured =
         Measured { phases: rows, faults, bins, overall, groups: Vec::new(), ramps, unserved, lost: counts.lost };
-    let delivery = Delivery { phases: phase_delivery, faults: fault_delivery, readers, ..Delivery::default() };
+    let delivery = Delivery { readers, ..Delivery::default() };
     Counted { measured, delivery, gaps, sentence: describe_generator(counts), limited }
 }
 
@@ -79,7 +79,7 @@ fn fault_rows(
     windows: &[Window],
     faults: &[FaultSpan],
     is_paused: &dyn Fn(&str, &str) -> bool,
-) -> Vec<(FaultRow, FaultDelivery)> {
+) -> Vec<FaultRow> {
     let Some(first) = faults.first() else { return Vec::new() };
     let origin_ns = counts.origin_ns;
     let partitions = gaps.values().map(|gaps| GapList::new(gaps.into(), Backlog::NoReader, first.start_ns)).collect();
@@ -172,7 +172,7 @@ impl Phases<'_> {
     }
 
     /// The rows of all loads. If `only` names a reader, the rows that its topic would have without other readers.
-    fn rows(&self, only: Option<usize>) -> Vec<(PhaseRow, PhaseDelivery)> {
+    fn rows(&self, only: Option<usize>) -> Vec<PhaseRow> {
         let counts = self.counts;
         let mut rows = Vec::new();
         for (window, sums) in self.windows.iter().zip(&self.sums) {
@@ -183,8 +183,24 @@ impl Phases<'_> {
                 let readers =
                     || readers_of(counts, &load.topic).filter(|reader| only.is_none_or(|only| only == *reader));
                 let slowest = readers().filter_map(|reader| sum.e2e.get(reader)).max_by_key(|it| it.quantile_us(0.99));
+                let expired = |reader: usize| {
+                    let spans = counts.spans.iter().zip(&counts.readers[reader].expired);
+                    spans.filter(|(span, _)| span.phase == window.name).map(|(_, expired)| expired).sum()
+                };
+                // The counts do not say which load wrote an expired record, so all count for the topic's first load.
+                let is_first = counts.loads[..index].iter().all(|other| other.topic != load.topic);
+                let delivery = PhaseDelivery {
+                    expired: if is_first { readers().map(expired).max().unwrap_or(0) } else { 0 },
+                    backlog: sum.backlog,
+                    censored_us: sum.latency.censored_us(),
+                    censored_e2e_us: slowest.and_then(Histogram::censored_us),
+                    latency_buckets: buckets::of_counts(&sum.latency),
+                    e2e_buckets: slowest.map(buckets::of_counts).unwrap_or_default(),
+                    ..PhaseDelivery::default()
+                };
+
                 let bins = if only.is_some() { &[] } else { self.bins };
-                let row = PhaseRow {
+                rows.push(PhaseRow {
                     offered: sum.latency.samples(),
                     acked: sum.acked,
                     acked_within: sum.acked_within,
@@ -196,25 +212,9 @@ impl Phases<'_> {
                     service: Latency::of(&sum.service),
                     e2e: slowest.map(Latency::of).unwrap_or_default(),
                     schedule_lag: Latency::of(&sum.lateness),
+                    delivery,
                     ..empty_row(window, &load.name, &load.topic, bins, counts.origin_ns + counts.end_ns)
-                };
-
-                let expired = |reader: usize| {
-                    let spans = counts.spans.iter().zip(&counts.readers[reader].expired);
-                    spans.filter(|(span, _)| span.phase == window.name).map(|(_, expired)| expired).sum()
-                };
-                // The counts do not say which load wrote an expired record, so all count for the topic's first load.
-                let is_first = counts.loads[..index].iter().all(|other| other.topic != load.topic);
-                let extra = PhaseDelivery {
-                    expired: if is_first { readers().map(expired).max().unwrap_or(0) } else { 0 },
-                    backlog: sum.backlog,
-                    censored_us: sum.latency.censored_us(),
-                    censored_e2e_us: slowest.and_then(Histogram::censored_us),
-                    latency_buckets: buckets::of_counts(&sum.latency),
-                    e2e_buckets: slowest.map(buckets::of_counts).unwrap_or_default(),
-                    ..PhaseDelivery::default()
-                };
-                rows.push((row, extra));
+                });
             }
         }
         rows
@@ -236,7 +236,7 @@ impl Phases<'_> {
             lag: reader.lag,
             repeated: reader.repeated,
             lag_by_bin: reader.lag_by_bin.clone(),
-            e2e: Totals::of(phases.iter().map(|(row, _)| row).filter(|row| row.measured)).e2e,
+            e2e: Totals::of(phases.iter().filter(|row| row.measured)).e2e,
             phases,
             ..ReaderRow::default()
         }

@@ -161,11 +161,11 @@ fn worst_p99(result: &RunResult, rows: &[&PhaseRow], is_e2e: bool) -> Option<Key
 
     // If the p99 of any row is only a lower bound, that row may in truth be the worst, so the result is a lower bound.
     let rows_with_lower_bound = |permille| {
-        let phases = result.measurements.delivered_phases().filter(|(row, _)| row.measured);
-        phases.filter(move |(row, delivery)| delivery.unfinished(row, is_e2e, Statistic::Quantile(permille)).is_some())
+        let phases = measured.phases.iter().filter(|row| row.measured);
+        phases.filter(move |row| row.unfinished(is_e2e, Statistic::Quantile(permille)).is_some())
     };
     let p99 = marked(latency(worst).p99_us * 1_000, rows_with_lower_bound(990).next().is_some());
-    let p50 = marked(latency(worst).p50_us * 1_000, rows_with_lower_bound(500).any(|(row, _)| row == worst));
+    let p50 = marked(latency(worst).p50_us * 1_000, rows_with_lower_bound(500).any(|row| row == worst));
     let has_several_loads = rows.iter().any(|row| row.load != worst.load);
     let load = if has_several_loads { format!("of {} ", worst.load) } else { String::new() };
     let mut note = format!("{load}in {}, where p50 is {p50}", worst.phase);
@@ -220,7 +220,8 @@ fn outage_metric(Measurements { measured, windows, outages, .. }: &Measurements)
 fn errors_metric(measurements: &Measurements, rows: &[&PhaseRow]) -> Option<KeyMetric> {
     let totals = Totals::of(rows.iter().copied());
     let mut note = format!("of {} offered", count(totals.offered));
-    let aborted: u64 = measurements.delivered_phases().filter(|(row, _)| row.measured).map(|(_, it)| it.aborted).sum();
+    let aborted: u64 =
+        measurements.measured.phases.iter().filter(|row| row.measured).map(|row| row.delivery.aborted).sum();
     if aborted > 0 {
         note.push_str(&format!("; {} more were aborted on purpose", count(aborted)));
     }

@@ -73,12 +73,12 @@ pub(crate) fn of_measurements(result: &RunResult) -> Vec<String> {
         let rebalances = groups.iter().filter_map(|group| warn_of_first_rebalance(group, window));
         let texts = rebalances.chain(warn_of_earlier_fault(faults, window));
         warnings.extend(texts.map(|text| format!("{}: {text}", window.name)));
-        for (row, delivery) in result.measurements.delivered_phases().filter(|(row, _)| is_in_phase(row)) {
+        for row in result.measurements.measured.phases.iter().filter(|row| is_in_phase(row)) {
             let head = if has_several_loads { format!("{}, {}", row.phase, row.load) } else { row.phase.clone() };
-            let backlog = delivery.notable_backlog(row).map(|backlog| {
+            let backlog = row.notable_backlog().map(|backlog| {
                 format!("the throughput includes a backlog of {} from earlier phases", counted(backlog, "record"))
             });
-            let spill = delivery.spill.as_ref().and_then(|spill| warn_of_later_fault(row, spill));
+            let spill = row.delivery.spill.as_ref().and_then(|spill| warn_of_later_fault(row, spill));
             warnings.extend([backlog, spill].into_iter().flatten().map(|text| format!("{head}: {text}")));
         }
     }
@@ -86,10 +86,10 @@ pub(crate) fn of_measurements(result: &RunResult) -> Vec<String> {
 }
 
 fn warn_of_unfinished_records(result: &RunResult) -> Option<String> {
-    let rows = result.measurements.delivered_phases().filter(|(row, _)| row.measured);
+    let rows = result.measurements.measured.phases.iter().filter(|row| row.measured);
     let mut records = 0;
-    for (row, delivery) in rows {
-        let simulated = delivery.unfinished(row, true, Statistic::Quantile(990)).unwrap_or(0);
+    for row in rows {
+        let simulated = row.unfinished(true, Statistic::Quantile(990)).unwrap_or(0);
         records += simulated * result.identity.scale.records_of(&row.topic);
     }
     let unfinished = counted(records, "record");

@@ -23,7 +23,7 @@ pub(super) fn write_faults(out: &mut String, result: &RunResult, bounds: &LowerB
         return;
     }
 
-    let no_progress_ns = |index: usize| result.measurements.delivery.faults.get(index)?.no_progress_ns;
+    let no_progress_ns = |index: usize| faults[index].delivery.no_progress_ns;
     let mut table = TableBuilder::new(faults.iter().enumerate());
     table.add("fault", |(_, row)| &row.span.label);
     table.add("at", |(_, row)| seconds(row.span.start_ns));

@@ -31,10 +31,10 @@ fn find_stall(records: &[WaitingRecord], at_ns: u64) -> Range<u64> {
 
 /// Compares each recovery time with the other metrics of its fault, and with the records if the run has them.
 pub(super) fn check_recoveries(input: &ConsistencyInput<'_>) -> Result<(), Discrepancy> {
-    for (row, delivery) in input.measured.faults.iter().zip(&input.delivery.faults) {
+    for row in &input.measured.faults {
         let Some(recover_ns) = row.recover_ns else { continue };
-        let longest_ns = row.unavailable_ns.max(delivery.no_progress_ns.unwrap_or(0));
-        if longest_ns > delivery.standstill_ns.max(recover_ns) {
+        let longest_ns = row.unavailable_ns.max(row.delivery.no_progress_ns.unwrap_or(0));
+        if longest_ns > row.delivery.standstill_ns.max(recover_ns) {
             return Err(Discrepancy::Standstill { fault: row.span.label.clone(), recover_ns, longest_ns });
         }
     }
@@ -48,13 +48,13 @@ pub(super) fn check_recoveries(input: &ConsistencyInput<'_>) -> Result<(), Discr
 
 /// Checks that no partition and no consumer is stalled at a recovery time, unless the scenario pauses the consumer.
 fn check_waiting_records(input: &ConsistencyInput<'_>, run: &SingleRecords<'_>) -> Result<(), Discrepancy> {
-    let ConsistencyInput { measured, delivery, end_ns, .. } = *input;
+    let ConsistencyInput { measured, end_ns, .. } = *input;
     let check_stalls = |who: &dyn Fn() -> String, records: &[WaitingRecord], paused: &[Range<u64>]| {
-        for (FaultRow { span, recover_ns, .. }, delivered) in measured.faults.iter().zip(&delivery.faults) {
+        for FaultRow { span, recover_ns, delivery, .. } in &measured.faults {
             let Some(recover_ns) = *recover_ns else { continue };
             let Range { start: from_ns, end: to_ns } = find_stall(records, span.start_ns + recover_ns);
             let is_paused = paused.iter().any(|pause| pause.start < to_ns && from_ns < pause.end);
-            if to_ns - from_ns > delivered.standstill_ns && !is_paused {
+            if to_ns - from_ns > delivery.standstill_ns && !is_paused {
                 return Err(Discrepancy::Stalled { fault: span.label.clone(), recover_ns, who: who(), from_ns, to_ns });
             }
         }

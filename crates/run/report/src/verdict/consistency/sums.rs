@@ -76,9 +76,7 @@ fn has_one_window_for_each_span(input: &ConsistencyInput<'_>, counts: &Counts) -
 pub(super) fn check_send_outcomes(input: &ConsistencyInput<'_>) -> Result<(), Discrepancy> {
     for ProducerLoad { name, rows, bins, unwritten, aborted, open, .. } in loads(input) {
         let sent = rows.iter().map(|row| row.offered).sum();
-        let own_rows = input.measured.phases.iter().zip(&input.delivery.phases).filter(|(row, _)| row.load == name);
-        let aborted_in_rows: u64 = own_rows.map(|(_, delivery)| delivery.aborted).sum();
-        let outcomes = rows.iter().map(|row| row.acked + row.errors()).sum::<u64>() + aborted_in_rows + unwritten;
+        let outcomes = rows.iter().map(|row| row.acked + row.errors() + row.delivery.aborted).sum::<u64>() + unwritten;
         if sent != outcomes {
             return Err(Discrepancy::Outcomes { load: name.to_owned(), sent, outcomes });
         }

@@ -47,10 +47,10 @@ pub(super) fn check_slo_values(input: &ConsistencyInput<'_>) -> Result<(), Discr
 /// metric.
 fn range_in_tables(input: &ConsistencyInput<'_>, slo: &Slo, topic: Option<&str>) -> Option<(f64, f64)> {
     let ConsistencyInput { measured, delivery, windows, end_ns, .. } = *input;
-    let rows = measured.phases.iter().zip(&delivery.phases).filter(|(row, _)| {
+    let rows = measured.phases.iter().filter(|row| {
         covers_phase(&slo.when, &row.phase, row.measured) && topic.is_none_or(|topic| topic == row.topic)
     });
-    let column = |of: &dyn Fn(&PhaseRow) -> f64| rows.clone().map(|(row, _)| of(row)).collect::<Vec<f64>>();
+    let column = |of: &dyn Fn(&PhaseRow) -> f64| rows.clone().map(of).collect::<Vec<f64>>();
     let sum = |column: Vec<f64>| column.into_iter().sum::<f64>();
     let most = |column: Vec<f64>| column.into_iter().fold(0.0, f64::max);
     let exactly = |value: f64| Some((value, value));
@@ -75,11 +75,11 @@ fn range_in_tables(input: &ConsistencyInput<'_>, slo: &Slo, topic: Option<&str>)
             let seconds = Seconds(windows.map(|window| window.end_ns - window.start_ns).sum()).as_f64();
             exactly(sum(column(&|row| row.throughput() * row.seconds() / seconds)))
         }
-        Metric::Expired => exactly(rows.map(|(_, delivered)| delivered.expired as f64).sum()),
+        Metric::Expired => exactly(sum(column(&|row| row.delivery.expired as f64))),
         // The lags of several topics may peak at different times, so their total lies between the largest peak and the
         // sum.
         Metric::Lag => {
-            let is_one_topic = rows.clone().map(|(row, _)| &row.topic).is_sorted_by(|one, other| one == other);
+            let is_one_topic = rows.clone().map(|row| &row.topic).is_sorted_by(|one, other| one == other);
             let lags = || column(&|row| row.lag_max as f64);
             Some((most(lags()), if is_one_topic { most(lags()) } else { sum(lags()) }))
         }

@@ -178,7 +178,7 @@ fn a_recovery_during_a_stall_fails_a_consistency_check() {
         changed(|it| {
             it.measured.faults[0].recover_ns = Some(recovered);
             it.measured.faults[0].unavailable_ns = 0;
-            it.delivery.faults[0].no_progress_ns = Some(0);
+            it.measured.faults[0].delivery.no_progress_ns = Some(0);
         })
     };
     assert_fails(check, "but orders/0 stalled from 15.0s to 20.0s", &with_recovery_time(S));

@@ -14,8 +14,8 @@ use wording::counted;
 
 use crate::measure::lower_bounds::PhasesEnd;
 use crate::measure::{
-    BIN_NS, Bin, FaultRow, FaultSpan, Gap, Gaps, Latency, OUTAGE_NS, Period, PhaseDelivery, PhaseRow, ReaderRow,
-    Totals, Window, lag_max, late_after,
+    BIN_NS, Bin, FaultRow, FaultSpan, Gap, Gaps, Latency, OUTAGE_NS, Period, PhaseRow, ReaderRow, Totals, Window,
+    lag_max, late_after,
 };
 use crate::metrics::amount::{Amount, Amounts};
 use crate::metrics::kind::{scoped_key, slo_key};
@@ -250,7 +250,7 @@ impl SloInput<'_> {
         };
         let is_e2e = matches!(slo.metric, Metric::EndToEnd(_));
         let rows = self.rows(&slo.when, Scope::of(slo, self.scenario)?);
-        rows.filter_map(|(row, delivered)| delivered.unfinished(row, is_e2e, statistic)).max()
+        rows.filter_map(|row| row.unfinished(is_e2e, statistic)).max()
     }
 
     /// Returns a note if the value of a phase is caused by the backlog of an earlier phase, or by a fault in a later
@@ -260,12 +260,12 @@ impl SloInput<'_> {
         let scope = Scope::of(slo, self.scenario)?;
         let rows = || self.rows(&slo.when, scope);
         if slo.metric == Metric::Throughput {
-            let backlog: u64 = rows().filter_map(|(row, delivered)| delivered.notable_backlog(row)).sum();
+            let backlog: u64 = rows().filter_map(PhaseRow::notable_backlog).sum();
             return (backlog > 0)
                 .then(|| format!("includes a backlog of {} records from earlier phases", count(backlog)));
         }
-        let spill = rows().find_map(|(row, delivered)| {
-            let spill = delivered.spill.as_ref()?;
+        let spill = rows().find_map(|row| {
+            let spill = row.delivery.spill.as_ref()?;
             let is_spilled = |nanos: f64, own_us: u64| nanos == value && value > late_after(own_us * 1_000) as f64;
             let nanos = |statistic, latency: &Latency| latency.us(statistic) as f64 * 1e3;
             let is_caused_by_spill = match slo.metric {
@@ -388,7 +388,7 @@ impl SloInput<'_> {
     /// Measures the metric of an SLO in the period `when`. `None` without samples.
     fn value(&self, slo: &Slo, when: &When) -> Option<Value> {
         let scope = Scope::of(slo, self.scenario)?;
-        let totals = Totals::of(self.rows(when, scope).map(|(row, _)| row));
+        let totals = Totals::of(self.rows(when, scope));
         let of = |statistic: Statistic, latency: &Latency| {
             (latency.samples > 0).then(|| (latency.us(statistic) as f64 * 1e3, latency.samples))
         };
@@ -429,14 +429,13 @@ impl SloInput<'_> {
     fn lag_or_expired(&self, metric: Metric, when: &When, scope: Scope<'_>) -> SampledValue {
         let Measurements { measured, delivery, .. } = self.measurements;
         let is_read = |topic: &str| delivery.readers.iter().any(|reader| reader.topic == topic);
-        let rows: Vec<_> = self.rows(when, scope).filter(|(row, _)| is_read(&row.topic)).collect();
+        let rows: Vec<_> = self.rows(when, scope).filter(|row| is_read(&row.topic)).collect();
 
         let records = if metric == Metric::Expired {
-            rows.iter().map(|(_, delivered)| delivered.expired).sum()
+            rows.iter().map(|row| row.delivery.expired).sum()
         } else {
             let bins = measured.bins.iter().filter(|bin| {
-                rows.iter()
-                    .any(|(row, _)| bin.has_lag_of(row.start_ns..row.end_ns, self.end_ns) && row.load == bin.load)
+                rows.iter().any(|row| bin.has_lag_of(row.start_ns..row.end_ns, self.end_ns) && row.load == bin.load)
             });
             if scope.reader.is_some() { self.reader_lag_max(scope, bins) } else { lag_max(bins) }.unwrap_or(0)
         };
@@ -495,11 +494,9 @@ impl SloInput<'_> {
     }
 
     /// The phase rows that an SLO covers. If the SLO names a consumer, they are that consumer's own rows.
-    fn rows<'s>(&'s self, when: &'s When, scope: Scope<'s>) -> impl Iterator<Item = (&'s PhaseRow, &'s PhaseDelivery)> {
+    fn rows<'s>(&'s self, when: &'s When, scope: Scope<'s>) -> impl Iterator<Item = &'s PhaseRow> {
         let phases = if scope.reader.is_none() { &self.measurements.measured.phases[..] } else { &[] };
-        let of_all = phases.iter().zip(&self.measurements.delivery.phases);
-        let of_reader = self.readers(scope).flat_map(|reader| &reader.phases).map(|(row, delivered)| (row, delivered));
-        of_all.chain(of_reader).filter(move |(row, _)| {
+        phases.iter().chain(self.readers(scope).flat_map(|reader| &reader.phases)).filter(move |row| {
             let is_covered = !matches!(when, When::After(_)) && covers_phase(when, &row.phase, row.measured);
             is_covered && scope.has_writer(&row.load, &row.topic)
         })

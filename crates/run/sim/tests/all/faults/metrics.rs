@@ -84,7 +84,7 @@ fn a_pipeline_that_stands_still_shows_in_latency_outage_and_recovery() {
         r#"expect.slo=["recovered after scorer <= 4s", "e2e.p99(scores) in hurt <= 4s", "outage(scores) <= 4s"]"#,
     ]);
     assert!(result.evaluation.slo.iter().all(|row| row.verdict == SloVerdict::Missed), "{}", said(&result));
-    let stood = result.measurements.delivery.faults[0].no_progress_ns.unwrap();
+    let stood = result.measurements.measured.faults[0].delivery.no_progress_ns.unwrap();
     assert!(
         (5 * S - S / 10..7 * S).contains(&stood) && result.measurements.measured.faults[0].recover_ns >= Some(stood),
         "{}",
