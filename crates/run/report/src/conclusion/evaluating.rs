@@ -7,19 +7,28 @@ use crate::conclusion::stage_input::StageInput;
 use crate::measure::outage::{self, ThrottledWriter};
 use crate::measure::played::spans;
 use crate::result::evaluation::Evaluation;
+use crate::result::idle::IdleRow;
 use crate::result::measurements::Measurements;
 use crate::verdict::consistency::{self, ConsistencyInput};
 use crate::verdict::reason::VerdictReason;
 use crate::verdict::record_source::DrainedPhase;
-use crate::verdict::slo::{Kept, SloInput};
+use crate::verdict::slo::{Kept, SloInput, SloReading};
 use crate::verdict::symptom;
 use crate::verdict::work::{self, WorkInput};
 
-/// Evaluates the measurements before their conversion to the units of the real cluster.
-pub(super) fn evaluate(input: &StageInput<'_>, measurements: &Measurements) -> Evaluation {
+/// What the comparison of the tables with the simulated records has shown.
+pub(super) struct Audit {
+    /// The readings of the SLOs in simulated units.
+    readings: Vec<SloReading>,
+    idle: Vec<IdleRow>,
+    other: Vec<VerdictReason>,
+}
+
+/// Checks that the metrics agree and that the work was done, before the conversion to the units of the real cluster.
+pub(super) fn audit(input: &StageInput<'_>, measurements: &Measurements) -> Audit {
     let StageInput { timeline, identity, findings, source, .. } = *input;
-    let RunTimeline { scenario, windows, fault_lines, missed_faults, milestones, end_ns, .. } = *timeline;
-    let slos = check_slos(input, measurements, input.kept);
+    let RunTimeline { scenario, windows, fault_lines, missed_faults, end_ns, .. } = *timeline;
+    let readings = with_slos(input, measurements, input.kept, |slos| slos.read_all(input.recoveries));
 
     let mut other = Vec::from_iter(input.generator_limit.clone().map(VerdictReason::GeneratorLimited));
     let has_obstacle = !findings.obstacles.is_empty() || !other.is_empty();
@@ -31,7 +40,7 @@ pub(super) fn evaluate(input: &StageInput<'_>, measurements: &Measurements) -> E
         delivery: &measurements.delivery,
         windows,
         slos: &scenario.expect.slo,
-        slo_rows: &slos.slo,
+        slo_values: &Vec::from_iter(readings.iter().map(SloReading::number)),
         end_ns,
         source,
     });
@@ -39,26 +48,39 @@ pub(super) fn evaluate(input: &StageInput<'_>, measurements: &Measurements) -> E
         other.push(VerdictReason::InconsistentMetrics(inconsistencies));
     }
 
-    Evaluation { idle: work::find_idle(&work), marks: symptom::find_marks(findings, milestones), other, ..slos }
+    Audit { readings, idle: work::find_idle(&work), other }
 }
 
-/// Checks the SLOs of a scaled run again, against the measurements in `real` units. Keeps the rest of the evaluation.
-pub(super) fn recheck_slos(input: &StageInput<'_>, real: &Measurements, simulated: Evaluation) -> Evaluation {
-    let Evaluation { mut slo, slo_metrics, .. } = check_slos(input, real, Kept::Records(&real.delivery.losses));
+/// Evaluates the measurements in `real` units.
+pub(super) fn evaluate(input: &StageInput<'_>, real: &Measurements, audit: Audit) -> Evaluation {
+    let Audit { mut readings, idle, other } = audit;
+    with_slos(input, real, Kept::Records(&real.delivery.losses), |slos| {
+        if !input.identity.scale.is_full() {
+            // One simulated record stands for many real records, but is still only one sample.
+            for (reading, mut converted) in readings.iter_mut().zip(slos.read_all(input.recoveries)) {
+                converted.samples = reading.samples;
+                *reading = converted;
+            }
+        }
 
-    // One simulated record stands for many real records, but is still only one sample.
-    for (row, simulated) in slo.iter_mut().zip(&simulated.slo) {
-        row.samples = simulated.samples;
-    }
-    Evaluation { slo, slo_metrics, ..simulated }
+        let (slo, slo_metrics) = slos.check_all(readings, input.findings.is_safe());
+        let bound = slos.scenario.needs_cluster().then(|| slos.bound());
+        let marks = symptom::find_marks(input.findings, input.timeline.milestones);
+        Evaluation { slo, slo_outages: slos.outages(), slo_metrics, bound, idle, marks, other }
+    })
 }
 
-/// Returns an evaluation in which only the fields for SLOs are set.
-fn check_slos(input: &StageInput<'_>, measurements: &Measurements, kept: Kept<'_>) -> Evaluation {
+/// Calls `action` with the data against which the run's SLOs are checked.
+fn with_slos<T>(
+    input: &StageInput<'_>,
+    measurements: &Measurements,
+    kept: Kept<'_>,
+    action: impl FnOnce(&SloInput<'_>) -> T,
+) -> T {
     let RunTimeline { scenario, faults, elections, candidacies, end_ns, .. } = *input.timeline;
     let throttled = ThrottledWriter::all(scenario, measurements.counters.exchanges.as_ref());
     let facts = input.outage_facts(&throttled);
-    let slos = SloInput {
+    action(&SloInput {
         scenario,
         identity: input.identity,
         measurements,
@@ -72,11 +94,7 @@ fn check_slos(input: &StageInput<'_>, measurements: &Measurements, kept: Kept<'_
         kept,
         has_hidden_loss: input.findings.kafka_risks.iter().any(|risk| risk.hides_loss()),
         end_ns,
-    };
-
-    let (slo, slo_metrics) = slos.check_all(input.findings.is_safe(), input.recoveries);
-    let bound = scenario.needs_cluster().then(|| slos.bound());
-    Evaluation { slo, slo_outages: slos.outages(), slo_metrics, bound, ..Evaluation::default() }
+    })
 }
 
 /// Finds the phases that ended early because the consumers had caught up. `checked_at` is

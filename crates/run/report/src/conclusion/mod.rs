@@ -149,12 +149,10 @@ fn measure_and_evaluate(
     // The consistency checks and the search for missing work compare the tables with the simulated records, so they
     // run before the conversion to real units.
     let mut simulated = measuring::measure(input, of_target, tables);
-    let mut evaluation = evaluating::evaluate(input, &simulated);
+    let audit = evaluating::audit(input, &simulated);
 
     simulated.measured.unserved.extend(without_coordinator);
     let measurements = measuring::convert_to_real_units(input, simulated);
-    if !input.identity.scale.is_full() {
-        evaluation = evaluating::recheck_slos(input, &measurements, evaluation);
-    }
+    let evaluation = evaluating::evaluate(input, &measurements, audit);
     (measurements, evaluation)
 }

@@ -3,19 +3,19 @@
 use std::ops::Range;
 
 use history::counts::Histogram;
-use scenario::Scenario;
 
-use crate::measure::BIN_NS;
-use crate::measure::benchmark::{Layout, Sample};
+use crate::measure::benchmark::{BenchmarkMetrics, Layout, Sample};
 use crate::measure::samples::Path;
-use crate::reduced::classify::{Classified, ClassifiedSeries};
+use crate::measure::{BIN_NS, Bin, ReaderRow};
+use crate::reduced::ReducedRun;
+use crate::reduced::classify::ClassifiedSeries;
 use crate::reduced::latency::mix;
-use crate::result::measurements::Measurements;
 
-/// The bins and the lag of the consumers must be rewritten already.
-pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, classified: &Classified) {
-    let (Some(metrics), Some(first_bin)) = (&mut run.benchmark, run.measured.bins.first()) else { return };
-    let readers = &run.delivery.readers;
+/// Computes the results from the final `bins` and `readers`. `None` unless the scenario is a benchmark workload.
+pub(super) fn restate(run: ReducedRun<'_>, bins: &[Bin], readers: &[ReaderRow]) -> Option<BenchmarkMetrics> {
+    let ReducedRun { scenario, timeline, classified, .. } = run;
+    let mut metrics = timeline.benchmark.clone()?;
+    let Some(first_bin) = bins.first() else { return Some(metrics) };
     metrics.layout = Layout::of(scenario);
 
     let mut start_ns = metrics.time.start;
@@ -30,7 +30,7 @@ pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, classified: &
     }
 
     // A bin counts a record as consumed once, and the benchmark once for each subscription.
-    for bins in run.measured.bins.chunk_by(|one, next| one.load == next.load) {
+    for bins in bins.chunk_by(|one, next| one.load == next.load) {
         let subscriptions = readers.iter().filter(|reader| reader.topic == bins[0].topic).count() as u64;
         for (sample, time) in metrics.samples.iter_mut().zip(&times) {
             let first = bins.partition_point(|bin| bin.at_ns + BIN_NS <= time.start);
@@ -64,6 +64,7 @@ pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, classified: &
             }
         }
     }
+    Some(metrics)
 }
 
 /// Extends a time without a simulated record to the next one, which stands for the real records of that time.

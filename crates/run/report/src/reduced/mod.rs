@@ -11,9 +11,11 @@
 //! |---|---|
 //! | `reference` | summarizes a window, and detects a backlog that grows in it |
 //! | `classify` | decides for each record of the timeline whether it was delayed, or is represented by a window |
-//! | `latency`, `lag`, `capacity`, `usage` | rewrite the timeline's measurements, which are in real units already |
+//! | `latency`, `lag`, `capacity`, `usage` | combine the timeline's measurements, in real units, with the windows' |
 //! | `rates`, `benchmark` | restate the time series and the benchmark's results for the real records |
-//! | `slo` | checks the SLOs again, and withdraws those that the scale cannot resolve |
+//! | `slo` | checks the SLOs that depend on the windows, and leaves those undecided that the scale cannot resolve |
+//!
+//! The timeline's measurements are only read. Each module returns its part of the final measurements.
 
 mod benchmark;
 mod capacity;
@@ -27,15 +29,31 @@ mod reference;
 mod slo;
 mod usage;
 
-use scenario::Scenario;
+use collections::SortedMap;
+use scenario::{Metric, Scenario};
 
+use crate::measure::samples::Path;
+use crate::measure::{Delivery, Measured};
 use crate::result::decided::RunResult;
-use crate::result::reduction::Reduction;
-use crate::verdict::reason::VerdictReason;
+use crate::result::measurements::Measurements;
+use crate::result::parts::RunParts;
+use crate::result::reduction::{Reduction, Source};
+use capacity::Throughput;
+use classify::Classified;
+use lag::Lag;
 
 pub use crate::measure::samples::RecordSamples;
 pub use input::{Disturbances, FullSize, FullSizeWindow, Pace, PauseTrial, Period, RecordBytes, Trend};
 pub use slo::needs_windows;
+
+/// The data from which the measurements of a reduced run are computed.
+#[derive(Clone, Copy)]
+struct ReducedRun<'a> {
+    scenario: &'a Scenario,
+    timeline: &'a Measurements,
+    classified: &'a Classified,
+    full_size: &'a FullSize,
+}
 
 /// Combines the result of a scaled timeline with its windows. `scenario` has the real, unscaled size.
 pub fn combine(
@@ -44,32 +62,69 @@ pub fn combine(
     samples: RecordSamples,
     full_size: &FullSize,
 ) -> RunResult {
-    let first_fault_ns = timeline.measurements.measured.faults.first().map_or(u64::MAX, |fault| fault.span.start_ns);
-    let classified = classify::classify(scenario, samples, full_size, first_fault_ns);
-    timeline.notes.origins = origins::collect(&classified, full_size, &timeline.measurements.windows);
+    let classified = &classify::classify(scenario, samples, full_size, first_fault_ns(&timeline.measurements));
+    timeline.notes.origins = origins::collect(classified, full_size, &timeline.measurements.windows);
 
-    timeline.revised(|mut parts| {
-        let run = &mut parts.measurements;
-        run.reduction.states_without_window.clone_from(&full_size.states_without_window);
-        run.reduction.windows.extend(full_size.windows.iter().map(FullSizeWindow::summary_row));
-        if !full_size.windows.is_empty() {
-            latency::rewrite(run, &classified);
-            lag::rewrite(run, &classified, full_size);
-            capacity::remove_false_outages(run, full_size, first_fault_ns);
-            capacity::rewrite(run, scenario, &classified, full_size);
-            usage::rewrite(run, scenario, full_size);
-            run.reduction.overloads = classified.overloads.values().cloned().collect();
-        }
-        rates::rewrite(run, scenario, &classified, full_size);
-        benchmark::rewrite(run, scenario, &classified);
-
-        slo::check_again(&mut parts, scenario, &classified, full_size);
-        latency::mark_lower_bounds(&mut parts.measurements, &classified, full_size);
-
-        // The verdict does not read `reduction`, so what the windows have shown is passed on as findings.
-        let Reduction { unresolved_slos, overloads, .. } = &parts.measurements.reduction;
-        parts.evaluation.other.extend(unresolved_slos.first().cloned().map(VerdictReason::SloFinerThanScale));
-        parts.evaluation.other.extend(overloads.first().cloned().map(VerdictReason::OverloadedAtFullSize));
-        parts
+    timeline.revised(|RunParts { identity, measurements, findings, evaluation }| {
+        let run = ReducedRun { scenario, timeline: &measurements, classified, full_size };
+        let combined = measure(run);
+        let (evaluation, reduction) = slo::evaluate(run, &identity, &combined, evaluation);
+        RunParts { identity, measurements: Measurements { reduction, ..combined }, findings, evaluation }
     })
+}
+
+fn first_fault_ns(timeline: &Measurements) -> u64 {
+    timeline.measured.faults.first().map_or(u64::MAX, |fault| fault.span.start_ns)
+}
+
+/// Computes the final measurements.
+fn measure(run: ReducedRun<'_>) -> Measurements {
+    let ReducedRun { timeline, classified, full_size, .. } = run;
+    let outages = capacity::real_outages(timeline, full_size);
+    let is_overload_real = capacity::is_overload_real(timeline, full_size);
+    let (ramps, capacity_source) = capacity::ramps(run);
+    let window_metrics = capacity::window_metrics(run);
+
+    // The rows of phases and bins get their lag, their throughput and their latencies from one module each.
+    let Lag { readers, groups, phases, bins, source: lag_source } = Lag::of(run);
+    let Throughput { phases, bins, source: throughput_source } = Throughput::of(run, &outages, phases, bins);
+    let readers = Vec::from_iter(readers.into_iter().map(|reader| latency::of_reader(run, reader)));
+    let phases = Vec::from_iter(phases.into_iter().map(|row| latency::of_phase(run, row, &Path::EndToEnd)));
+    let bins = Vec::from_iter(bins.into_iter().map(|bin| latency::of_bin(run, bin)));
+    let bins = rates::restate(run, &outages, &phases, bins);
+    let (usage, usage_source) = usage::combine(run, &phases);
+
+    let of_metrics = [
+        (Metric::Lag, lag_source),
+        (Metric::Throughput, throughput_source),
+        (Metric::Megabytes, throughput_source),
+        (Metric::Consumed, throughput_source),
+        (Metric::Capacity, capacity_source),
+        (Metric::Busiest, usage_source),
+    ];
+    let mut sources = SortedMap::new();
+    sources.extend(latency::sources(run).into_iter().chain(of_metrics).map(|(metric, source)| (metric.name(), source)));
+    sources.extend(window_metrics.keys().map(|key| (key.clone(), Source::Window)));
+
+    Measurements {
+        counters: timeline.counters.clone(),
+        windows: timeline.windows.clone(),
+        benchmark: benchmark::restate(run, &bins, &readers),
+        measured: Measured { phases, bins, groups, ramps, overall: latency::overall(run), ..timeline.measured.clone() },
+        delivery: Delivery { readers, partitions: latency::of_partitions(run), ..timeline.delivery.clone() },
+        outages,
+        overload: timeline.overload.clone().filter(|_| is_overload_real),
+        shortfall: timeline.shortfall.clone().filter(|_| is_overload_real),
+        acks: timeline.acks.clone(),
+        usage,
+        operations: timeline.operations.clone(),
+        reduction: Reduction {
+            windows: full_size.windows.iter().map(FullSizeWindow::summary_row).collect(),
+            states_without_window: full_size.states_without_window.clone(),
+            overloads: classified.overloads.values().cloned().collect(),
+            sources,
+            ..Reduction::default()
+        },
+        window_metrics,
+    }
 }

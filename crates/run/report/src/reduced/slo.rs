@@ -1,5 +1,5 @@
-//! Checks the SLOs of a scaled run again, against the combined metrics. An SLO becomes undecided if the scaled run is
-//! too coarse to tell whether the SLO is met.
+//! Checks the SLOs of a reduced run that depend on its windows. An SLO becomes undecided if the scaled run is too
+//! coarse to tell whether the SLO is met.
 
 use history::History;
 use protocol::run_time::{SECOND, nanos};
@@ -10,16 +10,18 @@ use crate::measure::{Gaps, OUTAGE_NS, PhaseRow};
 use crate::metrics::amount::Amount;
 use crate::metrics::kind::slo_key;
 use crate::metrics::unit::Unit;
+use crate::reduced::ReducedRun;
 use crate::reduced::capacity::is_unit_cost;
 use crate::reduced::classify::{Classified, ClassifiedSeries, MAX_CALM_GRAINS, is_irregular, process_time};
 use crate::reduced::input::{FullSize, Period};
 use crate::result::decided::RunResult;
+use crate::result::evaluation::Evaluation;
 use crate::result::identity::RunIdentity;
 use crate::result::measurements::Measurements;
-use crate::result::parts::RunParts;
-use crate::result::reduction::Source;
+use crate::result::reduction::{Reduction, Source};
 use crate::result::rows::{SloRow, SloVerdict};
 use crate::text::format::{count, duration, percent};
+use crate::verdict::reason::VerdictReason;
 use crate::verdict::slo::{Kept, SloInput, covers_phase};
 
 /// The steady-state latency of a cluster that keeps up is assumed to be below this limit.
@@ -52,32 +54,39 @@ pub fn needs_windows(result: &RunResult, scenario: &Scenario) -> bool {
     slos.any(|(slo, row)| ScaledSlo::of(slo, &result.identity, &result.measurements, scenario).needs_window(row))
 }
 
-/// Replaces the timeline's SLO rows in `run`, whose measurements are already combined with those of the windows.
-pub(super) fn check_again(run: &mut RunParts, scenario: &Scenario, classified: &Classified, full_size: &FullSize) {
-    let RunParts { identity, measurements, evaluation, .. } = run;
-    let mut keys_from_windows = Vec::new();
-    let mut unresolved = Vec::new();
-    for (slo, row) in scenario.expect.slo.iter().zip(&mut evaluation.slo) {
-        let of_timeline = &row.clone();
-        let scaled_slo = ScaledSlo::of(slo, identity, measurements, scenario);
-        let known = scaled_slo.value_from_windows(of_timeline);
-        if known.is_some() || is_merged(slo.metric) && !full_size.windows.is_empty() {
-            let (checked, amount) = scaled_slo.check(known);
-            *row = checked;
-            evaluation.slo_metrics.extend(amount.map(|amount| (slo_key(&row.expr), amount)));
-        }
+/// Evaluates the `combined` measurements. An SLO that does not depend on the windows keeps the timeline's value.
+///
+/// Also returns the run's reduction, with the sources of the SLOs and with the SLOs that are undecided.
+pub(super) fn evaluate(
+    run: ReducedRun<'_>,
+    identity: &RunIdentity,
+    combined: &Measurements,
+    of_timeline: Evaluation,
+) -> (Evaluation, Reduction) {
+    let ReducedRun { scenario, classified, full_size, .. } = run;
+    let Evaluation { mut slo_metrics, mut other, .. } = of_timeline;
+    let mut reduction = combined.reduction.clone();
+    let mut rows = Vec::new();
+    for (slo, timeline_row) in scenario.expect.slo.iter().zip(&of_timeline.slo) {
+        let scaled_slo = ScaledSlo::of(slo, identity, combined, scenario);
+        let known = scaled_slo.value_from_windows(timeline_row);
+        let uses_windows = known.is_some() || is_merged(slo.metric) && !full_size.windows.is_empty();
+        let (mut row, amount) = if uses_windows { scaled_slo.check(known) } else { (timeline_row.clone(), None) };
+        slo_metrics.extend(amount.map(|amount| (slo_key(&row.expr), amount)));
 
         if known.is_some() {
-            keys_from_windows.push(slo_key(&row.expr));
-        } else if let Some(doubt) = scaled_slo.find_doubt(row, of_timeline, classified, full_size) {
-            row.verdict = SloVerdict::NoSamples;
-            row.margin = None;
-            row.why = Some(doubt);
-            unresolved.push(row.expr.clone());
+            reduction.sources.insert(slo_key(&row.expr), Source::Window);
+        } else if let Some(doubt) = scaled_slo.find_doubt(&row, timeline_row, classified, full_size) {
+            reduction.unresolved_slos.push(row.expr.clone());
+            row = SloRow { verdict: SloVerdict::NoSamples, margin: None, why: Some(doubt), ..row };
         }
+        rows.push(row);
     }
-    measurements.reduction.sources.extend(keys_from_windows.into_iter().map(|key| (key, Source::Window)));
-    measurements.reduction.unresolved_slos = unresolved;
+
+    // The verdict does not read the reduction, so what the windows have shown is passed on as findings.
+    other.extend(reduction.unresolved_slos.first().cloned().map(VerdictReason::SloFinerThanScale));
+    other.extend(reduction.overloads.first().cloned().map(VerdictReason::OverloadedAtFullSize));
+    (Evaluation { slo: rows, slo_metrics, other, ..of_timeline }, reduction)
 }
 
 /// One SLO, with the measurements of the run and the resolution of its timeline.

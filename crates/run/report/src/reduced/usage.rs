@@ -7,22 +7,27 @@
 use std::cmp::Reverse;
 
 use collections::{SortedMap, SortedSet, StableSort};
-use scenario::{Metric, Scenario};
 
-use crate::measure::Window;
 use crate::measure::bottleneck::{Bottleneck, Resource};
 use crate::measure::usage::{ResourceRow, Usage};
+use crate::measure::{PhaseRow, Window};
+use crate::reduced::ReducedRun;
 use crate::reduced::input::{FullSize, FullSizeWindow, Pace, Period, RecordBytes};
-use crate::result::measurements::Measurements;
 use crate::result::reduction::Source;
 
-pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, full_size: &FullSize) {
+/// Returns the usage, and the source of the busiest resource. `phases` have the final throughput.
+pub(super) fn combine(run: ReducedRun<'_>, phases: &[PhaseRow]) -> (Usage, Source) {
+    let ReducedRun { scenario, timeline, full_size, .. } = run;
+    if full_size.windows.is_empty() {
+        return (timeline.usage.clone(), Source::Timeline);
+    }
+
     let mut nodes = SortedSet::new();
     for host in scenario.cluster.hosts() {
         nodes.insert(scenario.hardware.costs.machine_of(&host).to_owned());
     }
-    correct_headers(run, full_size);
-    if let Some(racks) = &mut run.usage.racks {
+    let mut usage = with_real_headers(timeline.usage.clone(), phases, full_size);
+    if let Some(racks) = &mut usage.racks {
         // The timeline has too few partitions and clients to show which share of the bytes crosses racks.
         let windows = weigh_windows(full_size, |period| period.is_measured).into_iter();
         let samples = windows.filter_map(|(window, repeats)| Some((usage_of(window).racks.as_ref()?, repeats)));
@@ -30,9 +35,9 @@ pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, full_size: &F
     }
 
     let mut sources = Vec::new();
-    for phase in run.windows.iter().filter(|phase| phase.measured) {
+    for phase in timeline.windows.iter().filter(|phase| phase.measured) {
         let main = full_size.main_window(Some(&phase.name));
-        let of_timeline = take_rows(&mut run.usage, &phase.name);
+        let of_timeline = usage.resources.extract_if(.., |row| row.phase == phase.name).collect();
 
         // Where the cluster decides the rate, the timeline has other flows than the real cluster.
         let (mut rows, source) = match main {
@@ -42,22 +47,18 @@ pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, full_size: &F
         for row in &mut rows {
             row.phase.clone_from(&phase.name);
         }
-        run.usage.resources.extend(rows);
+        usage.resources.extend(rows);
         sources.push(source);
 
         if let Some(window) = main {
-            choose_bottleneck(&mut run.usage, &phase.name, window);
+            choose_bottleneck(&mut usage, &phase.name, window);
         }
     }
-    run.reduction.sources.insert(Metric::Busiest.name(), sources.into_iter().reduce(Source::join).unwrap_or_default());
+    (usage, sources.into_iter().reduce(Source::join).unwrap_or_default())
 }
 
 fn usage_of(window: &FullSizeWindow) -> &Usage {
     &window.result.measurements.usage
-}
-
-fn take_rows(usage: &mut Usage, phase: &str) -> Vec<ResourceRow> {
-    usage.resources.extract_if(.., |row| row.phase == phase).collect()
 }
 
 fn is_nic(resource: &str) -> bool {
@@ -66,15 +67,14 @@ fn is_nic(resource: &str) -> bool {
 
 /// Gives the live records the bytes that they cause in a window. The real clients send many more requests and batches
 /// than those of the timeline, and each has its headers.
-fn correct_headers(run: &mut Measurements, full_size: &FullSize) {
-    let Some([network, disk]) = full_size.record_bytes else { return };
-    let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
+fn with_real_headers(mut usage: Usage, phases: &[PhaseRow], full_size: &FullSize) -> Usage {
+    let Some([network, disk]) = full_size.record_bytes else { return usage };
+    let acked: u64 = phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
     let correction = |record: RecordBytes, total: u64| {
         let live_share = (record.in_timeline * acked as f64 / total.max(1) as f64).min(1.0);
         1.0 + live_share * (record.in_window / record.in_timeline.max(f64::MIN_POSITIVE) - 1.0)
     };
 
-    let usage = &mut run.usage;
     usage.disk_bytes = (usage.disk_bytes as f64 * correction(disk, usage.disk_bytes)).round() as u64;
 
     let factor = correction(network, usage.network_bytes);
@@ -90,6 +90,7 @@ fn correct_headers(run: &mut Measurements, full_size: &FullSize) {
     if let Some(racks) = &mut usage.racks {
         racks.scale_bytes(&scaled);
     }
+    usage
 }
 
 /// Each window that represents some of the selected periods, with how often it fits into them.

@@ -1,4 +1,4 @@
-//! Rewrites the bins of a scaled timeline, so that they count the real records.
+//! Restates the bins of a scaled timeline, so that they count the real records.
 //!
 //! One simulated batch stands for the real records of many bins, so the timeline's own bins are either empty or far too
 //! full. Here each batch is spread over the time in which its real records were due. These records finish at once,
@@ -25,11 +25,12 @@ use collections::{SortedMap, SortedSet};
 use protocol::run_time::nanos;
 use scenario::{Load, RateSource, Scenario};
 
+use crate::measure::circumstances::OutageRow;
 use crate::measure::samples::Path;
-use crate::measure::{BIN_NS, Bin, Latency};
-use crate::reduced::classify::{Classified, ClassifiedSeries};
-use crate::reduced::input::{FullSize, Pace};
-use crate::result::measurements::Measurements;
+use crate::measure::{BIN_NS, Bin, Latency, PhaseRow};
+use crate::reduced::ReducedRun;
+use crate::reduced::classify::ClassifiedSeries;
+use crate::reduced::input::Pace;
 use batches::Batches;
 use flows::{FlowCounter, Flows};
 use releases::{Release, spread_releases};
@@ -46,25 +47,26 @@ const MIN_WAITING: f64 = 0.01;
 const THROUGHPUT_COUNTERS: [fn(&mut Bin) -> &mut u64; 4] =
     [|bin| &mut bin.offered, |bin| &mut bin.acked, |bin| &mut bin.consumed, |bin| &mut bin.bytes];
 
-/// Rewrites the bins of all scaled loads. The throughput that windows have measured must be in the bins already.
-pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, classified: &Classified, full_size: &FullSize) {
-    let Some(first_load) = run.measured.bins.chunk_by(|one, next| one.load == next.load).next() else { return };
+/// Restates the bins of all scaled loads. `phases` and `bins` have the throughput that windows have measured.
+pub(super) fn restate(run: ReducedRun<'_>, outages: &[OutageRow], phases: &[PhaseRow], mut bins: Vec<Bin>) -> Vec<Bin> {
+    let ReducedRun { scenario, timeline, classified, full_size } = run;
+    let Some(first_load) = bins.chunk_by(|one, next| one.load == next.load).next() else { return bins };
     let origin_ns = first_load[0].at_ns;
     let bin_count = first_load.len();
     let factors = scenario.factors();
 
-    let fault_starts = || run.measured.faults.iter().map(|fault| fault.span.start_ns);
+    let fault_starts = || timeline.measured.faults.iter().map(|fault| fault.span.start_ns);
     let sorted = |times: SortedSet<u64>| Vec::from_iter(times);
     let stops_ns = sorted(fault_starts().chain([origin_ns + bin_count as u64 * BIN_NS]).collect());
-    let events_ns = sorted(fault_starts().chain(run.windows.iter().map(|phase| phase.start_ns)).collect());
-    let outages = run.outages.iter().filter(|outage| fault_starts().any(|start_ns| start_ns <= outage.to_ns));
+    let events_ns = sorted(fault_starts().chain(timeline.windows.iter().map(|phase| phase.start_ns)).collect());
+    let outages = outages.iter().filter(|outage| fault_starts().any(|start_ns| start_ns <= outage.to_ns));
     let outages = Vec::from_iter(outages.map(|outage| outage.from_ns..outage.to_ns));
 
     let mut all_batches = SortedMap::new();
     for load in scenario.loads.iter().filter(|load| load.consumed().is_none()) {
         let Some(produced) = classified.get(&load.name.value, &Path::Produce) else { continue };
         // The first window of a result is the setup.
-        let rates = rates_of(scenario, load, run.windows.get(1..).unwrap_or_default(), &run.measured.phases);
+        let rates = rates_of(scenario, load, timeline.windows.get(1..).unwrap_or_default(), phases);
         let schedule = Schedule::new(&rates, origin_ns, bin_count);
         all_batches.insert(&*load.name.value, Batches::of(&produced.series.0, load.clients, schedule, &stops_ns));
     }
@@ -73,7 +75,7 @@ pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, classified: &
     let transit_ns = if full_size.windows.is_empty() { nanos(factors.transit) } else { 0 };
     let min_delay_ns = |series: &ClassifiedSeries| (BIN_NS + transit_ns).max(MAX_QUEUED_GRAINS * series.grain_ns);
 
-    for bins in run.measured.bins.chunk_by_mut(|one, next| one.load == next.load) {
+    for bins in bins.chunk_by_mut(|one, next| one.load == next.load) {
         let name = bins[0].load.clone();
         let factor = factors.records_of(&bins[0].topic);
         if name == scenario::initial_load(&bins[0].topic) {
@@ -115,6 +117,7 @@ pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, classified: &
         fill_latencies(bins);
         set_in_flight(bins, &flows);
     }
+    bins
 }
 
 /// The load itself, or for a pipeline the loads upstream of it.

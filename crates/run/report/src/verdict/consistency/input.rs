@@ -3,7 +3,6 @@
 use scenario::Slo;
 
 use crate::measure::{Delivery, Measured, Window};
-use crate::result::rows::SloRow;
 use crate::verdict::record_source::RecordSource;
 
 /// The metrics of a run, and the raw data that the checks compare them with.
@@ -12,8 +11,8 @@ pub(crate) struct ConsistencyInput<'a> {
     pub delivery: &'a Delivery,
     pub windows: &'a [Window],
     pub slos: &'a [Slo],
-    /// The outcome of each of the `slos`.
-    pub slo_rows: &'a [SloRow],
+    /// The value of each of the `slos`, if it has one.
+    pub slo_values: &'a [Option<f64>],
     /// When the loads ended.
     pub end_ns: u64,
     pub source: RecordSource<'a>,

@@ -24,7 +24,7 @@ pub(super) fn check_percentile_order(input: &ConsistencyInput<'_>) -> Result<(),
 }
 
 pub(super) fn check_slo_values(input: &ConsistencyInput<'_>) -> Result<(), Discrepancy> {
-    for (slo, row) in input.slos.iter().zip(input.slo_rows) {
+    for (slo, value) in input.slos.iter().zip(input.slo_values) {
         let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
         let allowed = match scope.filter(|name| !input.source.has_topic(name)) {
             None => range_in_tables(input, slo, scope),
@@ -34,10 +34,10 @@ pub(super) fn check_slo_values(input: &ConsistencyInput<'_>) -> Result<(), Discr
             // The value of one group or load is at most the value of the whole run.
             Some(_) => range_in_tables(input, slo, None).map(|(_, most)| (0.0, most)),
         };
-        if let (Some(value), Some((least, most))) = (row.value_raw, allowed)
+        if let (Some(value), Some((least, most))) = (*value, allowed)
             && !(least * (1.0 - 1e-9)..=most * (1.0 + 1e-9)).contains(&value)
         {
-            return Err(Discrepancy::Slo { slo: row.expr.clone(), value, least, most });
+            return Err(Discrepancy::Slo { slo: slo.text.value.clone(), value, least, most });
         }
     }
     Ok(())

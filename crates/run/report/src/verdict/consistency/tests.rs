@@ -8,7 +8,6 @@ use super::{ConsistencyInput, find_inconsistencies};
 use crate::measure::folded::counts_of;
 use crate::measure::synthetic::{END, FAULT, MS, Metrics, S, SyntheticRun, arrivals, steady};
 use crate::measure::{AbortedSends, Delivery, Measured, RecordOutcome, counts};
-use crate::tests::slo_row;
 use crate::verdict::record_source::{DrainedPhase, RecordSource, SingleRecords};
 
 const NO_FAILURES: Vec<String> = Vec::new();
@@ -36,13 +35,12 @@ fn check_records(
 }
 
 fn run_checks(run: &SyntheticRun, measured: &Measured, delivery: &Delivery, source: RecordSource<'_>) -> Vec<String> {
-    let checked = slo_row("errors in hurt == 0", "0", Some(0.0));
     find_inconsistencies(&ConsistencyInput {
         measured,
         delivery,
         windows: &run.windows,
-        slos: &[slo::read(&checked.expr).unwrap()],
-        slo_rows: &[checked],
+        slos: &[slo::read("errors in hurt == 0").unwrap()],
+        slo_values: &[Some(0.0)],
         end_ns: END,
         source,
     })

@@ -30,6 +30,7 @@ use counts::CountSources;
 use value::Value;
 
 pub(crate) use counts::{Kept, covers_phase};
+pub(crate) use value::SloReading;
 
 mod counts;
 #[cfg(test)]
@@ -78,12 +79,36 @@ pub enum ProgramRecovery {
 }
 
 impl SloInput<'_> {
+    /// Measures the value and the limit of every SLO. `recoveries` has one entry for each SLO, or is empty.
+    pub fn read_all(&self, recoveries: &[ProgramRecovery]) -> Vec<SloReading> {
+        let mut readings = Vec::new();
+        for (index, slo) in self.scenario.expect.slo.iter().enumerate() {
+            let value = match recoveries.get(index) {
+                Some(ProgramRecovery::Took { nanos }) => Some(Value::Exact { number: *nanos, samples: 1 }),
+                Some(ProgramRecovery::Unknown { why }) => Some(Value::unknown(why)),
+                Some(ProgramRecovery::NotAsked) | None => self.value(slo, &slo.when),
+            };
+            readings.push(self.reading(slo, value));
+        }
+        readings
+    }
+
+    fn reading(&self, slo: &Slo, value: Option<Value>) -> SloReading {
+        let (limit, limit_text) = self.limit(slo);
+        SloReading {
+            samples: value.as_ref().and_then(Value::sampled).map_or(0, |(_, samples)| samples),
+            value,
+            recover_after_ns: self.recovery(slo).and_then(|fault| fault.recover_after_ns),
+            limit,
+            limit_text,
+        }
+    }
+
     /// Checks every SLO. If a guarantee was violated (`is_safe` is false), the rows have values but no verdict.
-    /// `recoveries` has one entry for each SLO, or is empty.
     ///
     /// Also returns the metrics that cannot be computed from a stored result: the SLO values, availability and drain
     /// time.
-    pub fn check_all(&self, is_safe: bool, recoveries: &[ProgramRecovery]) -> (Vec<SloRow>, Amounts) {
+    pub fn check_all(&self, readings: Vec<SloReading>, is_safe: bool) -> (Vec<SloRow>, Amounts) {
         let mut amounts = Amounts::new();
         let mut record = |key, metric, when: &When, number: Option<f64>, is_lower_bound| {
             let amount = match number {
@@ -96,14 +121,9 @@ impl SloInput<'_> {
         };
 
         let mut rows = Vec::new();
-        for (index, slo) in self.scenario.expect.slo.iter().enumerate() {
-            let value = match recoveries.get(index) {
-                Some(ProgramRecovery::Took { nanos }) => Some(Value::Exact { number: *nanos, samples: 1 }),
-                Some(ProgramRecovery::Unknown { why }) => Some(Value::unknown(why)),
-                Some(ProgramRecovery::NotAsked) | None => self.value(slo, &slo.when),
-            };
-            let is_exact = matches!(value, Some(Value::Exact { .. }));
-            let row = self.build_row(slo, is_safe, value);
+        for (slo, reading) in self.scenario.expect.slo.iter().zip(readings) {
+            let is_exact = matches!(reading.value, Some(Value::Exact { .. }));
+            let row = self.build_row(slo, is_safe, reading);
             record(slo_key(&row.expr), slo.metric, &slo.when, row.value_raw, !is_exact);
             rows.push(row);
         }
@@ -121,7 +141,7 @@ impl SloInput<'_> {
     pub fn check_one(&self, slo: &Slo, known: Option<f64>) -> (SloRow, Option<Amount>) {
         let value = known.map(|number| Value::Exact { number, samples: 1 }).or_else(|| self.value(slo, &slo.when));
         let is_lower_bound = !matches!(value, Some(Value::Exact { .. }));
-        let row = self.build_row(slo, true, value);
+        let row = self.build_row(slo, true, self.reading(slo, value));
         let number = row.value_raw.map(|number| Unit::of(slo.metric).convert_slo_value(number));
         (row, number.map(|value| Amount { value, is_lower_bound }.rounded()))
     }
@@ -144,23 +164,20 @@ impl SloInput<'_> {
     }
 
     /// Compares the measured value with the limit, and builds the row of the SLO.
-    fn build_row(&self, slo: &Slo, is_safe: bool, measured: Option<Value>) -> SloRow {
-        let (value, why_lower_bound) = match &measured {
-            Some(Value::Exact { number, samples }) => (Some((*number, *samples)), None),
-            Some(Value::AtLeast { number, samples, why }) => (Some((*number, *samples)), Some(why)),
-            Some(Value::Unknown { .. }) | None => (None, None),
-        };
-        let (limit, limit_text) = self.limit(slo);
+    fn build_row(&self, slo: &Slo, is_safe: bool, reading: SloReading) -> SloRow {
+        let SloReading { value: measured, samples, recover_after_ns, limit, limit_text } = reading;
+        let value = measured.as_ref().and_then(Value::sampled).map(|(number, _)| number);
+        let why_lower_bound = if let Some(Value::AtLeast { why, .. }) = &measured { Some(why) } else { None };
         let is_minimum = matches!(slo.op, Op::AtLeast | Op::Above);
         let mut row = SloRow {
             expr: slo.text.value.clone(),
-            value: value.map_or("-".to_owned(), |(value, _)| show_value(slo.metric, value)),
+            value: value.map_or("-".to_owned(), |value| show_value(slo.metric, value)),
             limit: limit_text,
             op: slo.op.to_string(),
-            value_raw: value.map(|(value, _)| value),
+            value_raw: value,
             limit_raw: limit,
             margin: None,
-            samples: value.map_or(0, |(_, samples)| samples),
+            samples,
             verdict: SloVerdict::NoSamples,
             why: None,
         };
@@ -177,19 +194,17 @@ impl SloInput<'_> {
             row.why = Some(why);
             return row;
         }
-        let (Some((value, _)), Some(limit)) = (value, limit) else {
-            let recovery = self.recovery(slo);
-            let lower_bound_and_limit = recovery.and_then(|fault| fault.recover_after_ns).zip(limit);
+        let (Some(value), Some(limit)) = (value, limit) else {
             // No recovery was observed, but the recovery time is known to be at least `recover_after_ns`. If that
             // reaches the limit, the SLO is decided.
-            if let Some((after, limit)) = lower_bound_and_limit.filter(|(after, limit)| *after as f64 >= *limit) {
+            if let Some((after, limit)) = recover_after_ns.zip(limit).filter(|(after, limit)| *after as f64 >= *limit) {
                 row.value = format!("> {}", duration(after));
                 row.value_raw = Some(after as f64);
                 row.margin = (limit != 0.0).then(|| (after as f64 / limit - 1.0) * if is_minimum { 1.0 } else { -1.0 });
                 row.samples = 1;
                 row.verdict = self.verdict(is_minimum);
             }
-            let why = recovery.and_then(|fault| fault.recover_why_not.clone());
+            let why = self.recovery(slo).and_then(|fault| fault.recover_why_not.clone());
             row.why = Some(why.unwrap_or_else(|| "no samples".to_owned()));
             return row;
         };

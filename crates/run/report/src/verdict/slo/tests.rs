@@ -89,7 +89,7 @@ fn evaluate(
         has_hidden_loss: false,
         end_ns: 20 * S,
     };
-    (input.check_all(is_safe, &[]).0, input.bound())
+    (input.check_all(input.read_all(&[]), is_safe).0, input.bound())
 }
 
 /// Checks SLOs in a run without violations, in which a broker is killed at 10 s.

@@ -8,7 +8,37 @@ pub(super) enum Value {
     Unknown { why: String },
 }
 
+/// The two sides of an SLO, before they are compared.
+pub(crate) struct SloReading {
+    /// `None` without samples.
+    pub(super) value: Option<Value>,
+    pub samples: u64,
+    /// If no recovery from the SLO's fault was observed: the time that the recovery took at least.
+    pub(super) recover_after_ns: Option<u64>,
+    /// `None` if the limit refers to a phase without a value.
+    pub(super) limit: Option<f64>,
+    pub(super) limit_text: String,
+}
+
+impl SloReading {
+    /// The measured value, or a lower bound for it.
+    pub fn number(&self) -> Option<f64> {
+        match &self.value {
+            Some(value) => value.sampled().map(|(number, _)| number),
+            None => self.recover_after_ns.map(|nanos| nanos as f64),
+        }
+    }
+}
+
 impl Value {
+    /// The number, and how many samples it has.
+    pub const fn sampled(&self) -> Option<(f64, u64)> {
+        match *self {
+            Self::Exact { number, samples } | Self::AtLeast { number, samples, .. } => Some((number, samples)),
+            Self::Unknown { .. } => None,
+        }
+    }
+
     pub fn unknown(why: &str) -> Self {
         Self::Unknown { why: why.to_owned() }
     }
