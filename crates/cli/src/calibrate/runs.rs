@@ -7,8 +7,8 @@ use collections::StableSort;
 use local_machine::pool;
 use real_cluster::local;
 use real_cluster::measure::measure;
-use report::WorkRow;
 use report::measure::{Measured, Totals};
+use report::{WorkRow, WorkSide};
 use runtime::Work;
 use scenario::Scenario;
 
@@ -120,6 +120,7 @@ fn simulate(plan: &Scenario) -> std::io::Result<Run> {
         return Err(std::io::ErrorKind::Interrupted.into());
     }
     let work = result.measurements.usage.work.clone();
-    let cpu_ns = ["nodes", "clients"].map(|of| work.iter().filter(|row| row.of == of).map(|row| row.cpu_ns).sum());
+    let cpu_ns = [WorkSide::Nodes, WorkSide::Clients]
+        .map(|of| work.iter().filter(|row| row.of == of).map(|row| row.cpu_ns).sum());
     Ok(Run { cpu_ns, work, ..Run::of(&result.measurements.measured) })
 }

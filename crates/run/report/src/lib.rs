@@ -33,7 +33,7 @@ pub use measure::lower_bounds::{LowerBounds, PhasesEnd};
 pub use measure::responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};
 pub use measure::scale::Scale;
 pub use measure::step_loads::StepLoad;
-pub use measure::usage::{PredictionError, ResourceRow, Usage, WorkRow};
+pub use measure::usage::{PredictionError, ResourceRow, Usage, WorkRow, WorkSide};
 pub use measure::{acks, controllers, gauges, meters, operations, outage, played, racks, removals, smooth, users};
 pub use render::csv_files::seconds;
 pub use render::files::{env_json, files, trace_line};

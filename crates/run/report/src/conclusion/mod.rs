@@ -30,6 +30,7 @@ use crate::result::findings::RunFindings;
 use crate::result::identity::RunIdentity;
 use crate::result::measurements::Measurements;
 use crate::result::parts::RunParts;
+use crate::result::real_target::RealTarget;
 use crate::result::rows::CheckOutcome;
 use crate::verdict::record_source::{RecordSource, SingleRecords};
 use crate::verdict::slo::Kept;
@@ -110,7 +111,7 @@ pub fn conclude_counted(
     let mut counted = counts::measure_with(counts, windows, &spans(timeline.faults), gauges, &is_paused);
     counted.measured.groups = counts::groups(counts, timeline.milestones);
     if let Some(real) = &mut identity.real {
-        real.notes.push(("generator".to_owned(), counted.sentence));
+        real.notes.push((RealTarget::GENERATOR.to_owned(), counted.sentence));
     }
     let tables = RecordTables {
         measured: counted.measured,

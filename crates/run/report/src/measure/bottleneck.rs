@@ -49,6 +49,10 @@ impl Resource {
         self.words().0
     }
 
+    pub(crate) const fn is_nic(self) -> bool {
+        matches!(self, Self::NicIn | Self::NicOut)
+    }
+
     /// The resource's name, and its description in a sentence.
     const fn words(self) -> (&'static str, &'static str) {
         match self {

@@ -1,5 +1,6 @@
 //! An injected fault as it actually happened, and its form in `result.json`.
 
+use scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
 /// An injected fault, with the times and the hosts that it actually had.
@@ -32,6 +33,14 @@ pub struct Leadership {
 }
 
 impl FaultSpan {
+    pub fn is(&self, kind: FaultKind) -> bool {
+        self.kind == kind.word()
+    }
+
+    pub(crate) fn is_any(&self, kinds: &[FaultKind]) -> bool {
+        kinds.iter().any(|kind| self.is(*kind))
+    }
+
     /// The action with the leadership of its hosts: `kill b2 (led 2/6)`.
     pub fn describe(&self) -> String {
         match self.leadership {

@@ -11,7 +11,7 @@ use world::{Account, Counters, Demand, Facility, HostId, Totals, WorkDone, World
 
 use crate::measure::bottleneck::{Bottleneck, Resource};
 use crate::measure::racks::LinkBytes;
-use crate::measure::usage::{ResourceRow, Usage, WorkRow};
+use crate::measure::usage::{ResourceRow, Usage, WorkRow, WorkSide};
 use crate::measure::utilization::{Candidates, FacilityUse};
 
 /// A report lists at most this many resources for a phase, the busiest ones.
@@ -195,7 +195,7 @@ impl Meters {
                 _ => continue,
             };
             let busy_bp = busy_bp.min(10_000);
-            match rows.iter_mut().find(|row| row.machine == host && row.resource == resource.name()) {
+            match rows.iter_mut().find(|row| row.machine == host && row.is(resource)) {
                 Some(row) => row.busy_bp = row.busy_bp.max(busy_bp),
                 // The host shares the disk of a machine with another name.
                 None if resource == Resource::Disk => {}
@@ -270,7 +270,7 @@ impl Meters {
 
         if usage.work.is_empty() && usage.machine.is_some() {
             let rows = |of| Work::WORDS.iter().map(move |(kind, _)| WorkRow { of, kind, ..WorkRow::default() });
-            usage.work = rows("nodes").chain(rows("clients")).collect();
+            usage.work = rows(WorkSide::Nodes).chain(rows(WorkSide::Clients)).collect();
         }
         for (side, rows) in usage.work.chunks_mut(Work::WORDS.len()).enumerate() {
             for (now, earlier) in self.work[side].iter().zip(&before.work[side]) {

@@ -8,7 +8,7 @@ use protocol::Offset;
 use scenario::Statistic;
 
 use crate::measure::synthetic::{
-    ACK, END, FAULT, MS, Metrics, READ, S, SyntheticRun, TIMED_OUT, after, arrivals, offset_of, recovery_ns, steady,
+    ACK, END, FAULT, MS, READ, S, SyntheticRun, TIMED_OUT, after, arrivals, offset_of, recovery_ns, steady,
 };
 use crate::measure::{BIN_NS, Logs, RampRow, Totals, gaps};
 

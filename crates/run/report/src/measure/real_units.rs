@@ -9,7 +9,7 @@ use scenario::{RateSource, Scenario, initial_load};
 
 use crate::measure::circumstances::{AcksRow, OutageRow, OverloadRow};
 use crate::measure::scale::Scale;
-use crate::measure::usage::Usage;
+use crate::measure::usage::{Usage, WorkSide};
 use crate::measure::{Bin, Delivery, Measured, PhaseRow};
 use crate::result::measurements::Measurements;
 
@@ -235,11 +235,11 @@ impl<'a> RealUnits<'a> {
         for row in &mut usage.work {
             row.records = scaled(row.records, self.mean_records);
             row.bytes *= bytes;
-            if row.of == "nodes" {
+            if row.of == WorkSide::Nodes {
                 row.cpu_ns *= brokers;
             }
         }
-        let resources = usage.resources.iter_mut().filter(|row| !matches!(&*row.resource, "nic-in" | "nic-out"));
+        let resources = usage.resources.iter_mut().filter(|row| !row.is_nic());
         multiply(resources.map(|row| &mut row.bytes), bytes);
     }
 }

@@ -6,7 +6,7 @@ use scenario::Scenario;
 use scenario::hardware::machine_of;
 use serde::{Deserialize, Serialize};
 
-use crate::measure::bottleneck::Bottleneck;
+use crate::measure::bottleneck::{Bottleneck, Resource};
 use crate::measure::racks::RackTraffic;
 use crate::text::format::duration;
 
@@ -90,11 +90,19 @@ impl Usage {
     }
 }
 
+/// The hosts whose work a [`WorkRow`] counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum WorkSide {
+    #[default]
+    Nodes,
+    Clients,
+}
+
 /// One kind of work of all nodes, or of all clients.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct WorkRow {
-    /// `nodes` or `clients`.
-    pub of: &'static str,
+    pub of: WorkSide,
     pub kind: &'static str,
     pub times: u64,
     pub records: u64,
@@ -116,6 +124,16 @@ pub struct ResourceRow {
     pub wait_ns: u64,
     pub jobs: u64,
     pub bytes: u64,
+}
+
+impl ResourceRow {
+    pub(crate) fn is(&self, resource: Resource) -> bool {
+        self.resource == resource.name()
+    }
+
+    pub(crate) fn is_nic(&self) -> bool {
+        self.is(Resource::NicIn) || self.is(Resource::NicOut)
+    }
 }
 
 impl fmt::Display for ResourceRow {

@@ -4,7 +4,7 @@ use collections::SortedSet;
 use protocol::ApiKey;
 use protocol::run_time::Time;
 use runtime::Work;
-use scenario::{Metric, Statistic};
+use scenario::{FaultKind, Metric, Statistic};
 
 use super::amount::{Amount, Amounts};
 use super::recorder::Recorder;
@@ -13,7 +13,9 @@ use crate::measure::lower_bounds::PhasesEnd;
 use crate::measure::operations::{Operations, sampled_metrics};
 use crate::measure::racks::TrafficKind;
 use crate::measure::responses::Responses;
+use crate::measure::usage::WorkSide;
 use crate::measure::{BIN_NS, FaultRow, Latency, OUTAGE_NS, PhaseRow, Totals, Window};
+use crate::result::real_target::RealTarget;
 use crate::stored::delivery::StoredDelivery;
 use crate::stored::measured::StoredMeasured;
 use crate::stored::usage::StoredUsage;
@@ -148,7 +150,7 @@ impl<'a> Tables<'a> {
 
         for row @ FaultRow { span, .. } in faults {
             metrics.record(Metric::Unavailable, Amount::time(row.unavailable_ns, is_ongoing));
-            if span.kind == "roll" {
+            if span.is(FaultKind::Roll) {
                 let length_ns = span.end_ns.saturating_sub(span.start_ns);
                 metrics.record(Metric::RollTime, Amount::time(length_ns, span.end_ns >= self.end_ns()));
             }
@@ -342,14 +344,14 @@ impl<'a> Tables<'a> {
             metrics.record(Metric::Busiest, row.busy_bp as f64 / 100.0);
         }
 
-        for (metric, hosts) in [(Metric::Cpu, "nodes"), (Metric::ClientCpu, "clients")] {
+        for (metric, hosts) in [(Metric::Cpu, WorkSide::Nodes), (Metric::ClientCpu, WorkSide::Clients)] {
             let work = usage.work.iter().filter(|row| row.of == hosts);
             if let Some(cpu_ns) = work.map(|row| row.cpu_ns).reduce(u64::saturating_add) {
                 metrics.record_ratio(metric, cpu_ns, acked * 1e3);
             }
         }
         for &(word, work) in Work::WORDS {
-            if let Some(row) = usage.work.iter().find(|row| row.of == "nodes" && row.kind == word) {
+            if let Some(row) = usage.work.iter().find(|row| row.of == WorkSide::Nodes && row.kind == word) {
                 metrics.record_ratio(Metric::Service(work), row.cpu_ns, row.times as f64 * 1e3);
             }
         }
@@ -419,7 +421,7 @@ impl<'a> Tables<'a> {
     /// Whether the run used the load generator, which does not count evictions.
     fn is_from_generator(self) -> bool {
         let real = self.usage.and_then(|usage| usage.real.as_ref());
-        real.is_some_and(|real| real.notes.iter().any(|(name, _)| name == "generator"))
+        real.is_some_and(|real| real.notes.iter().any(|(name, _)| name == RealTarget::GENERATOR))
     }
 
     fn first_fault_ns(self) -> Option<u64> {

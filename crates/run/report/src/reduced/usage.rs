@@ -61,10 +61,6 @@ fn usage_of(window: &FullSizeWindow) -> &Usage {
     &window.result.measurements.usage
 }
 
-fn is_nic(resource: &str) -> bool {
-    resource == Resource::NicIn.name() || resource == Resource::NicOut.name()
-}
-
 /// Gives the live records the bytes that they cause in a window. The real clients send many more requests and batches
 /// than those of the timeline, and each has its headers.
 fn with_real_headers(mut usage: Usage, phases: &[PhaseRow], full_size: &FullSize) -> Usage {
@@ -80,11 +76,11 @@ fn with_real_headers(mut usage: Usage, phases: &[PhaseRow], full_size: &FullSize
     let factor = correction(network, usage.network_bytes);
     let scaled = |bytes: u64| (bytes as f64 * factor).round() as u64;
     usage.network_bytes = scaled(usage.network_bytes);
-    for row in usage.resources.iter_mut().filter(|row| is_nic(&row.resource)) {
+    for row in usage.resources.iter_mut().filter(|row| row.is_nic()) {
         row.bytes = scaled(row.bytes);
         row.busy_bp = scaled(row.busy_bp).min(10_000);
     }
-    for bottleneck in usage.bottlenecks.iter_mut().filter(|it| is_nic(it.resource.name()) && !it.is_saturated) {
+    for bottleneck in usage.bottlenecks.iter_mut().filter(|it| it.resource.is_nic() && !it.is_saturated) {
         bottleneck.utilization_bp = scaled(bottleneck.utilization_bp).min(10_000);
     }
     if let Some(racks) = &mut usage.racks {
@@ -138,12 +134,12 @@ fn combine_rows(
     let mut rows = Vec::from_iter(of_windows.into_iter().map(|row| (row, Source::Window)));
     for row in of_timeline.into_iter().filter(|row| nodes.contains(&row.machine)) {
         // Each source misses some of the work of a disk or a CPU, so the higher value is the better one.
-        let is_lower_bound = row.resource == Resource::Disk.name() || row.resource == Resource::Cpu.name();
+        let is_lower_bound = row.is(Resource::Disk) || row.is(Resource::Cpu);
         match rows.iter_mut().find(|(known, _)| known.machine == row.machine && known.resource == row.resource) {
-            Some(known) if is_nic(&row.resource) || is_lower_bound && row.busy_bp > known.0.busy_bp => {
+            Some(known) if row.is_nic() || is_lower_bound && row.busy_bp > known.0.busy_bp => {
                 *known = (row, Source::Timeline);
             }
-            None if is_nic(&row.resource) || is_lower_bound => rows.push((row, Source::Timeline)),
+            None if row.is_nic() || is_lower_bound => rows.push((row, Source::Timeline)),
             _ => {}
         }
     }
@@ -154,7 +150,7 @@ fn combine_rows(
 
 /// Keeps the timeline's bottleneck only if it is a flow of bytes, and the window has no worse one.
 fn choose_bottleneck(usage: &mut Usage, phase: &str, window: &FullSizeWindow) {
-    let is_flow = |it: &Bottleneck| !it.is_client && (it.resource == Resource::Disk || is_nic(it.resource.name()));
+    let is_flow = |it: &Bottleneck| !it.is_client && (it.resource == Resource::Disk || it.resource.is_nic());
     let mut candidates = Vec::from_iter(usage.bottlenecks.extract_if(.., |it| it.phase == phase));
     candidates.retain(|it| window.pace == Pace::Given && is_flow(it));
 

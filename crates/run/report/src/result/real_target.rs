@@ -22,4 +22,6 @@ pub struct RealTarget {
 impl RealTarget {
     /// The key of the note that lists what the target cannot do.
     pub const LEFT_OUT: &str = "left out";
+    /// The key of the note that only a run of the load generator has.
+    pub(crate) const GENERATOR: &str = "generator";
 }

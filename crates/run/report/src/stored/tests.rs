@@ -28,7 +28,8 @@ fn with_optional_keys() -> RunResult {
     let mut result = result();
     result.measurements.usage.errors =
         vec![PredictionError { figure: "p50".to_owned(), least_percent: -5, most_percent: 9 }];
-    result.measurements.usage.work = vec![WorkRow { of: "nodes", kind: "all", cpu_ns: 7, ..WorkRow::default() }];
+    result.measurements.usage.work =
+        vec![WorkRow { of: crate::WorkSide::Nodes, kind: "all", cpu_ns: 7, ..WorkRow::default() }];
     result.measurements.counters.happened = vec![EventCount { event: "fenced", times: 2 }];
     result.measurements.delivery.readers = vec![ReaderRow::default()];
     result.measurements.measured.phases[1].delivery.expired = 3;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::measure::bottleneck::Bottleneck;
 use crate::measure::racks::RackTraffic;
 use crate::measure::scale::Scale;
-use crate::measure::usage::{PredictionError, ResourceRow, WorkRow};
+use crate::measure::usage::{PredictionError, ResourceRow, WorkRow, WorkSide};
 use crate::measure::users::UserRow;
 use crate::result::exemption::Exemption;
 use crate::result::identity::RunIdentity;
@@ -108,8 +108,7 @@ impl StoredUsage {
 /// The stored form of [`WorkRow`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct StoredWork {
-    /// `nodes` or `clients`.
-    pub of: String,
+    pub of: WorkSide,
     pub kind: String,
     pub times: u64,
     pub records: u64,
@@ -120,6 +119,6 @@ pub struct StoredWork {
 impl From<&WorkRow> for StoredWork {
     fn from(row: &WorkRow) -> Self {
         let WorkRow { of, kind, times, records, bytes, cpu_ns } = *row;
-        Self { of: of.to_owned(), kind: kind.to_owned(), times, records, bytes, cpu_ns }
+        Self { of, kind: kind.to_owned(), times, records, bytes, cpu_ns }
     }
 }

@@ -12,7 +12,8 @@ pub enum Requirement<'a> {
 }
 
 impl<'a> Requirement<'a> {
-    pub(crate) fn read(what: &'a str) -> Option<Self> {
+    /// `None` if `what` allows something else, such as a missed SLO.
+    pub fn read(what: &'a str) -> Option<Self> {
         match what.strip_suffix(')')?.split_once('(')? {
             ("work", name) => Some(Self::Work(name)),
             ("effect", label) => Some(Self::Effect(label)),

@@ -7,7 +7,6 @@ use std::ops::Range;
 use collections::SortedSet;
 use history::hosts::node_id;
 use protocol::run_time::SECOND;
-use report::measure::FaultSpan;
 use report::played::PlayedFault;
 use scenario::{
     Action, Details, DiskAction, FaultKind, NetworkAction, NodeTerm, ProcessAction, Reassignment, ReassignmentGoal,
@@ -66,9 +65,8 @@ pub(super) fn find(timeline: &Finished) -> Vec<Condition> {
 
 /// A broker has no replicas before it has been added and after it has been drained. A window drains it at once.
 fn find_empty_brokers(scenario: &Scenario, faults: &[PlayedFault]) -> Vec<Condition> {
-    let is = |span: &FaultSpan, kind: FaultKind| span.kind == kind.word();
     let mut spans = Vec::from_iter(faults.iter().map(|fault| &fault.span));
-    spans.retain(|span| is(span, FaultKind::AddBroker) || is(span, FaultKind::Drain));
+    spans.retain(|span| span.is(FaultKind::AddBroker) || span.is(FaultKind::Drain));
 
     let mut conditions = Vec::new();
     let mut record = |empty: &SortedSet<String>, time| {
@@ -81,10 +79,10 @@ fn find_empty_brokers(scenario: &Scenario, faults: &[PlayedFault]) -> Vec<Condit
     let mut empty = scenario.late_brokers();
     let mut since_ns = 0;
     for span in spans {
-        let change_ns = if is(span, FaultKind::Drain) { span.end_ns } else { span.start_ns };
+        let change_ns = if span.is(FaultKind::Drain) { span.end_ns } else { span.start_ns };
         record(&empty, since_ns..change_ns);
         since_ns = change_ns;
-        if is(span, FaultKind::Drain) {
+        if span.is(FaultKind::Drain) {
             empty.extend(span.hosts.iter().cloned());
         } else {
             empty.retain(|host| !span.hosts.contains(host));

@@ -7,8 +7,8 @@ use std::ops::Range;
 
 use history::Seconds;
 use protocol::run_time::MILLISECOND;
-use report::RunResult;
 use report::reduced::PauseTrial;
+use report::{RunResult, WorkSide};
 use scenario::hardware::pauses_of;
 use scenario::{Action, At, FaultLine, NodeTerm, ProcessAction, Scenario, Spanned};
 
@@ -79,7 +79,7 @@ impl Pauses {
 
     /// Gives each trial its share of the time, from the CPU time that the nodes have used in `measured_ns`.
     pub fn weigh(&self, result: &RunResult, measured_ns: u64, from_ns: u64, latency_ns: u64) -> Vec<PauseTrial> {
-        let of_nodes = result.measurements.usage.work.iter().filter(|row| row.of == "nodes");
+        let of_nodes = result.measurements.usage.work.iter().filter(|row| row.of == WorkSide::Nodes);
         let cpu_ns = of_nodes.map(|row| row.cpu_ns).sum::<u64>() / result.identity.scale.brokers;
         let paused_share = self.paused_share * Seconds(cpu_ns).as_f64() / Seconds(measured_ns.max(1)).as_f64();
 

@@ -13,8 +13,8 @@
 
 use protocol::run_time::{MILLISECOND, SECOND};
 use scenario::{
-    Action, At, FaultLine, NodeTerm, Phase, PhaseRate, ProcessAction, RateSource, RateStep, Scenario, SlowRecord,
-    Spanned, Work, timers,
+    Action, At, FaultLine, NodeTerm, Phase, PhaseRate, ProcessAction, RateSource, RateStep, Requirement, Scenario,
+    SlowRecord, Spanned, Work, timers,
 };
 
 use crate::full_size::conditions::Effect;
@@ -79,7 +79,7 @@ pub(super) fn one_second(scenario: &Scenario, state: &State) -> Scenario {
     steady.early_end = true;
     steady.expect.slo.clear();
     steady.expect.reach.clear();
-    steady.expect.allow.retain(|allow| !allow.what.starts_with("effect("));
+    steady.expect.allow.retain(|allow| !matches!(Requirement::read(&allow.what), Some(Requirement::Effect(_))));
 
     for (load, activity) in steady.loads.iter_mut().zip(&state.loads) {
         if activity.clients == 0 {

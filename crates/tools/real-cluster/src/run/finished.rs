@@ -14,7 +14,7 @@ use load::record::CheckedResponses;
 use protocol::run_time::{Time, nanos};
 use protocol::{Offset, TopicPartition};
 use report::conclusion::{self, RunTimeline, TargetMeasurements};
-use report::{EventCount, RunFindings, RunIdentity, RunResult, Scale, WorkRow};
+use report::{EventCount, RunFindings, RunIdentity, RunResult, Scale, WorkRow, WorkSide};
 use runtime::lock;
 use scenario::Scenario;
 
@@ -230,7 +230,7 @@ impl Finished {
         measured.operations.brokers.clone_from(&self.view.usage);
         measured.operations.add_reassignments(&self.played.reassignments, &Scale::default(), self.loads_ended.0);
 
-        for (of, cpu_time) in [("nodes", self.cpu_time.nodes), ("clients", self.cpu_time.clients)] {
+        for (of, cpu_time) in [(WorkSide::Nodes, self.cpu_time.nodes), (WorkSide::Clients, self.cpu_time.clients)] {
             if !cpu_time.is_zero() {
                 let row = WorkRow { of, kind: "all", cpu_ns: nanos(cpu_time), ..WorkRow::default() };
                 measured.usage.work.push(row);

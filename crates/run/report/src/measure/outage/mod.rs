@@ -12,7 +12,7 @@ use history::{History, Seconds, Setup};
 use protocol::run_time::{Time, nanos};
 use protocol::{NodeId, TopicPartition, Uuid};
 use runtime::Observation;
-use scenario::{Scenario, Sides};
+use scenario::{FaultKind, Scenario, Sides};
 
 use crate::measure::circumstances::OutageRow;
 use crate::measure::controllers::ActiveControllers;
@@ -22,6 +22,22 @@ use crate::text::format::duration;
 
 #[cfg(test)]
 mod tests;
+
+const VOTER_FAULTS: &[FaultKind] = &[FaultKind::AddVoter, FaultKind::RemoveVoter, FaultKind::ReplaceVoter];
+const MISSING_DIRECTORY_FAULTS: &[FaultKind] = &[FaultKind::Wipe, FaultKind::ReplaceVoter, FaultKind::BadStart];
+const DISK_FAULTS: &[FaultKind] =
+    &[FaultKind::FailDisk, FaultKind::ReadError, FaultKind::WriteError, FaultKind::FsyncError, FaultKind::DiskFull];
+/// The faults that end a process.
+const FATAL_FAULTS: &[FaultKind] = &[
+    FaultKind::Kill,
+    FaultKind::Stop,
+    FaultKind::PowerOff,
+    FaultKind::Wipe,
+    FaultKind::ReplaceVoter,
+    FaultKind::CrashAt,
+    FaultKind::Roll,
+    FaultKind::BadStart,
+];
 
 /// The facts about a run from which outages are explained.
 pub struct OutageFacts<'a> {
@@ -273,7 +289,7 @@ impl<'a> RunPast<'a> {
     /// Describes why no majority of the KRaft voters was healthy and connected at this time. `None` if one was.
     pub fn missing_voters(&self, at: u64) -> Option<String> {
         // The events do not tell who the voters are after the voter set has changed.
-        if self.facts.faults.iter().any(|fault| fault.span.kind.ends_with("_voter")) {
+        if self.spans().any(|span| span.is_any(VOTER_FAULTS)) {
             return None;
         }
         let voters = self.facts.setup.nodes.iter().filter(|node| node.controller);
@@ -420,7 +436,7 @@ impl<'a> RunPast<'a> {
         // The leader had another fault. An expired certificate is preferred, since a connection reset only exposes it.
         let faults = self.active_faults(at).map(|fault| &fault.span);
         let faults = faults.filter(|span| span.hits > 0 && span.hosts.contains(&leader));
-        let fault = faults.max_by_key(|span| span.kind == "expire_certificate")?;
+        let fault = faults.max_by_key(|span| span.is(FaultKind::ExpireCertificate))?;
         // A quota is preferred, because its waits were observed, whereas such a fault may be harmless.
         let quota = self.facts.blame_quota(gap, partition);
         quota.or_else(|| Some(format!("led by {leader}, which had a fault ({})", fault.label)))
@@ -428,8 +444,6 @@ impl<'a> RunPast<'a> {
 
     /// The running brokers whose replica of the partition was in an offline log directory, each with a description.
     pub fn offline_replicas(&self, partition: &TopicPartition, at: u64) -> SortedMap<NodeId, String> {
-        const MISSING_DIRECTORY_FAULTS: [&str; 3] = ["wipe", "replace_voter", "bad_start"];
-        const DISK_FAULTS: [&str; 5] = ["fail_disk", "read_error", "write_error", "fsync_error", "disk_full"];
         let note = cluster_checks::event::offline_note(&named(partition));
         let mut offline = SortedMap::new();
         for event in self.notes.iter().filter(|event| event.at_ns <= at && event.what == note) {
@@ -443,10 +457,10 @@ impl<'a> RunPast<'a> {
                 span.start_ns <= event.at_ns
                     && span.hits > 0
                     && span.hosts.contains(&host)
-                    && (DISK_FAULTS.contains(&&*span.kind) || MISSING_DIRECTORY_FAULTS.contains(&&*span.kind))
+                    && (span.is_any(DISK_FAULTS) || span.is_any(MISSING_DIRECTORY_FAULTS))
             };
             let cause = self.spans().rfind(is_cause);
-            let is_missing = cause.is_some_and(|span| MISSING_DIRECTORY_FAULTS.contains(&&*span.kind));
+            let is_missing = cause.is_some_and(|span| span.is_any(MISSING_DIRECTORY_FAULTS));
             let state = if is_missing { "was missing or unusable" } else { "had failed" };
             let label = cause.map_or(String::new(), |span| format!(" ({})", span.label));
             offline.insert(event.node, format!("its log directory on {host} {state}{label}"));
@@ -463,18 +477,17 @@ impl<'a> RunPast<'a> {
     pub fn ill(&self, host: &str, at: u64) -> Option<String> {
         let on_host =
             || self.active_faults(at).map(|fault| &fault.span).filter(|span| span.hosts.iter().any(|it| it == host));
-        let of_kind = |kinds: &[&str]| on_host().find(|span| kinds.contains(&span.kind.as_str()));
+        let of_kind = |kinds: &[FaultKind]| on_host().find(|span| span.is_any(kinds));
 
         let last_change = self.processes.get(host).and_then(|list| list.iter().rfind(|(since, _)| *since <= at));
         if last_change.is_none_or(|(_, is_running)| !is_running) {
-            let fatal = ["kill", "stop", "power_off", "wipe", "replace_voter", "crash_at", "roll", "bad_start"];
-            let fault = of_kind(&fatal).or_else(|| on_host().next());
+            let fault = of_kind(FATAL_FAULTS).or_else(|| on_host().next());
             return Some(fault.map_or("down".to_owned(), |span| format!("down ({})", span.label)));
         }
-        if let Some(span) = of_kind(&["pause", "hang"]) {
+        if let Some(span) = of_kind(&[FaultKind::Pause, FaultKind::Hang]) {
             return Some(format!("frozen ({})", span.label));
         }
-        of_kind(&["isolate"]).map(|span| format!("cut off ({})", span.label))
+        of_kind(&[FaultKind::Isolate]).map(|span| format!("cut off ({})", span.label))
     }
 
     fn spans(&self) -> impl DoubleEndedIterator<Item = &'a FaultSpan> + use<'a> {
@@ -485,7 +498,8 @@ impl<'a> RunPast<'a> {
     fn link_fault(&self, one: &str, other: &str, at: u64) -> Option<&'a str> {
         let has = |list: &[String], host: &str| list.iter().any(|known| known == host);
         let separates = |(from, to): &Sides| has(from, one) && has(to, other) || has(from, other) && has(to, one);
-        let mut link_faults = self.active_faults(at).filter(|fault| matches!(fault.span.kind.as_str(), "cut" | "flap"));
+        let mut link_faults =
+            self.active_faults(at).filter(|fault| fault.span.is_any(&[FaultKind::Cut, FaultKind::Flap]));
         link_faults.find(|fault| fault.sides.as_ref().is_some_and(separates)).map(|fault| fault.span.label.as_str())
     }
 }
