@@ -30,6 +30,7 @@ use crate::result::findings::RunFindings;
 use crate::result::identity::RunIdentity;
 use crate::result::measurements::Measurements;
 use crate::result::parts::RunParts;
+use crate::result::real_target::RealTarget;
 use crate::result::rows::CheckOutcome;
 use crate::verdict::record_source::{RecordSource, SingleRecords};
 use crate::verdict::slo::Kept;
@@ -110,7 +111,7 @@ pub fn conclude_counted(
     let mut counted = counts::measure_with(counts, windows, &spans(timeline.faults), gauges, &is_paused);
     counted.measured.groups = counts::groups(counts, timeline.milestones);
     if let Some(real) = &mut identity.real {
-        real.notes.push(("generator".to_owned(), counted.sentence));
+        real.notes.push((RealTarget::GENERATOR.to_owned(), counted.sentence));
     }
     let tables = RecordTables {
         measured: counted.measured,
@@ -149,12 +150,10 @@ fn measure_and_evaluate(
     // The consistency checks and the search for missing work compare the tables with the simulated records, so they
     // run before the conversion to real units.
     let mut simulated = measuring::measure(input, of_target, tables);
-    let mut evaluation = evaluating::evaluate(input, &simulated);
+    let audit = evaluating::audit(input, &simulated);
 
     simulated.measured.unserved.extend(without_coordinator);
     let measurements = measuring::convert_to_real_units(input, simulated);
-    if !input.identity.scale.is_full() {
-        evaluation = evaluating::recheck_slos(input, &measurements, evaluation);
-    }
+    let evaluation = evaluating::evaluate(input, &measurements, audit);
     (measurements, evaluation)
 }

@@ -195,7 +195,7 @@ impl Meters {
                 _ => continue,
             };
             let busy_bp = busy_bp.min(10_000);
-            match rows.iter_mut().find(|row| row.machine == host && row.resource == resource.name()) {
+            match rows.iter_mut().find(|row| row.machine == host && row.is(resource)) {
                 Some(row) => row.busy_bp = row.busy_bp.max(busy_bp),
                 // The host shares the disk of a machine with another name.
                 None if resource == Resource::Disk => {}

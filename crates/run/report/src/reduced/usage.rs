@@ -7,22 +7,27 @@
 use std::cmp::Reverse;
 
 use collections::{SortedMap, SortedSet, StableSort};
-use scenario::{Metric, Scenario};
 
-use crate::measure::Window;
 use crate::measure::bottleneck::{Bottleneck, Resource};
 use crate::measure::usage::{ResourceRow, Usage};
+use crate::measure::{PhaseRow, Window};
+use crate::reduced::ReducedRun;
 use crate::reduced::input::{FullSize, FullSizeWindow, Pace, Period, RecordBytes};
-use crate::result::measurements::Measurements;
 use crate::result::reduction::Source;
 
-pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, full_size: &FullSize) {
+/// Returns the usage, and the source of the busiest resource. `phases` have the final throughput.
+pub(super) fn combine(run: ReducedRun<'_>, phases: &[PhaseRow]) -> (Usage, Source) {
+    let ReducedRun { scenario, timeline, full_size, .. } = run;
+    if full_size.windows.is_empty() {
+        return (timeline.usage.clone(), Source::Timeline);
+    }
+
     let mut nodes = SortedSet::new();
     for host in scenario.cluster.hosts() {
         nodes.insert(scenario.hardware.costs.machine_of(&host).to_owned());
     }
-    correct_headers(run, full_size);
-    if let Some(racks) = &mut run.usage.racks {
+    let mut usage = with_real_headers(timeline.usage.clone(), phases, full_size);
+    if let Some(racks) = &mut usage.racks {
         // The timeline has too few partitions and clients to show which share of the bytes crosses racks.
         let windows = weigh_windows(full_size, |period| period.is_measured).into_iter();
         let samples = windows.filter_map(|(window, repeats)| Some((usage_of(window).racks.as_ref()?, repeats)));
@@ -30,9 +35,9 @@ pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, full_size: &F
     }
 
     let mut sources = Vec::new();
-    for phase in run.windows.iter().filter(|phase| phase.measured) {
+    for phase in timeline.windows.iter().filter(|phase| phase.measured) {
         let main = full_size.main_window(Some(&phase.name));
-        let of_timeline = take_rows(&mut run.usage, &phase.name);
+        let of_timeline = usage.resources.extract_if(.., |row| row.phase == phase.name).collect();
 
         // Where the cluster decides the rate, the timeline has other flows than the real cluster.
         let (mut rows, source) = match main {
@@ -42,54 +47,46 @@ pub(super) fn rewrite(run: &mut Measurements, scenario: &Scenario, full_size: &F
         for row in &mut rows {
             row.phase.clone_from(&phase.name);
         }
-        run.usage.resources.extend(rows);
+        usage.resources.extend(rows);
         sources.push(source);
 
         if let Some(window) = main {
-            choose_bottleneck(&mut run.usage, &phase.name, window);
+            choose_bottleneck(&mut usage, &phase.name, window);
         }
     }
-    run.reduction.sources.insert(Metric::Busiest.name(), sources.into_iter().reduce(Source::join).unwrap_or_default());
+    (usage, sources.into_iter().reduce(Source::join).unwrap_or_default())
 }
 
 fn usage_of(window: &FullSizeWindow) -> &Usage {
     &window.result.measurements.usage
 }
 
-fn take_rows(usage: &mut Usage, phase: &str) -> Vec<ResourceRow> {
-    usage.resources.extract_if(.., |row| row.phase == phase).collect()
-}
-
-fn is_nic(resource: &str) -> bool {
-    resource == Resource::NicIn.name() || resource == Resource::NicOut.name()
-}
-
 /// Gives the live records the bytes that they cause in a window. The real clients send many more requests and batches
 /// than those of the timeline, and each has its headers.
-fn correct_headers(run: &mut Measurements, full_size: &FullSize) {
-    let Some([network, disk]) = full_size.record_bytes else { return };
-    let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
+fn with_real_headers(mut usage: Usage, phases: &[PhaseRow], full_size: &FullSize) -> Usage {
+    let Some([network, disk]) = full_size.record_bytes else { return usage };
+    let acked: u64 = phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
     let correction = |record: RecordBytes, total: u64| {
         let live_share = (record.in_timeline * acked as f64 / total.max(1) as f64).min(1.0);
         1.0 + live_share * (record.in_window / record.in_timeline.max(f64::MIN_POSITIVE) - 1.0)
     };
 
-    let usage = &mut run.usage;
     usage.disk_bytes = (usage.disk_bytes as f64 * correction(disk, usage.disk_bytes)).round() as u64;
 
     let factor = correction(network, usage.network_bytes);
     let scaled = |bytes: u64| (bytes as f64 * factor).round() as u64;
     usage.network_bytes = scaled(usage.network_bytes);
-    for row in usage.resources.iter_mut().filter(|row| is_nic(&row.resource)) {
+    for row in usage.resources.iter_mut().filter(|row| row.is_nic()) {
         row.bytes = scaled(row.bytes);
         row.busy_bp = scaled(row.busy_bp).min(10_000);
     }
-    for bottleneck in usage.bottlenecks.iter_mut().filter(|it| is_nic(it.resource.name()) && !it.is_saturated) {
+    for bottleneck in usage.bottlenecks.iter_mut().filter(|it| it.resource.is_nic() && !it.is_saturated) {
         bottleneck.utilization_bp = scaled(bottleneck.utilization_bp).min(10_000);
     }
     if let Some(racks) = &mut usage.racks {
         racks.scale_bytes(&scaled);
     }
+    usage
 }
 
 /// Each window that represents some of the selected periods, with how often it fits into them.
@@ -137,12 +134,12 @@ fn combine_rows(
     let mut rows = Vec::from_iter(of_windows.into_iter().map(|row| (row, Source::Window)));
     for row in of_timeline.into_iter().filter(|row| nodes.contains(&row.machine)) {
         // Each source misses some of the work of a disk or a CPU, so the higher value is the better one.
-        let is_lower_bound = row.resource == Resource::Disk.name() || row.resource == Resource::Cpu.name();
+        let is_lower_bound = row.is(Resource::Disk) || row.is(Resource::Cpu);
         match rows.iter_mut().find(|(known, _)| known.machine == row.machine && known.resource == row.resource) {
-            Some(known) if is_nic(&row.resource) || is_lower_bound && row.busy_bp > known.0.busy_bp => {
+            Some(known) if row.is_nic() || is_lower_bound && row.busy_bp > known.0.busy_bp => {
                 *known = (row, Source::Timeline);
             }
-            None if is_nic(&row.resource) || is_lower_bound => rows.push((row, Source::Timeline)),
+            None if row.is_nic() || is_lower_bound => rows.push((row, Source::Timeline)),
             _ => {}
         }
     }
@@ -153,7 +150,7 @@ fn combine_rows(
 
 /// Keeps the timeline's bottleneck only if it is a flow of bytes, and the window has no worse one.
 fn choose_bottleneck(usage: &mut Usage, phase: &str, window: &FullSizeWindow) {
-    let is_flow = |it: &Bottleneck| !it.is_client && (it.resource == Resource::Disk || is_nic(it.resource.name()));
+    let is_flow = |it: &Bottleneck| !it.is_client && (it.resource == Resource::Disk || it.resource.is_nic());
     let mut candidates = Vec::from_iter(usage.bottlenecks.extract_if(.., |it| it.phase == phase));
     candidates.retain(|it| window.pace == Pace::Given && is_flow(it));
 

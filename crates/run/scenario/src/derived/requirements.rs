@@ -12,7 +12,7 @@ pub enum Requirement<'a> {
 }
 
 impl<'a> Requirement<'a> {
-    /// `None` for other values of `what`.
+    /// `None` if `what` allows something else, such as a missed SLO.
     pub fn read(what: &'a str) -> Option<Self> {
         match what.strip_suffix(')')?.split_once('(')? {
             ("work", name) => Some(Self::Work(name)),

@@ -23,6 +23,22 @@ use crate::text::format::duration;
 #[cfg(test)]
 mod tests;
 
+const VOTER_FAULTS: &[FaultKind] = &[FaultKind::AddVoter, FaultKind::RemoveVoter, FaultKind::ReplaceVoter];
+const MISSING_DIRECTORY_FAULTS: &[FaultKind] = &[FaultKind::Wipe, FaultKind::ReplaceVoter, FaultKind::BadStart];
+const DISK_FAULTS: &[FaultKind] =
+    &[FaultKind::FailDisk, FaultKind::ReadError, FaultKind::WriteError, FaultKind::FsyncError, FaultKind::DiskFull];
+/// The faults that end a process.
+const FATAL_FAULTS: &[FaultKind] = &[
+    FaultKind::Kill,
+    FaultKind::Stop,
+    FaultKind::PowerOff,
+    FaultKind::Wipe,
+    FaultKind::ReplaceVoter,
+    FaultKind::CrashAt,
+    FaultKind::Roll,
+    FaultKind::BadStart,
+];
+
 /// The facts about a run from which outages are explained.
 pub struct OutageFacts<'a> {
     pub setup: &'a Setup,
@@ -275,7 +291,7 @@ impl<'a> RunPast<'a> {
     /// Describes why no majority of the KRaft voters was healthy and connected at this time. `None` if one was.
     pub fn missing_voters(&self, at: u64) -> Option<String> {
         // The events do not tell who the voters are after the voter set has changed.
-        if self.spans().any(|span| FaultKind::named(&span.kind).is_some_and(FaultKind::is_of_voters)) {
+        if self.spans().any(|span| span.is_any(VOTER_FAULTS)) {
             return None;
         }
         let voters = self.facts.setup.nodes.iter().filter(|node| node.controller);
@@ -430,15 +446,6 @@ impl<'a> RunPast<'a> {
 
     /// The running brokers whose replica of the partition was in an offline log directory, each with a description.
     pub fn offline_replicas(&self, partition: &TopicPartition, at: u64) -> SortedMap<NodeId, String> {
-        const MISSING_DIRECTORY_FAULTS: [FaultKind; 3] =
-            [FaultKind::Wipe, FaultKind::ReplaceVoter, FaultKind::BadStart];
-        const DISK_FAULTS: [FaultKind; 5] = [
-            FaultKind::FailDisk,
-            FaultKind::ReadError,
-            FaultKind::WriteError,
-            FaultKind::FsyncError,
-            FaultKind::DiskFull,
-        ];
         let wanted = Observation::ReplicaOffline { partition: named(partition) };
         let mut offline = SortedMap::new();
         for event in self.offline_events.iter().filter(|event| event.at_ns <= at && event.what == wanted) {
@@ -452,10 +459,10 @@ impl<'a> RunPast<'a> {
                 span.start_ns <= event.at_ns
                     && span.hits > 0
                     && span.hosts.contains(&host)
-                    && (span.is_any(&DISK_FAULTS) || span.is_any(&MISSING_DIRECTORY_FAULTS))
+                    && (span.is_any(DISK_FAULTS) || span.is_any(MISSING_DIRECTORY_FAULTS))
             };
             let cause = self.spans().rfind(is_cause);
-            let is_missing = cause.is_some_and(|span| span.is_any(&MISSING_DIRECTORY_FAULTS));
+            let is_missing = cause.is_some_and(|span| span.is_any(MISSING_DIRECTORY_FAULTS));
             let state = if is_missing { "was missing or unusable" } else { "had failed" };
             let label = cause.map_or(String::new(), |span| format!(" ({})", span.label));
             offline.insert(event.node, format!("its log directory on {host} {state}{label}"));
@@ -476,9 +483,7 @@ impl<'a> RunPast<'a> {
 
         let last_change = self.processes.get(host).and_then(|list| list.iter().rfind(|(since, _)| *since <= at));
         if last_change.is_none_or(|(_, is_running)| !is_running) {
-            use FaultKind::{BadStart, CrashAt, Kill, PowerOff, ReplaceVoter, Roll, Stop, Wipe};
-            let fatal = [Kill, Stop, PowerOff, Wipe, ReplaceVoter, CrashAt, Roll, BadStart];
-            let fault = of_kind(&fatal).or_else(|| on_host().next());
+            let fault = of_kind(FATAL_FAULTS).or_else(|| on_host().next());
             return Some(fault.map_or("down".to_owned(), |span| format!("down ({})", span.label)));
         }
         if let Some(span) = of_kind(&[FaultKind::Pause, FaultKind::Hang]) {

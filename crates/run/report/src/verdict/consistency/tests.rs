@@ -8,7 +8,6 @@ use super::{ConsistencyInput, find_inconsistencies};
 use crate::measure::folded::counts_of;
 use crate::measure::synthetic::{END, FAULT, MS, Metrics, S, SyntheticRun, arrivals, steady};
 use crate::measure::{AbortedSends, Delivery, Measured, RecordOutcome, counts};
-use crate::tests::slo_row;
 use crate::verdict::record_source::{DrainedPhase, RecordSource, SingleRecords};
 
 const NO_FAILURES: Vec<String> = Vec::new();
@@ -36,13 +35,12 @@ fn check_records(
 }
 
 fn run_checks(run: &SyntheticRun, measured: &Measured, delivery: &Delivery, source: RecordSource<'_>) -> Vec<String> {
-    let checked = slo_row("errors in hurt == 0", "0", Some(0.0));
     find_inconsistencies(&ConsistencyInput {
         measured,
         delivery,
         windows: &run.windows,
-        slos: &[slo::read(&checked.expr).unwrap()],
-        slo_rows: &[checked],
+        slos: &[slo::read("errors in hurt == 0").unwrap()],
+        slo_values: &[Some(0.0)],
         end_ns: END,
         source,
     })
@@ -178,7 +176,7 @@ fn a_recovery_during_a_stall_fails_a_consistency_check() {
         changed(|it| {
             it.measured.faults[0].recover_ns = Some(recovered);
             it.measured.faults[0].unavailable_ns = 0;
-            it.delivery.faults[0].no_progress_ns = Some(0);
+            it.measured.faults[0].delivery.no_progress_ns = Some(0);
         })
     };
     assert_fails(check, "but orders/0 stalled from 15.0s to 20.0s", &with_recovery_time(S));
