@@ -51,7 +51,8 @@ pub fn judge(arguments: &JudgeArguments, terminal: &mut Terminal) -> Result<u8, 
         let style = terminal.style(arguments.verbose);
         let mut document = checked.document(&format!("{name}: {contents}"), style);
         document.more = Some("-v prints every check and every violation".to_owned());
-        document.add(Block::lines(format!("history    {contents}\n\n{}", checked.text(&name, style))).only_in_report());
+        document.add_to_report([Block::lines(format!("history    {contents}")), Block::gap()]);
+        document.add_to_report(checked.full_report(&name, style));
         terminal.show(&document, arguments.verbose);
     }
     Ok(checked.verdict.exit_code())

@@ -6,10 +6,10 @@ use explain::diagnosis::Diagnosis;
 use explain::played::RecordedRun;
 use local_machine::exit::INTERRUPTED;
 use pages::{curves, page, plot};
-use report::document::{Block, Document};
+use report::document::{Document, text};
 use report::{
-    Cost, RunResult, Style, Verdict, closing, command_options, env_json, files, key_metrics_line, screen, shell_word,
-    summary_with,
+    Cost, RunResult, Style, Verdict, closing, command_options, env_json, files, full_report, key_metrics_line, screen,
+    shell_word,
 };
 use seed_search::token::Token;
 
@@ -24,7 +24,7 @@ pub fn summary(
     style: Style,
     lists_unreached_probes: bool,
 ) -> String {
-    summary_with(result, diagnosis.map(|diagnosis| diagnosis.text(style)).as_deref(), style, lists_unreached_probes)
+    text::write_blocks(&full_report(result, diagnosis.map(Diagnosis::for_screen), style, lists_unreached_probes), style)
 }
 
 /// The document of a run's one-screen report. `more` tells the user where to find the full report.
@@ -61,8 +61,9 @@ impl Printer<'_> {
             (false, _) => {
                 let mut document =
                     document(self.played, self.diagnosis, "-v and summary.txt have the full report", style);
-                let summary = summary(result, self.diagnosis, style, style.verbose && !result.identity.is_black_box());
-                document.add(Block::lines(summary).only_in_report());
+                let failure = self.diagnosis.map(Diagnosis::for_screen);
+                let lists_unreached_probes = style.verbose && !result.identity.is_black_box();
+                document.add_to_report(full_report(result, failure, style, lists_unreached_probes));
 
                 let closing_lines = self.links(Path::new(""), true).lines().count() + 1;
                 terminal.render(&document, self.is_verbose, notes.len() + closing_lines)

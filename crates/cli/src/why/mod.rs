@@ -150,7 +150,7 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> Result<u8, Comm
     let interval = match typical {
         Some((index, interval)) if !arguments.prove => {
             let title = format!("A typical wait behind `{}`:", played.result.evaluation.slo[index].expr);
-            document.add(Block::paragraph("", &title).everywhere());
+            document.add(Block::paragraph("", &title));
             Some(interval)
         }
         _ => Interval::choose(&played, &choice),

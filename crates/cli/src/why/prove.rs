@@ -6,8 +6,9 @@ use explain::halving::Change;
 use explain::proof::{Effect, Measured, Proof, Trial, TrialError};
 use explain::waits::Share;
 use protocol::run_time::nanos;
+use report::document::{Table, text};
 use report::layout::paragraph;
-use report::{Verdict, command_options, duration, shell_word, table};
+use report::{Verdict, command_options, duration, shell_word};
 use serde_json::{Value, json};
 
 use super::tables::MAX_CAUSES;
@@ -106,9 +107,8 @@ impl<'a> Trials<'a> {
         if cells.is_empty() {
             return format!("{NOTHING_TO_HALVE}\n{}", lines.join("\n"));
         }
-        let mut text = "The same seed with one setting halved:\n\n".to_owned();
-        table(&mut text, &["setting", "from", "to", "before", "after", "effect"], &cells, 1);
-        text + &lines.join("\n")
+        let table = Table::of_texts(&["setting", "from", "to", "before", "after", "effect"], 1, cells);
+        format!("The same seed with one setting halved:\n\n{}{}", text::write_table(&table), lines.join("\n"))
     }
 
     pub fn json(&self) -> Value {

@@ -9,7 +9,7 @@
 //! | `verdict` | checks the SLOs, the work done and the consistency of the metrics, and decides the verdict |
 //! | `reduced` | combines a scaled timeline with its full-size windows |
 //! | `result`, `stored` | hold all of that as a [`RunResult`], and as `result.json` |
-//! | `render` | lays out the sections of the run's report, and writes its charts and files |
+//! | `render` | builds the blocks and tables of the run's report, draws its charts and lists its files |
 //! | `document`, `text` | hold the answer of any command, and write it as a screen, as text, as JSON and as CSV |
 //!
 //! The same seed and build give the same bytes in every file except `env.json`, which holds what differs from run to
@@ -41,7 +41,7 @@ pub use render::headline::harm::describe_client_impact;
 pub use render::headline::{Headline, KeyMetric};
 pub use render::plot::cluster as cluster_plot;
 pub use render::terminal::findings::CheckedHistory;
-pub use render::terminal::{closing, failure_text, key_metrics_line, screen, story_time, summary, summary_with};
+pub use render::terminal::{closing, failure_text, full_report, key_metrics_line, screen, story_time, summary};
 pub use render::{chart, svg};
 pub use result::decided::{RunNotes, RunResult};
 pub use result::evaluation::{Evaluation, SloOutage};
@@ -76,7 +76,6 @@ pub use stored::usage::{StoredUsage, StoredWork};
 pub use text::command::{command_options, command_places, options_mark, shell_word};
 pub use text::csv::{as_text, csv_line};
 pub use text::format::{bytes, count, duration, percent, rate, words_of, wrap};
-pub use text::layout::table;
 pub use text::style::Style;
 pub use text::{columns, layout, markup, times};
 pub use verdict::failure_timeline::{check_rows, is_wanted};

@@ -123,6 +123,7 @@ pub(crate) fn result() -> RunResult {
         ..RunFindings::default()
     };
     let evaluation = Evaluation {
+        is_bound_used: true,
         slo: vec![
             slo_row("produce.p99 in steady <= 25ms", "2.0ms", Some(2e6)),
             SloRow { limit: "bound 3.26s".into(), ..outage_slo },

@@ -76,7 +76,8 @@ fn check_slos(input: &StageInput<'_>, measurements: &Measurements, kept: Kept<'_
 
     let (slo, slo_metrics) = slos.check_all(input.findings.is_safe(), input.recoveries);
     let bound = scenario.needs_cluster().then(|| slos.bound());
-    Evaluation { slo, slo_outages: slos.outages(), slo_metrics, bound, ..Evaluation::default() }
+    let is_bound_used = scenario.expect.slo.iter().any(|slo| slo.value == scenario::Limit::Bound);
+    Evaluation { slo, slo_outages: slos.outages(), slo_metrics, bound, is_bound_used, ..Evaluation::default() }
 }
 
 /// Finds the phases that ended early because the consumers had caught up. `checked_at` is

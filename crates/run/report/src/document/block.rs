@@ -4,6 +4,9 @@
 use std::fmt::Display;
 
 use crate::document::table::Table;
+use crate::text::format::words_of;
+use crate::text::layout::{phrases, words_and_numbers};
+use crate::text::style::Style;
 
 /// Only this many items at the start of a list get the list's priority. The others get at most [`Priority::Detail`].
 const LEADING_ITEMS: usize = 2;
@@ -42,11 +45,7 @@ pub enum Content {
         name: String,
         svg: String,
     },
-    /// A text that the screen wraps. The first line begins with `head`, and the other lines are indented by its width.
-    Paragraph {
-        head: String,
-        text: String,
-    },
+    Paragraph(Paragraph),
     /// A paragraph with as many names as fit into two lines, and the number of the others.
     Names {
         head: String,
@@ -61,6 +60,30 @@ pub enum Content {
     Group(Vec<Content>),
     /// An empty line between two sections.
     Gap,
+}
+
+/// Colours a text, like [`Style::bad`].
+type Paint = fn(Style, &str) -> String;
+
+/// A text that the writers wrap between its phrases.
+#[derive(Clone, Debug)]
+pub struct Paragraph {
+    /// The start of the first line. The other lines are indented by its width.
+    head: String,
+    pub(super) phrases: Vec<String>,
+    separator: &'static str,
+    paint: Option<Paint>,
+}
+
+impl Paragraph {
+    /// Colour codes would count as columns, so the text is wrapped before it is painted.
+    pub(super) fn lay_out(&self, style: Style) -> String {
+        let text = phrases(&self.head, &self.phrases, self.separator);
+        match self.paint {
+            Some(paint) => paint(style, &text),
+            None => text,
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -108,12 +131,22 @@ impl Block {
         Self::new(Content::Chart { name: name.to_owned(), svg }).only_in_report()
     }
 
-    // The following constructors create blocks for the screen. Commands, lines and gaps can also be put into the full
+    // The following constructors create blocks for the screen. All except `names` can also be put into the full
     // report.
 
     /// A paragraph whose first line begins with `head`. The screen ignores a paragraph without text.
     pub fn paragraph(head: &str, text: &str) -> Self {
-        Self::new(Content::Paragraph { head: head.to_owned(), text: text.to_owned() })
+        Self::phrases(head, if text.is_empty() { Vec::new() } else { words_and_numbers(text) }, " ")
+    }
+
+    /// Like [`Self::paragraph`], but a line may also end between the digit groups of a number.
+    pub(crate) fn words(head: &str, text: &str) -> Self {
+        Self::phrases(head, words_of(text), " ")
+    }
+
+    /// A paragraph that is wrapped only between phrases, which are joined by `separator`.
+    pub(crate) fn phrases(head: &str, phrases: Vec<String>, separator: &'static str) -> Self {
+        Self::new(Content::Paragraph(Paragraph { head: head.to_owned(), phrases, separator, paint: None }))
     }
 
     /// A paragraph with a label at the left edge: `model  hardware ssd`.
@@ -183,6 +216,18 @@ impl Block {
 
     pub fn with_priority(self, priority: Priority) -> Self {
         Self { priority, ..self }
+    }
+
+    /// Colours a paragraph, if the document has colours.
+    pub(crate) fn painted(mut self, paint: Paint) -> Self {
+        if let Content::Paragraph(paragraph) = &mut self.content {
+            paragraph.paint = Some(paint);
+        }
+        self
+    }
+
+    pub(crate) fn painted_if(self, condition: bool, paint: Paint) -> Self {
+        if condition { self.painted(paint) } else { self }
     }
 
     pub(crate) fn with_rank(self, rank: usize) -> Self {

@@ -1,7 +1,9 @@
 //! Writes a table of a document as CSV.
 
+use std::iter::once;
+
 use crate::document::table::{Cell, Table};
-use crate::text::csv::csv_line;
+use crate::text::csv::csv_text;
 
 /// Returns the CSV text of all columns, including the hidden ones. If any cell is only a lower bound, an additional
 /// last column lists, for each row, the columns that are lower bounds.
@@ -15,16 +17,15 @@ pub fn write(table: &Table) -> String {
         header.push("lower bounds".to_owned());
     }
 
-    let mut out = csv_line(&header);
-    for row in &table.rows {
+    let rows = table.rows.iter().map(|row| {
         let mut cells = Vec::from_iter(row.iter().map(number_or_text));
         if has_bounds {
             let bounds = row.iter().zip(&header).filter(|(cell, _)| cell.is_lower_bound);
             cells.push(Vec::from_iter(bounds.map(|(_, name)| name.as_str())).join("; "));
         }
-        out += &csv_line(&cells);
-    }
-    out
+        cells
+    });
+    csv_text(once(header.clone()).chain(rows))
 }
 
 fn number_or_text(cell: &Cell) -> String {

@@ -18,10 +18,12 @@ pub mod json;
 mod model;
 pub mod screen;
 mod table;
+mod table_builder;
 #[cfg(test)]
 mod tests;
 pub mod text;
 
-pub use block::{Block, Content, Priority};
+pub use block::{Block, Content, Paragraph, Priority};
 pub use model::Document;
 pub use table::{Cell, Table};
+pub(crate) use table_builder::TableBuilder;

@@ -22,7 +22,7 @@ pub struct Document {
     pub has_failure: bool,
     /// Where to find the full report. If this is set, the screen says so even if nothing was left out.
     pub more: Option<String>,
-    /// Whether the blocks were laid out with colours, and verbosely.
+    /// Whether the blocks are shown with colours, and verbosely.
     pub style: Style,
     /// The blocks, in the order in which the screen shows them.
     pub blocks: Vec<Block>,
@@ -52,6 +52,11 @@ impl Document {
         self.blocks.extend(blocks);
     }
 
+    /// Adds blocks that only the full report has.
+    pub fn add_to_report(&mut self, blocks: impl IntoIterator<Item = Block>) {
+        self.add_all(blocks.into_iter().map(Block::only_in_report));
+    }
+
     /// Puts blocks before all others.
     pub fn prepend(&mut self, blocks: impl IntoIterator<Item = Block>) {
         self.blocks.splice(..0, blocks);
@@ -64,7 +69,7 @@ impl Document {
 
     /// Adds sentences that only the full report has.
     pub fn add_report_sentences(&mut self, texts: impl IntoIterator<Item = String>) {
-        self.add_all(texts.into_iter().map(|text| Block::sentence(text).only_in_report()));
+        self.add_to_report(texts.into_iter().map(Block::sentence));
     }
 
     /// Adds a [`Block::caveat`] for each text.

@@ -9,7 +9,7 @@ use crate::document::model::Document;
 use crate::document::table::Table;
 use crate::text::columns;
 use crate::text::format::words_of;
-use crate::text::layout::{WIDTH, clip, first_lines, first_names, paragraph, paragraph_with_numbers, phrases, push};
+use crate::text::layout::{WIDTH, clip, first_lines, first_names, paragraph, phrases};
 use crate::text::style::Style;
 
 const HEIGHT: usize = 30;
@@ -45,11 +45,8 @@ pub fn write(document: &Document, reserved_lines: usize) -> String {
     // The commands and paths at the end of a document stay the last lines, where they are easy to copy.
     let last_of_body = candidates.iter().rposition(|it| !matches!(it.block.content, Content::Command(_)));
     let (body, footer) = candidates.split_at(last_of_body.map_or(0, |index| index + 1));
-    let mut out = String::new();
-    for line in shown_lines(body).into_iter().chain(more.iter().map(String::as_str)).chain(shown_lines(footer)) {
-        push(&mut out, line);
-    }
-    out
+    let lines = shown_lines(body).into_iter().chain(more.iter().map(String::as_str)).chain(shown_lines(footer));
+    lines.map(|line| line.trim_end().to_owned() + "\n").collect()
 }
 
 /// Decides which candidates are shown in `height` lines.
@@ -118,8 +115,8 @@ fn lay_out(document: &Document) -> Vec<Candidate> {
         }
     }
 
-    let candidates =
-        blocks.into_iter().map(|block| Candidate { lines: content_lines(&block.content), block, is_shown: false });
+    let lines = |block: &Block| content_lines(&block.content, document.style);
+    let candidates = blocks.into_iter().map(|block| Candidate { lines: lines(&block), block, is_shown: false });
     candidates.filter(|candidate| !candidate.lines.is_empty()).collect()
 }
 
@@ -133,14 +130,15 @@ pub(crate) fn verdict_paragraph(verdict: &str, tone: &str, reason: &str, exit_co
     phrases(&format!("{verdict}   "), &words, " ").replacen(verdict, &painted, 1)
 }
 
-fn content_lines(content: &Content) -> Vec<String> {
+fn content_lines(content: &Content, style: Style) -> Vec<String> {
     match content {
         Content::Sentence(text) | Content::Note(text) => wrap_paragraph("  ", text),
-        Content::Paragraph { head, text } => wrap_paragraph(head, text),
+        Content::Paragraph(paragraph) if paragraph.phrases.is_empty() => Vec::new(),
+        Content::Paragraph(paragraph) => clip_lines(&first_lines(&paragraph.lay_out(style), MAX_PARAGRAPH_LINES)),
         Content::Names { head, introduction, names } => wrap_names(head, introduction, names),
         Content::Command(line) => vec![line.clone()],
         Content::Lines(text) => clip_lines(text),
-        Content::Group(contents) => contents.iter().flat_map(content_lines).collect(),
+        Content::Group(contents) => contents.iter().flat_map(|content| content_lines(content, style)).collect(),
         Content::Gap => vec![String::new()],
         Content::Table(_) | Content::Chart { .. } => Vec::new(),
     }
@@ -151,10 +149,7 @@ fn clip_lines(text: &str) -> Vec<String> {
 }
 
 fn wrap_paragraph(head: &str, text: &str) -> Vec<String> {
-    if text.is_empty() {
-        return Vec::new();
-    }
-    clip_lines(&first_lines(&paragraph_with_numbers(head, text), MAX_PARAGRAPH_LINES))
+    content_lines(&Block::paragraph(head, text).content, Style::default())
 }
 
 fn wrap_names(head: &str, introduction: &str, names: &[String]) -> Vec<String> {

@@ -4,6 +4,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::document::{Block, Cell, Document, Priority, Table, csv, screen, text};
 use crate::metrics::{Amount, Unit};
+use crate::text::style::Style;
 
 #[test]
 fn a_lower_bound_in_a_table_is_marked_in_csv_text_and_json() {
@@ -54,4 +55,14 @@ fn the_screen_and_the_full_text_each_show_only_their_own_blocks() {
 
     assert_eq!(screen::write(&document, 0), "YES   a question\n  The answer.\nmodel  in short\n");
     assert_eq!(text::write(&document), "a question\n\nYES\n  The answer.\n\n  a condition\n");
+}
+
+#[test]
+fn a_report_without_a_title_has_its_blocks_in_order_with_single_gaps() {
+    let mut document = Document { style: Style { colour: true, verbose: false }, ..Document::default() };
+    let table = Table::of_texts(&["name", "n"], 1, vec![vec!["a".to_owned(), "10".to_owned()]]);
+    let crash = Block::words("crash ", "b1").painted(Style::bold);
+    document.add_to_report([Block::lines("first"), Block::table(table), Block::gap(), Block::gap(), crash]);
+
+    assert_eq!(text::write(&document), "first\n  name   n\n  a     10\n\n\u{1b}[1mcrash b1\u{1b}[0m\n");
 }

@@ -1,9 +1,10 @@
-//! The CSV files of a run. Scripts read these files, so a new column goes at the end of its table.
+//! The tables in the CSV files of a run. Scripts read these files, so a new column goes at the end.
 
 use std::iter::repeat;
 
 use scenario::metric::Aggregation;
 
+use crate::document::{Table, TableBuilder};
 use crate::measure::operations::{BrokerUsage, sample_key, sampled_metrics};
 use crate::measure::responses::{BrokerRow, ErrorRow, ThrottleRow};
 use crate::measure::usage::ResourceRow;
@@ -13,7 +14,6 @@ use crate::result::measurements::Measurements;
 use crate::result::rows::{SloRow, SloVerdict};
 use crate::stored::intervals::Intervals;
 use crate::text::format::per_second;
-use crate::text::table_builder::TableBuilder;
 
 /// The number of bytes in a mebibyte.
 pub(super) const MIB: f64 = (1 << 20) as f64;
@@ -28,18 +28,18 @@ fn optional(value: Option<impl ToString>) -> String {
     value.map_or_else(String::new, |value| value.to_string())
 }
 
-pub(super) fn metrics_csv(amounts: &Amounts) -> String {
+pub(super) fn metrics(amounts: &Amounts) -> Table {
     let kinds = metrics::all_in(&[amounts]);
     let mut table = TableBuilder::new(&kinds);
     table.add("metric", |kind| &kind.key);
     table.add("value", |kind| amounts[&kind.key].value);
     table.add("unit", |kind| kind.unit.word());
     table.add("is_lower_bound", |kind| amounts[&kind.key].is_lower_bound);
-    table.to_csv()
+    table.into_table()
 }
 
 /// One row for each workload and time bin.
-pub(super) fn timeseries_csv(bins: &[Bin], usage: &BrokerUsage) -> String {
+pub(super) fn timeseries(bins: &[Bin], usage: &BrokerUsage) -> Table {
     let rate = |count: u64, length_ns: u64| (count as f64 * (1e12 / length_ns as f64)).round() / 1e3;
     let mut table = TableBuilder::new(bins.iter().zip(lengths_ns(bins)));
     table.add("t_s", |(bin, _)| seconds(bin.at_ns));
@@ -72,11 +72,11 @@ pub(super) fn timeseries_csv(bins: &[Bin], usage: &BrokerUsage) -> String {
         let name = format!("max_{}", sample_key(metric));
         table.add(&name, |(bin, _)| optional(last_sample(bin).and_then(|sample| highest[sample])));
     }
-    table.to_csv()
+    table.into_table()
 }
 
 /// One row for each broker and sample.
-pub(super) fn broker_usage_csv(usage: &BrokerUsage) -> String {
+pub(super) fn broker_usage(usage: &BrokerUsage) -> Table {
     let brokers = usage.names();
     let rows = (0..brokers.len()).flat_map(|broker| (0..usage.at_ns.len()).map(move |sample| (broker, sample)));
     let mut table = TableBuilder::new(rows);
@@ -86,11 +86,11 @@ pub(super) fn broker_usage_csv(usage: &BrokerUsage) -> String {
         let values = Vec::from_iter(brokers.iter().map(|broker| usage.column(Some(broker), metric)));
         table.add(&sample_key(metric), |(broker, sample)| optional(values[broker][sample]));
     }
-    table.to_csv()
+    table.into_table()
 }
 
 /// One row for each workload and phase.
-pub(super) fn phases_csv(Measurements { measured, delivery, .. }: &Measurements) -> String {
+pub(super) fn phases(Measurements { measured, delivery, .. }: &Measurements) -> Table {
     let mut table = TableBuilder::new(measured.phases.iter().enumerate());
     table.add("phase", |(_, row)| &row.phase);
     table.add("start_s", |(_, row)| seconds(row.start_ns));
@@ -117,10 +117,10 @@ pub(super) fn phases_csv(Measurements { measured, delivery, .. }: &Measurements)
     table.add("errors", |(_, row)| row.errors());
     table.add("lag_max", |(_, row)| row.lag_max);
     table.add("expired", |(index, _)| delivery.phases.get(index).map_or(0, |phase| phase.expired));
-    table.to_csv()
+    table.into_table()
 }
 
-pub(super) fn faults_csv(Measurements { measured, delivery, .. }: &Measurements) -> String {
+pub(super) fn faults(Measurements { measured, delivery, .. }: &Measurements) -> Table {
     let no_progress_ns = |index: usize| delivery.faults.get(index)?.no_progress_ns;
     let mut table = TableBuilder::new(measured.faults.iter().enumerate());
     table.add("id", |(_, row)| &row.span.label);
@@ -140,11 +140,11 @@ pub(super) fn faults_csv(Measurements { measured, delivery, .. }: &Measurements)
     table.add("outage_s", |(_, row)| seconds(row.unavailable_ns));
     table.add("no_progress_s", |(index, _)| optional(no_progress_ns(index).map(seconds)));
     table.add("recovered_s", |(_, row)| optional(row.recover_ns.map(seconds)));
-    table.to_csv()
+    table.into_table()
 }
 
 /// One row for each step of each ramp. A ramp is a phase that raises the offered rate step by step.
-pub(super) fn ramps_csv(ramps: &[RampRow]) -> String {
+pub(super) fn ramps(ramps: &[RampRow]) -> Table {
     let mut table = TableBuilder::new(ramps.iter().flat_map(|ramp| repeat(&ramp.phase).zip(&ramp.steps)));
     table.add("phase", |(phase, _)| phase);
     table.add("start_s", |(_, step)| seconds(step.start_ns));
@@ -154,10 +154,10 @@ pub(super) fn ramps_csv(ramps: &[RampRow]) -> String {
     table.add("p99_us", |(_, step)| if_sampled(&step.latency, step.latency.p99_us));
     table.add("busiest", |(_, step)| optional(step.busiest.as_ref()));
     table.add("saturated", |(_, step)| optional(step.saturated));
-    table.to_csv()
+    table.into_table()
 }
 
-pub(super) fn resources_csv(resources: &[ResourceRow]) -> String {
+pub(super) fn resources(resources: &[ResourceRow]) -> Table {
     let mut table = TableBuilder::new(resources);
     table.add("phase", |row| &row.phase);
     table.add("machine", |row| &row.machine);
@@ -166,39 +166,39 @@ pub(super) fn resources_csv(resources: &[ResourceRow]) -> String {
     table.add("wait_s", |row| seconds(row.wait_ns));
     table.add("jobs", |row| row.jobs);
     table.add("bytes", |row| row.bytes);
-    table.to_csv()
+    table.into_table()
 }
 
-pub(super) fn lag_csv(groups: &[GroupRow], intervals: Option<&Intervals>) -> String {
+pub(super) fn lag(groups: &[GroupRow], intervals: Option<&Intervals>) -> Table {
     let lag = |row: &GroupRow| intervals.map_or_else(|| row.lag.clone(), |it| it.merge_values(&row.lag, u64::max));
     let mut table = TableBuilder::new(groups.iter().flat_map(|row| repeat(&row.group).zip(lag(row))));
     table.add("t_s", |(_, (at_ns, _))| seconds(at_ns));
     table.add("group", |(group, _)| group);
     table.add("lag_records", |(_, (_, records))| records);
-    table.to_csv()
+    table.into_table()
 }
 
-pub(super) fn rebalances_csv(groups: &[GroupRow]) -> String {
+pub(super) fn rebalances(groups: &[GroupRow]) -> Table {
     let mut table = TableBuilder::new(groups.iter().flat_map(|row| repeat(&row.group).zip(&row.rebalances)));
     table.add("group", |(group, _)| group);
     table.add("start_s", |(_, rebalance)| seconds(rebalance.start_ns));
     table.add("end_s", |(_, rebalance)| seconds(rebalance.end_ns));
     table.add("generation", |(_, rebalance)| rebalance.generation);
     table.add("members", |(_, rebalance)| rebalance.members);
-    table.to_csv()
+    table.into_table()
 }
 
 /// The periods in which a consumer group made no progress on a partition.
-pub(super) fn stalls_csv(groups: &[GroupRow]) -> String {
+pub(super) fn stalls(groups: &[GroupRow]) -> Table {
     let mut table = TableBuilder::new(groups.iter().flat_map(|row| repeat(&row.group).zip(&row.stalls)));
     table.add("group", |(group, _)| group);
     table.add("partition", |(_, stall)| &stall.partition);
     table.add("start_s", |(_, stall)| seconds(stall.start_ns));
     table.add("no_progress_s", |(_, stall)| seconds(stall.length_ns));
-    table.to_csv()
+    table.into_table()
 }
 
-pub(super) fn errors_csv(errors: &[ErrorRow]) -> String {
+pub(super) fn errors(errors: &[ErrorRow]) -> Table {
     let mut table = TableBuilder::new(errors);
     table.add("load", |row| &row.load);
     table.add("api", |row| optional(row.api.as_ref()));
@@ -207,20 +207,20 @@ pub(super) fn errors_csv(errors: &[ErrorRow]) -> String {
     table.add("times", |row| row.times);
     table.add("first_s", |row| seconds(row.first_ns));
     table.add("last_s", |row| seconds(row.last_ns));
-    table.to_csv()
+    table.into_table()
 }
 
-pub(super) fn throttled_csv(throttled: &[ThrottleRow]) -> String {
+pub(super) fn throttled(throttled: &[ThrottleRow]) -> Table {
     let mut table = TableBuilder::new(throttled);
     table.add("load", |row| &row.load);
     table.add("responses", |row| row.responses);
     table.add("throttled_s", |row| seconds(row.throttled_ns));
     table.add("sum_s", |row| seconds(row.sum_ns));
     table.add("longest_s", |row| seconds(row.longest_ns));
-    table.to_csv()
+    table.into_table()
 }
 
-pub(super) fn brokers_csv(brokers: &[BrokerRow]) -> String {
+pub(super) fn brokers(brokers: &[BrokerRow]) -> Table {
     let mut table = TableBuilder::new(brokers);
     table.add("broker", |row| &row.broker);
     table.add("api", |row| &row.api);
@@ -231,10 +231,10 @@ pub(super) fn brokers_csv(brokers: &[BrokerRow]) -> String {
     table.add("p99_us", |row| if_sampled(&row.latency, row.latency.p99_us));
     table.add("max_us", |row| if_sampled(&row.latency, row.latency.max_us));
     table.add("mean_us", |row| if_sampled(&row.latency, row.latency.mean_us));
-    table.to_csv()
+    table.into_table()
 }
 
-pub(super) fn slo_csv(slos: &[SloRow]) -> String {
+pub(super) fn slo(slos: &[SloRow]) -> Table {
     let mut table = TableBuilder::new(slos);
     table.add("expr", |row| &row.expr);
     table.add("value", |row| &row.value);
@@ -248,7 +248,7 @@ pub(super) fn slo_csv(slos: &[SloRow]) -> String {
         SloVerdict::NoSamples => "no-samples",
         SloVerdict::NotJudged => "not-judged",
     });
-    table.to_csv()
+    table.into_table()
 }
 
 /// Formats nanoseconds as seconds with nine decimal places, so that nothing is rounded.

@@ -4,6 +4,7 @@ use cluster_checks::event::{Stamped, describe};
 use history::Seconds;
 use serde::Serialize;
 
+use crate::document::csv;
 use crate::measure::responses::Responses;
 use crate::metrics;
 use crate::render::benchmark_file::benchmark_json;
@@ -27,42 +28,40 @@ pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)>
     let amounts = metrics::of_result(&stored);
     let csv_intervals = Intervals::choose(&result.measurements, MAX_CSV_BINS);
     let merged_bins = csv_intervals.as_ref().map(|intervals| intervals.merge_bins(&measured.bins));
+    let bins = merged_bins.as_ref().unwrap_or(&measured.bins);
     let mut files = vec![
         ("result.json", result_json(stored, &result.measurements)),
         ("summary.txt", summary_file(result)),
         ("scenario.resolved.toml", resolved.to_owned()),
-        (
-            "timeseries.csv",
-            csv_files::timeseries_csv(merged_bins.as_ref().unwrap_or(&measured.bins), &operations.brokers),
-        ),
-        ("phases.csv", csv_files::phases_csv(&result.measurements)),
-        ("faults.csv", csv_files::faults_csv(&result.measurements)),
-        ("slo.csv", csv_files::slo_csv(&result.evaluation.slo)),
-        ("metrics.csv", csv_files::metrics_csv(&amounts)),
+        ("timeseries.csv", csv::write(&csv_files::timeseries(bins, &operations.brokers))),
+        ("phases.csv", csv::write(&csv_files::phases(&result.measurements))),
+        ("faults.csv", csv::write(&csv_files::faults(&result.measurements))),
+        ("slo.csv", csv::write(&csv_files::slo(&result.evaluation.slo))),
+        ("metrics.csv", csv::write(&csv_files::metrics(&amounts))),
     ];
 
     // The other files exist only if the run has data for them.
     if !measured.ramps.is_empty() {
-        files.push(("ramp.csv", csv_files::ramps_csv(&measured.ramps)));
+        files.push(("ramp.csv", csv::write(&csv_files::ramps(&measured.ramps))));
     }
     if let Some(metrics) = benchmark {
         files.push(("openmessaging.json", benchmark_json(result, metrics)));
     }
     if usage.machine.is_some() {
-        files.push(("resources.csv", csv_files::resources_csv(&usage.resources)));
+        files.push(("resources.csv", csv::write(&csv_files::resources(&usage.resources))));
     }
     if !measured.groups.is_empty() {
-        files.push(("lag.csv", csv_files::lag_csv(&measured.groups, csv_intervals.as_ref())));
-        files.push(("rebalances.csv", csv_files::rebalances_csv(&measured.groups)));
-        files.push(("stalls.csv", csv_files::stalls_csv(&measured.groups)));
+        files.push(("lag.csv", csv::write(&csv_files::lag(&measured.groups, csv_intervals.as_ref()))));
+        files.push(("rebalances.csv", csv::write(&csv_files::rebalances(&measured.groups))));
+        files.push(("stalls.csv", csv::write(&csv_files::stalls(&measured.groups))));
     }
     if let Some(responses) = counters.exchanges.as_ref().filter(|exchanges| !exchanges.is_empty()).map(Responses::of) {
-        files.push(("errors.csv", csv_files::errors_csv(&responses.errors)));
-        files.push(("throttled.csv", csv_files::throttled_csv(&responses.throttled)));
-        files.push(("brokers.csv", csv_files::brokers_csv(&responses.brokers)));
+        files.push(("errors.csv", csv::write(&csv_files::errors(&responses.errors))));
+        files.push(("throttled.csv", csv::write(&csv_files::throttled(&responses.throttled))));
+        files.push(("brokers.csv", csv::write(&csv_files::brokers(&responses.brokers))));
     }
     if let Some(svg) = plot::cluster(result) {
-        files.push(("broker-usage.csv", csv_files::broker_usage_csv(&operations.brokers)));
+        files.push(("broker-usage.csv", csv::write(&csv_files::broker_usage(&operations.brokers))));
         files.push(("plots/cluster.svg", svg));
     }
     if !delivery.readers.is_empty() {

@@ -1,6 +1,6 @@
-//! Renders a result as terminal text, charts and files. Each format has one renderer.
+//! Turns a result into the blocks of a document, charts and files.
 //!
-//! `files` lists what a run writes. `terminal` prints the summary, and `chart` draws every time series.
+//! `files` lists what a run writes. `terminal` builds the report, and `chart` draws every time series.
 
 pub(crate) mod benchmark_file;
 pub mod chart;

@@ -20,6 +20,8 @@ pub struct Evaluation {
     pub(crate) slo_metrics: Amounts,
     /// The longest outage that the configured timeouts explain. `None` for a scenario without a cluster.
     pub bound: Option<Bound>,
+    /// Whether the limit of an SLO is that bound. It is not stored.
+    pub is_bound_used: bool,
     /// The loads and programs that did no work, and the hand-written faults that had no effect.
     pub idle: Vec<IdleRow>,
     /// The [`Mark`] of each violated check that has one, by the check's slug.

@@ -1,20 +1,13 @@
-//! Wraps, clips and aligns text for a terminal of 100 columns.
+//! Wraps and clips text for a terminal of 100 columns.
 
 use std::borrow::Borrow;
 
 use unicode_width::UnicodeWidthChar;
 
-use crate::text::columns;
 use crate::text::format::{words_of, wrap};
 
 /// The width of the terminal, in columns.
 pub const WIDTH: usize = 100;
-
-/// Appends a text without its trailing whitespace, and then a line end.
-pub(crate) fn push(out: &mut String, text: &str) {
-    out.push_str(text.trim_end());
-    out.push('\n');
-}
 
 /// Wraps a text between its words. The first line begins with `head`, and the others are indented by its width.
 pub fn paragraph(head: &str, text: &str) -> String {
@@ -26,12 +19,10 @@ pub(crate) fn phrases(head: &str, phrases: &[String], separator: &str) -> String
     wrap(head, phrases, separator, WIDTH).join("\n")
 }
 
-/// Like [`paragraph`], but keeps the digit groups of a number such as `12 500` in one line.
-pub(crate) fn paragraph_with_numbers(head: &str, text: &str) -> String {
+/// Splits a text into words, but keeps the digit groups of a number such as `12 500` together.
+pub(crate) fn words_and_numbers(text: &str) -> Vec<String> {
     let is_digits = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
-    let words = words_of(text);
-    let groups = words.chunk_by(|one, next| is_digits(one) && is_digits(next));
-    phrases(head, &Vec::from_iter(groups.map(|group| group.join(" "))), " ")
+    words_of(text).chunk_by(|one, next| is_digits(one) && is_digits(next)).map(|group| group.join(" ")).collect()
 }
 
 /// Keeps the first `max_lines` lines of a text, and adds an ellipsis if there were more.
@@ -60,7 +51,7 @@ pub(crate) fn first_phrases(phrases: impl IntoIterator<Item = String>, max: usiz
 }
 
 /// The characters of a line that are not part of a colour code, each with its byte offset.
-pub(crate) fn visible_chars(line: &str) -> impl Iterator<Item = (usize, char)> {
+fn visible_chars(line: &str) -> impl Iterator<Item = (usize, char)> {
     let mut is_in_code = false;
     line.char_indices().filter(move |(_, letter)| {
         let is_hidden = is_in_code || *letter == '\u{1b}';
@@ -84,17 +75,4 @@ pub fn clip(line: &str, max_width: usize) -> String {
         }
     }
     line.to_owned()
-}
-
-/// Writes a table. The first `left_columns` are left-aligned, and the others are right-aligned.
-pub fn table(out: &mut String, head: &[&str], rows: &[Vec<String>], left_columns: usize) {
-    write_aligned(out, &[&[head.iter().map(ToString::to_string).collect()], rows].concat(), left_columns);
-}
-
-/// Like [`table`], with the header as the first row. Two spaces separate the columns, or one if the table is too wide.
-pub(super) fn write_aligned(out: &mut String, rows: &[Vec<String>], left_columns: usize) {
-    let is_too_wide = columns::widths(rows).iter().map(|width| width + 2).sum::<usize>() > WIDTH;
-    for line in columns::align(rows, if is_too_wide { " " } else { "  " }, left_columns..usize::MAX) {
-        push(out, &format!("  {line}"));
-    }
 }

@@ -7,5 +7,4 @@ pub(crate) mod format;
 pub mod layout;
 pub mod markup;
 pub(crate) mod style;
-pub(crate) mod table_builder;
 pub mod times;

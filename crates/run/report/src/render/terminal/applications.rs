@@ -3,8 +3,9 @@
 
 use wording::counted;
 
+use crate::document::Block;
 use crate::measure::ApplicationRow;
-use crate::render::terminal::page::{seconds, shown_count, write_paragraph};
+use crate::render::terminal::page::{seconds, shown_count};
 use crate::result::decided::RunResult;
 use crate::text::format::count;
 use crate::text::style::Style;
@@ -12,9 +13,10 @@ use crate::text::style::Style;
 /// How many changes of an autoscaler are shown without `-v`.
 const SCALINGS_SHOWN: usize = 8;
 
-pub(super) fn write_applications(out: &mut String, result: &RunResult, style: Style) {
+pub(super) fn applications(result: &RunResult, style: Style) -> Vec<Block> {
+    let mut blocks = Vec::new();
     for row in &result.measurements.delivery.applications {
-        write_scalings(out, row, style);
+        blocks.extend(scalings(row, style));
         let mut failures = Vec::new();
         if row.crashes > 0 {
             failures.push(format!("members crashed {}", counted(row.crashes, "time")));
@@ -26,13 +28,14 @@ pub(super) fn write_applications(out: &mut String, result: &RunResult, style: St
             failures.push(format!("members skipped {} after failed retries", counted(row.skipped, "record")));
         }
         if !failures.is_empty() {
-            write_paragraph(out, "  failures ", &format!("{}: {}", row.group, failures.join("; ")));
+            blocks.push(Block::paragraph("  failures ", &format!("{}: {}", row.group, failures.join("; "))));
         }
     }
-    out.push('\n');
+    blocks
 }
 
-fn write_scalings(out: &mut String, row: &ApplicationRow, style: Style) {
+fn scalings(row: &ApplicationRow, style: Style) -> Vec<Block> {
+    let mut blocks = Vec::new();
     for changes in row.scalings.chunk_by(|one, next| one.load == next.load) {
         let shown = shown_count(changes.len(), SCALINGS_SHOWN, style);
         let mut steps = Vec::new();
@@ -42,6 +45,7 @@ fn write_scalings(out: &mut String, row: &ApplicationRow, style: Style) {
         if shown < changes.len() {
             steps.push(format!("and {} more changes (-v)", changes.len() - shown));
         }
-        write_paragraph(out, "  scaled   ", &format!("members of {}: {}", changes[0].load, steps.join(", ")));
+        blocks.push(Block::paragraph("  scaled   ", &format!("members of {}: {}", changes[0].load, steps.join(", "))));
     }
+    blocks
 }

@@ -1,50 +1,44 @@
 //! Reports the capacity of a cluster: the steps of each ramp (a phase that raises the offered rate step by step), and
 //! the busiest resources.
 
-use unicode_width::UnicodeWidthStr;
-
+use crate::document::{Block, TableBuilder};
 use crate::measure::RampRow;
 use crate::measure::lower_bounds::marked;
 use crate::measure::step_loads::{StepLoad, WorstBin};
-use crate::render::terminal::page::{micros, or_dash, rendered};
+use crate::render::terminal::page::{fits_terminal, micros, or_dash};
 use crate::result::decided::RunResult;
 use crate::text::format::{count, megabytes, rate};
-use crate::text::layout::{WIDTH, paragraph, phrases, push};
-use crate::text::table_builder::TableBuilder;
 
 /// A resource is shown only if it was busy for at least this share of a phase, in basis points.
 const MIN_BUSY_BP: u64 = 100;
 /// How many resources of a phase are shown.
 const RESOURCES_SHOWN: usize = 4;
 
-pub(super) fn write_ramps(out: &mut String, result: &RunResult) {
+pub(super) fn ramps(result: &RunResult) -> Vec<Block> {
+    let mut blocks = Vec::new();
     for ramp in &result.measurements.measured.ramps {
         let loads = StepLoad::all(ramp, &result.measurements.measured.bins);
 
         // One table has the columns of the consumers too, if there is only one workload and the table fits.
-        let combined_table = rendered(|out| write_steps(out, ramp, &loads));
-        if loads.iter().any(|row| row.load != loads[0].load) || combined_table.lines().any(|line| line.width() > WIDTH)
-        {
-            write_steps(out, ramp, &[]);
-            out.push('\n');
-            write_steps_by_load(out, ramp, &loads);
+        let combined_table = [steps(ramp, &loads)];
+        if loads.iter().all(|row| row.load == loads[0].load) && fits_terminal(&combined_table) {
+            blocks.extend(combined_table);
         } else {
-            out.push_str(&combined_table);
+            blocks.extend([steps(ramp, &[]), Block::gap(), steps_by_load(ramp, &loads)]);
         }
 
-        push(out, &format!("  capacity {}", ramp.range()));
-        if let Some(limit) = &ramp.limit {
-            push(out, &paragraph("  limit    ", limit));
-        }
+        blocks.push(Block::lines(format!("  capacity {}", ramp.range())));
+        blocks.extend(ramp.limit.as_ref().map(|limit| Block::words("  limit    ", limit)));
         if result.measurements.usage.machine.is_none() && result.identity.real.is_none() {
-            push(out, &format!("           {}", result.measurements.usage.trust));
+            blocks.push(Block::lines(format!("           {}", result.measurements.usage.trust).trim_end()));
         }
-        out.push('\n');
+        blocks.push(Block::gap());
     }
+    blocks
 }
 
-/// Writes a row for each step. `only_load` has the steps of the ramp's only workload, or is empty.
-fn write_steps(out: &mut String, ramp: &RampRow, only_load: &[StepLoad<'_>]) {
+/// A row for each step. `only_load` has the steps of the ramp's only workload, or is empty.
+fn steps(ramp: &RampRow, only_load: &[StepLoad<'_>]) -> Block {
     let mut table = TableBuilder::new((1..).zip(&ramp.steps));
     table.add(&ramp.phase, |(number, _)| format!("step {number}"));
     table.add("offered", |(_, step)| rate(step.offered_per_s));
@@ -62,26 +56,27 @@ fn write_steps(out: &mut String, ramp: &RampRow, only_load: &[StepLoad<'_>]) {
     }
     table.add("busiest", |(_, step)| step.busiest.as_deref().unwrap_or_default());
     table.add("saturated", |(_, step)| step.saturated.unwrap_or_default());
-    table.write(out, 1);
+    table.into_block(1)
 }
 
-/// Writes a row for each step and workload.
-fn write_steps_by_load(out: &mut String, ramp: &RampRow, loads: &[StepLoad<'_>]) {
+/// A row for each step and workload.
+fn steps_by_load(ramp: &RampRow, loads: &[StepLoad<'_>]) -> Block {
     let mut table = TableBuilder::new(loads);
     table.add(&ramp.phase, |row| format!("step {}", row.step));
     table.add("load", |row| row.load);
     table.add("p99", |row| latency_cell(row.p99));
     table.add("e2e p99", |row| latency_cell(row.e2e_p99));
     table.add("lag", |row| or_dash(row.lag.map(count)));
-    table.write(out, 2);
+    table.into_block(2)
 }
 
 fn latency_cell(bin: Option<WorstBin>) -> String {
     or_dash(bin.map(|bin| marked(bin.micros * 1_000, bin.is_lower_bound)))
 }
 
-pub(super) fn write_resources(out: &mut String, result: &RunResult) {
+pub(super) fn resources(result: &RunResult) -> Vec<Block> {
     let width = result.measurements.usage.resources.iter().map(|row| row.phase.len()).max().unwrap_or(0);
+    let mut blocks = Vec::new();
     for rows in result.measurements.usage.resources.chunk_by(|one, other| one.phase == other.phase) {
         let busy: Vec<String> = rows
             .iter()
@@ -90,11 +85,11 @@ pub(super) fn write_resources(out: &mut String, result: &RunResult) {
             .map(ToString::to_string)
             .collect();
         if !busy.is_empty() {
-            push(out, &phrases(&format!("  busy in {:<width$}  ", rows[0].phase), &busy, ", "));
+            blocks.push(Block::phrases(&format!("  busy in {:<width$}  ", rows[0].phase), busy, ", "));
         }
     }
     for bottleneck in result.measurements.usage.bottlenecks.iter().filter(|it| it.is_saturated) {
-        push(out, &paragraph(&format!("  limit in {}  ", bottleneck.phase), &bottleneck.to_string()));
+        blocks.push(Block::words(&format!("  limit in {}  ", bottleneck.phase), &bottleneck.to_string()));
     }
-    out.push('\n');
+    blocks
 }

@@ -2,57 +2,60 @@
 
 use wording::grouped;
 
+use crate::document::Block;
 use crate::document::screen::verdict_paragraph;
 use crate::render::terminal::page::{printed, story_time};
 use crate::result::decided::RunResult;
 use crate::result::rows::{SloRow, SloVerdict, StoryRow, ViolationRow};
 use crate::text::format::{count, duration, words_of};
-use crate::text::layout::{paragraph, phrases, push};
+use crate::text::layout::paragraph;
 use crate::text::style::Style;
 use crate::verdict::reason::Verdict;
 
-/// Writes a violation of the check named `slug`, with its evidence and its failure timeline.
-pub(super) fn write_failure(out: &mut String, slug: &str, violation: &ViolationRow, style: Style) {
+/// A violation of the check named `slug`, with its evidence and its failure timeline.
+pub(super) fn failure(slug: &str, violation: &ViolationRow, style: Style) -> Vec<Block> {
     let heading = paragraph("FAIL  ", &format!("{slug} — {}", violation.claim));
-    push(out, &heading.replacen("FAIL", &style.bad("FAIL"), 1));
+    let mut blocks = vec![Block::lines(heading.replacen("FAIL", &style.bad("FAIL"), 1).trim_end())];
     for (label, text) in &violation.evidence {
-        let label = printed(label);
-        push(out, &paragraph(&format!("  {label:<8} "), text));
+        blocks.push(Block::words(&format!("  {:<8} ", printed(label)), text));
     }
     if violation.count > 1 {
-        push(out, &format!("  {:<8} {} in total; this is the first", "count", grouped(violation.count.cast_signed())));
+        let count = grouped(violation.count.cast_signed());
+        blocks.push(Block::lines(format!("  count    {count} in total; this is the first")));
     }
     for (index, line) in violation.story.iter().enumerate() {
         let head =
             format!("  {:<8} {:>9}  {:<6} ", if index == 0 { "story" } else { "" }, story_time(line.at_ns), line.host);
-        write_timeline_step(out, &head, line, style);
+        blocks.push(timeline_step(&head, line));
     }
+    blocks
 }
 
-pub(super) fn write_timeline_step(out: &mut String, head: &str, step: &StoryRow, style: Style) {
+pub(super) fn timeline_step(head: &str, step: &StoryRow) -> Block {
     let mut words = words_of(&step.text);
     if step.first_wrong {
         words.push("<- first violation".to_owned());
     }
-    let text = phrases(head, &words, " ");
-    push(out, &if step.first_wrong { style.bold(&text) } else { text });
+    Block::phrases(head, words, " ").painted_if(step.first_wrong, Style::bold)
 }
 
-pub(super) fn write_crashes(out: &mut String, result: &RunResult, style: Style) {
+pub(super) fn crashes(result: &RunResult) -> Vec<Block> {
+    let mut blocks = Vec::new();
     for crash in &result.findings.crashes {
         let head = format!("  crash    {:>9}  {:<6} ", story_time(crash.at_ns), crash.host);
-        push(out, &style.bad(&paragraph(&head, &crash.message)));
+        blocks.push(Block::words(&head, &crash.message).painted(Style::bad));
     }
     for stop in &result.findings.stops {
         let head = format!("  stopped  {:>9}  {:<6} ", story_time(stop.at_ns), stop.host);
-        push(out, &paragraph(&head, &stop.message));
+        blocks.push(Block::words(&head, &stop.message));
     }
+    blocks
 }
 
-/// Some scenarios first heal only a subset of the hosts, called the core, which must then recover on its own. Writes
+/// Some scenarios first heal only a subset of the hosts, called the core, which must then recover on its own. Names
 /// the hosts of the core, how long their recovery took, and the limit for that time.
-pub(super) fn write_core_recovery(out: &mut String, result: &RunResult, style: Style) {
-    let Some(core) = &result.findings.core else { return };
+pub(super) fn core_recovery(result: &RunResult) -> Vec<Block> {
+    let Some(core) = &result.findings.core else { return Vec::new() };
     let bound = duration(core.bound.total_ns);
     let how = match core.took_ns {
         Some(took) => format!("recovered after {} (limit {bound})", duration(took)),
@@ -66,47 +69,52 @@ pub(super) fn write_core_recovery(out: &mut String, result: &RunResult, style: S
     if !core.replaced.is_empty() {
         text += &format!(" (with a new disk: {})", core.replaced.join(", "));
     }
-    let text = paragraph("  core     ", &text);
-    push(out, &if core.took_ns.is_some() { text } else { style.bad(&text) });
-    push(out, &style.dim(&format_sum(&format!("           bound {bound} = "), &core.bound.terms)));
+    vec![
+        Block::words("  core     ", &text).painted_if(core.took_ns.is_none(), Style::bad),
+        sum_of_terms(&format!("           bound {bound} = "), &core.bound.terms),
+    ]
 }
 
-/// Formats the terms that add up to a time limit, such as `session 9.00s + election 2.00s`.
-fn format_sum(head: &str, terms: &[(String, u64)]) -> String {
-    phrases(head, &Vec::from_iter(terms.iter().map(|(name, nanos)| format!("{name} {}", duration(*nanos)))), " + ")
+/// The terms that add up to a time limit, such as `session 9.00s + election 2.00s`.
+fn sum_of_terms(head: &str, terms: &[(String, u64)]) -> Block {
+    let terms = terms.iter().map(|(name, nanos)| format!("{name} {}", duration(*nanos)));
+    Block::phrases(head, terms.collect(), " + ").painted(Style::dim)
 }
 
 /// How many stuck partitions are shown.
 const STUCK_LINES: usize = 5;
 
-/// Writes the partitions, or the whole cluster, that did not recover in time, each with the class of its cause.
-pub(super) fn write_stuck(out: &mut String, result: &RunResult, style: Style) {
+/// The partitions, or the whole cluster, that did not recover in time, each with the class of its cause.
+pub(super) fn stuck(result: &RunResult) -> Vec<Block> {
+    let mut blocks = Vec::new();
     for row in result.findings.stuck.iter().take(STUCK_LINES) {
         let allowed = if row.allowed { " (allowed)" } else { "" };
         let subject = row.partition.as_deref().unwrap_or("the cluster");
         let when = if row.phase == "core" { " while only the core hosts were healed" } else { "" };
         // Results of earlier releases can have the class `bug` although no check was violated.
         let class = row.class_given(result.findings.violation().is_some());
-        let text = paragraph("  stuck    ", &format!("{subject}{when} — {class}{allowed}: {}", row.why));
-        push(out, &if row.allowed { text } else { style.bad(&text) });
+        let text = format!("{subject}{when} — {class}{allowed}: {}", row.why);
+        blocks.push(Block::words("  stuck    ", &text).painted_if(!row.allowed, Style::bad));
     }
-    if result.findings.stuck.len() > STUCK_LINES {
-        push(out, &format!("           and {} more", result.findings.stuck.len() - STUCK_LINES));
+    let omitted = result.findings.stuck.len() - blocks.len();
+    if let Some(last) = blocks.pop_if(|_| omitted > 0) {
+        blocks.push(Block::group(vec![last, Block::lines(format!("           and {omitted} more"))]));
     }
+    blocks
 }
 
-pub(super) fn write_slos(out: &mut String, result: &RunResult, style: Style) {
-    if result.evaluation.slo.is_empty() {
-        return;
+pub(super) fn slos(result: &RunResult, style: Style) -> Vec<Block> {
+    let rows = &result.evaluation.slo;
+    if rows.is_empty() {
+        return Vec::new();
     }
-    let met = result.evaluation.slo.iter().filter(|row| row.verdict == SloVerdict::Met).count();
-    push(out, &format!("  slo      {met}/{} met", result.evaluation.slo.len()));
-    for row in &result.evaluation.slo {
-        write_slo(out, "", row, style);
-    }
+    let met = rows.iter().filter(|row| row.verdict == SloVerdict::Met).count();
+    let mut blocks = vec![Block::lines(format!("  slo      {met}/{} met", rows.len()))];
+    blocks.extend(rows.iter().map(|row| slo("", row, style)));
+    blocks
 }
 
-pub(super) fn write_slo(out: &mut String, label: &str, row: &SloRow, style: Style) {
+pub(super) fn slo(label: &str, row: &SloRow, style: Style) -> Block {
     let (mark, painted) = match row.verdict {
         SloVerdict::Met => ("✓", style.good("✓")),
         SloVerdict::Missed => ("✗", style.bad("✗")),
@@ -118,23 +126,24 @@ pub(super) fn write_slo(out: &mut String, label: &str, row: &SloRow, style: Styl
     if let Some(why) = &row.why {
         words.push(format!("— {why}"));
     }
-    push(out, &paragraph(&format!("  {label:<8} {mark} "), &words.join(" ")).replacen(mark, &painted, 1));
+    Block::lines(paragraph(&format!("  {label:<8} {mark} "), &words.join(" ")).replacen(mark, &painted, 1).trim_end())
 }
 
-/// Writes how the longest outage that the timeouts explain is computed, if an SLO uses that bound.
-pub(super) fn write_outage_bound(out: &mut String, result: &RunResult, style: Style) {
+/// How the longest outage that the timeouts explain is computed, if an SLO uses that bound.
+pub(super) fn outage_bound(result: &RunResult) -> Vec<Block> {
     if let Some(bound) = &result.evaluation.bound
         && !result.evaluation.slo.is_empty()
-        && (result.identity.keep == "service" || result.evaluation.slo.iter().any(|row| row.limit.starts_with("bound")))
+        && (result.identity.keep == "service" || result.evaluation.is_bound_used)
     {
-        push(out, &style.dim(&format_sum(&format!("  bound    {} = ", duration(bound.total_ns)), &bound.terms)));
+        return vec![sum_of_terms(&format!("  bound    {} = ", duration(bound.total_ns)), &bound.terms)];
     }
+    Vec::new()
 }
 
-/// Writes how often each event happened that the scenario is expected to reach.
-pub(super) fn write_coverage_goals(out: &mut String, result: &RunResult, style: Style) {
+/// How often each event happened that the scenario is expected to reach.
+pub(super) fn coverage_goals(result: &RunResult) -> Vec<Block> {
     if result.findings.reached.is_empty() {
-        return;
+        return Vec::new();
     }
     let goals = &result.findings.reached;
     let reached = goals.iter().filter(|row| row.times > 0).count();
@@ -142,28 +151,29 @@ pub(super) fn write_coverage_goals(out: &mut String, result: &RunResult, style: 
         0 => format!("never: {}", row.what),
         times => format!("{} {times}x", row.what),
     }));
-    let text = phrases(&format!("  reached  {reached}/{} ", goals.len()), &words, " · ");
-    push(out, &if reached < goals.len() { style.bad(&text) } else { text });
+    let head = format!("  reached  {reached}/{} ", goals.len());
+    vec![Block::phrases(&head, words, " · ").painted_if(reached < goals.len(), Style::bad)]
 }
 
-/// Writes how often the run passed each probe. A probe marks a rare branch in the code.
-pub(super) fn write_probes(out: &mut String, result: &RunResult, lists_unreached: bool) {
+/// How often the run passed each probe. A probe marks a rare branch in the code.
+pub(super) fn probes(result: &RunResult, lists_unreached: bool) -> Vec<Block> {
     let passed = || result.notes.sometimes.iter().filter(|(_, times)| *times > 0);
     let words: Vec<String> = passed().map(|(name, times)| format!("{name} {}", count(*times))).collect();
     if words.is_empty() {
-        return;
+        return Vec::new();
     }
-    push(out, &phrases("  passed   ", &words, " · "));
+    let mut blocks = vec![Block::phrases("  passed   ", words, " · ")];
     if !lists_unreached {
-        return;
+        return blocks;
     }
     let unreached = || result.notes.sometimes.iter().filter(|(_, times)| *times == 0);
     let width = unreached().map(|(name, _)| name.len()).max().unwrap_or(0);
     for (index, (name, _)) in unreached().enumerate() {
         let about = probe::PROBES.iter().find(|probe| probe.name == name).map_or("", |probe| probe.about);
         let head = format!("  {:<8} {name:<width$}  ", if index == 0 { "never" } else { "" });
-        push(out, &paragraph(&head, about));
+        blocks.push(Block::words(&head, about));
     }
+    blocks
 }
 
 /// The name of the colour in which a verdict is shown.
@@ -171,6 +181,6 @@ pub(super) fn tone_of(verdict: Verdict) -> &'static str {
     if verdict == Verdict::Pass { "good" } else { "bad" }
 }
 
-pub(super) fn write_verdict(out: &mut String, verdict: Verdict, reason: &str, style: Style) {
-    push(out, &verdict_paragraph(verdict.word(), tone_of(verdict), reason, verdict.exit_code(), style));
+pub(super) fn verdict(verdict: Verdict, reason: &str, style: Style) -> Block {
+    Block::lines(verdict_paragraph(verdict.word(), tone_of(verdict), reason, verdict.exit_code(), style).trim_end())
 }

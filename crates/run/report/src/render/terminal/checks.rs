@@ -2,14 +2,13 @@
 
 use collections::SortedMap;
 
+use crate::document::{Block, TableBuilder};
 use crate::render::terminal::page::printed;
 use crate::result::exemption::Exemption;
 use crate::result::not_checked::NotChecked;
 use crate::result::rows::{CheckOutcome, CheckRow, ViolationRow};
 use crate::text::format::count;
-use crate::text::layout::{paragraph, phrases, push};
 use crate::text::style::Style;
-use crate::text::table_builder::TableBuilder;
 
 /// The summary lists at most this many reasons for unchecked items. If there are more, it shows only how many items
 /// each check left unchecked.
@@ -73,16 +72,14 @@ impl Checks<'_> {
         by_reason
     }
 
-    /// Writes a paragraph for each reason why items were not checked.
-    fn write_not_checked(&self, out: &mut String) {
-        for row in self.not_checked {
-            push(out, &paragraph("  unjudged ", &row.to_string()));
-        }
+    /// A paragraph for each reason why items were not checked.
+    fn not_checked_reasons(&self) -> impl Iterator<Item = Block> {
+        self.not_checked.iter().map(|row| Block::words("  unjudged ", &row.to_string()))
     }
 
-    /// Writes one line of counts, and the violated checks. `is_listed` says whether the report also has the full list
-    /// of [`Self::write_list`].
-    pub(super) fn write_summary(&self, out: &mut String, style: Style, is_listed: bool) {
+    /// One line of counts, and the violated checks. `is_listed` says whether the report also has the full list
+    /// of [`Self::list`].
+    pub(super) fn summary(&self, is_listed: bool) -> Vec<Block> {
         let held = self.held().count();
         let mut text = match held + violations(self.rows).count() {
             0 => "nothing checked".to_owned(),
@@ -105,32 +102,35 @@ impl Checks<'_> {
             text.push_str(&format!("; {skipped_checks} not checked"));
         }
         text.push_str(if is_listed { "" } else { " (-v lists all)" });
-        push(out, &paragraph("  checks   ", &text));
+        let mut blocks = vec![Block::words("  checks   ", &text)];
 
         for (CheckRow { slug, .. }, violation) in violations(self.rows) {
             let allowed = if violation.allowed { " (allowed)" } else { "" };
-            push(out, &style.bad(&paragraph("  violated ", &format!("{slug} — {}{allowed}", violation.claim))));
+            let text = format!("{slug} — {}{allowed}", violation.claim);
+            blocks.push(Block::words("  violated ", &text).painted(Style::bad));
         }
         if is_listed {
-            return;
+            return blocks;
         }
         // The reasons are listed if there are few, or if one of them keeps the run from passing.
         if self.not_checked.len() <= MAX_REASONS_IN_SUMMARY || self.not_checked.iter().any(|row| row.prevents_pass) {
-            self.write_not_checked(out);
+            blocks.extend(self.not_checked_reasons());
         } else {
-            self.write_shares(out, "  unjudged ", self.not_checked.iter().map(|row| (row.slug.as_str(), row.items)));
+            blocks
+                .extend(self.shares("  unjudged ", self.not_checked.iter().map(|row| (row.slug.as_str(), row.items))));
         }
-        self.write_shares(out, "  exempted ", self.exempted.iter().map(|row| (row.slug.as_str(), row.items)));
+        blocks.extend(self.shares("  exempted ", self.exempted.iter().map(|row| (row.slug.as_str(), row.items))));
+        blocks
     }
 
-    /// Writes how many of each check's items are among the given ones, such as `durability 3 of 1 200`.
-    fn write_shares<'a>(&self, out: &mut String, label: &str, items_by_slug: impl Iterator<Item = (&'a str, u64)>) {
+    /// How many of each check's items are among the given ones, such as `durability 3 of 1 200`.
+    fn shares<'a>(&self, label: &str, items_by_slug: impl Iterator<Item = (&'a str, u64)>) -> Option<Block> {
         let mut by_check: SortedMap<&str, u64> = SortedMap::new();
         for (slug, items) in items_by_slug {
             *by_check.entry(slug).or_default() += items;
         }
         if by_check.is_empty() {
-            return;
+            return None;
         }
         let (all_exempted, _) = self.idle_checks();
         let words = by_check.into_iter().map(|(slug, items)| match self.held().find(|held| held.slug == slug) {
@@ -140,27 +140,25 @@ impl Checks<'_> {
             None if all_exempted.iter().any(|(name, _)| *name == slug) => format!("{slug} all {}", count(items)),
             None => format!("{slug} {}", count(items)),
         });
-        push(out, &phrases(label, &words.collect::<Vec<_>>(), " · "));
+        Some(Block::phrases(label, words.collect(), " · "))
     }
 
-    /// Writes what each check evaluated, exempted and left unchecked.
-    pub(super) fn write_list(&self, out: &mut String, style: Style) {
-        if self.held().next().is_some() {
-            let mut table = TableBuilder::new(self.held());
-            table.add("held", |check| check.slug);
-            table.add("items", |check| check.unit);
-            table.add("judged", |check| count(check.checked_items));
-            table.write(out, 2);
-        }
+    /// What each check evaluated, exempted and left unchecked.
+    pub(super) fn list(&self, style: Style) -> Vec<Block> {
+        let mut table = TableBuilder::new(self.held());
+        table.add("held", |check| check.slug);
+        table.add("items", |check| check.unit);
+        table.add("judged", |check| count(check.checked_items));
+        let mut blocks = table.into_section(2);
         for (label, rows) in [("  design   ", self.by_design), ("  exempted ", self.exempted)] {
             for Exemption { slug, items, why } in rows {
-                push(out, &paragraph(label, &format!("{slug}: {}, because {why}", count(*items))));
+                blocks.push(Block::words(label, &format!("{slug}: {}, because {why}", count(*items))));
             }
         }
-        self.write_not_checked(out);
+        blocks.extend(self.not_checked_reasons());
         for (why, slugs) in self.skipped_checks() {
             if self.not_checked.iter().all(|row| row.why != why) {
-                push(out, &style.dim(&paragraph("  unjudged ", &format!("{}: {why}", slugs.join(", ")))));
+                blocks.push(Block::words("  unjudged ", &format!("{}: {why}", slugs.join(", "))).painted(Style::dim));
             }
         }
 
@@ -174,7 +172,8 @@ impl Checks<'_> {
             shared_line = Some(format!("{} had nothing to check (-v says why)", slugs.join(", ")));
         }
         for text in explained.iter().map(|(slug, why)| format!("{slug}: {}", printed(why))).chain(shared_line) {
-            push(out, &style.dim(&paragraph("  idle     ", &text)));
+            blocks.push(Block::words("  idle     ", &text).painted(Style::dim));
         }
+        blocks
     }
 }

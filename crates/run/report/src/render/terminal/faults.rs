@@ -3,13 +3,13 @@
 use unicode_width::UnicodeWidthStr;
 use wording::grouped;
 
+use crate::document::{Block, TableBuilder};
 use crate::measure::lower_bounds::{LowerBounds, marked};
 use crate::render::terminal::page::{seconds, story_time};
 use crate::result::decided::RunResult;
 use crate::text::format::{count, duration};
-use crate::text::layout::{clip, paragraph, phrases, push};
+use crate::text::layout::clip;
 use crate::text::style::Style;
-use crate::text::table_builder::TableBuilder;
 
 /// The width of the column that describes a fault. A longer description is repeated in full below the table.
 const DESCRIPTION_WIDTH: usize = 24;
@@ -17,10 +17,10 @@ const DESCRIPTION_WIDTH: usize = 24;
 /// Without `-v`, the reasons for unknown recovery times are shown only if there are at most this many.
 const MAX_UNKNOWN_RECOVERIES: usize = 3;
 
-pub(super) fn write_faults(out: &mut String, result: &RunResult, bounds: &LowerBounds, style: Style) {
+pub(super) fn faults(result: &RunResult, bounds: &LowerBounds, style: Style) -> Vec<Block> {
     let faults = &result.measurements.measured.faults;
     if faults.is_empty() {
-        return;
+        return Vec::new();
     }
 
     let no_progress_ns = |index: usize| result.measurements.delivery.faults.get(index)?.no_progress_ns;
@@ -41,32 +41,32 @@ pub(super) fn write_faults(out: &mut String, result: &RunResult, bounds: &LowerB
     });
     table.add("dip", |(_, row)| format!("{:.0} %", row.dip_bp as f64 / 100.0));
     table.add("late records", |(_, row)| grouped(i64::try_from(row.delayed).unwrap_or(i64::MAX)));
-    table.write(out, 3);
 
     // The lines below the table explain its columns, and add what did not fit into them.
     let has_leaders = faults.iter().any(|row| row.span.leadership.is_some());
     let led = if has_leaders { "; led = partitions led / total" } else { "" };
-    push(out, &style.dim(&format!("  hits = times the fault took effect; dip = worst throughput drop{led}")));
+    let legend = format!("  hits = times the fault took effect; dip = worst throughput drop{led}");
+    let mut blocks = vec![table.into_block(3), Block::lines(style.dim(&legend))];
     for row in faults.iter().filter(|row| row.span.describe().width() > DESCRIPTION_WIDTH) {
-        push(out, &paragraph(&format!("  {} = ", row.span.label), &row.span.describe()));
+        blocks.push(Block::words(&format!("  {} = ", row.span.label), &row.span.describe()));
     }
     let unknown = Vec::from_iter(faults.iter().filter_map(|row| Some((row, row.recover_why_not.as_ref()?))));
     if style.verbose || unknown.len() <= MAX_UNKNOWN_RECOVERIES {
         for (row, why) in unknown {
-            push(out, &paragraph(&format!("  recovered from {}: ", row.span.label), why));
+            blocks.push(Block::words(&format!("  recovered from {}: ", row.span.label), why));
         }
     }
     let ineffective = Vec::from_iter(faults.iter().filter(|row| row.span.hits == 0).map(|row| row.span.label.clone()));
     if !ineffective.is_empty() {
-        push(out, &phrases("  without effect: ", &ineffective, ", "));
+        blocks.push(Block::phrases("  without effect: ", ineffective, ", "));
     }
-    out.push('\n');
+    blocks
 }
 
-/// Writes how many faults of a random plan were skipped for each reason. With `-v` it also lists each skipped fault.
-pub(super) fn write_skipped(out: &mut String, result: &RunResult, style: Style) {
+/// How many faults of a random plan were skipped for each reason. With `-v` it also lists each skipped fault.
+pub(super) fn skipped(result: &RunResult, style: Style) -> Vec<Block> {
     if result.findings.skipped.is_empty() {
-        return;
+        return Vec::new();
     }
 
     let reasons = [
@@ -82,12 +82,14 @@ pub(super) fn write_skipped(out: &mut String, result: &RunResult, style: Style) 
             words.push(format!("{times} {description}"));
         }
     }
-    push(out, &format!("  left out {} planned faults: {}", result.findings.skipped.len(), words.join(", ")));
+    let total = format!("  left out {} planned faults: {}", result.findings.skipped.len(), words.join(", "));
+    let mut blocks = vec![Block::lines(total.trim_end())];
     if style.verbose {
         for row in &result.findings.skipped {
             let head = format!("    {:>9}  {} ", story_time(row.at_ns), row.label);
-            push(out, &style.dim(&paragraph(&head, &format!("{} — {}: {}", row.what, row.reason, row.why))));
+            let text = format!("{} — {}: {}", row.what, row.reason, row.why);
+            blocks.push(Block::words(&head, &text).painted(Style::dim));
         }
     }
-    out.push('\n');
+    blocks
 }

@@ -4,15 +4,14 @@ use history_checks::{ExemptItems, Findings, ReasonKind};
 use serde::Serialize;
 
 use crate::document::{Block, Document, Priority};
-use crate::render::terminal::checked::write_failure;
+use crate::render::terminal::checked;
 use crate::render::terminal::checks::{Checks, violations};
-use crate::render::terminal::page::{rendered, write_paragraph};
-use crate::render::terminal::screen::frame::{add_section, begin_document, not_checked_warning};
+use crate::render::terminal::screen::frame::{begin_document, not_checked_warning};
 use crate::render::terminal::screen::violation::{Failure, add_failure, add_other_violations};
 use crate::result::exemption::Exemption;
 use crate::result::not_checked::{NotChecked, obstacles};
 use crate::result::rows::{CheckOutcome, CheckRow, first_violation};
-use crate::text::layout::{first_names, push};
+use crate::text::layout::first_names;
 use crate::text::style::Style;
 use crate::verdict::failure_timeline::check_rows;
 use crate::verdict::reason::{Verdict, VerdictReason};
@@ -64,24 +63,24 @@ impl CheckedHistory {
         Self { verdict, why, checks, excused, unread, by_design, not_judged }
     }
 
-    /// Returns the full report: each violation with its evidence, the checks that passed, and last the verdict.
+    /// The blocks of the full report: each violation with its evidence, the checks that passed, and last the verdict.
     /// `subject` names the history.
-    pub fn text(&self, subject: &str, style: Style) -> String {
-        let mut out = String::new();
+    pub fn full_report(&self, subject: &str, style: Style) -> Vec<Block> {
+        let mut blocks = Vec::new();
         for (check, violation) in violations(&self.checks) {
-            write_failure(&mut out, &check.slug, violation, style);
-            push(&mut out, "");
+            blocks.extend(checked::failure(&check.slug, violation, style));
+            blocks.push(Block::gap());
         }
 
         let Self { checks: rows, excused: exempted, by_design, not_judged: not_checked, .. } = self;
         let checks = Checks { rows, exempted, by_design, not_checked };
-        checks.write_list(&mut out, style);
-        checks.write_summary(&mut out, style, true);
-        self.write_unread(&mut out);
+        blocks.extend(checks.list(style));
+        blocks.extend(checks.summary(true));
+        blocks.extend(self.unread_warning());
         let word = self.verdict.word();
         let word = if self.verdict == Verdict::Pass { style.good(word) } else { style.bad(word) };
-        push(&mut out, &format!("{word}   {subject}  {}", self.why));
-        out
+        blocks.push(Block::lines(format!("{word}   {subject}  {}", self.why)));
+        blocks
     }
 
     /// The blocks on the screen: the verdict on `subject`, the first violation, and what could not be checked.
@@ -97,7 +96,7 @@ impl CheckedHistory {
         let passed: Vec<&str> = passed.map(|check| check.slug.as_str()).collect();
         document.add(Block::finding(Priority::Answer, "passed", &passed.join(", ")));
 
-        add_section(&mut document, Priority::Decisive, "warning", &rendered(|out| self.write_unread(out)));
+        document.add_all(Block::list(Priority::Decisive, "warning", self.unread_warning()));
         document.add_all(self.not_judged.iter().map(not_checked_warning));
         if self.verdict == Verdict::Inconclusive {
             let hint = "docs/reference/history.md says which lines each check needs";
@@ -107,15 +106,15 @@ impl CheckedHistory {
         document
     }
 
-    fn write_unread(&self, out: &mut String) {
+    fn unread_warning(&self) -> Option<Block> {
         if self.unread.is_empty() {
-            return;
+            return None;
         }
         let names = first_names(&self.unread, MAX_NAMED_PARTITIONS);
         let text = format!(
             "{names}: no complete `read_back` in the history. A partition with transactions also needs a \
              `read_committed` read-back from the same offset"
         );
-        write_paragraph(out, "  unread   ", &text);
+        Some(Block::paragraph("  unread   ", &text))
     }
 }

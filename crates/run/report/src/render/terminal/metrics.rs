@@ -3,15 +3,15 @@
 use unicode_width::UnicodeWidthStr;
 use wording::grouped;
 
+use crate::document::{Block, TableBuilder};
 use crate::measure::lower_bounds::{LowerBounds, is_open, marked};
 use crate::measure::{GroupRow, Latency, PhaseRow, Rebalance, Totals};
 use crate::render::headline::{Headline, KeyMetric};
 use crate::render::terminal::page::{micros, or_dash, seconds};
 use crate::result::decided::RunResult;
 use crate::text::format::{count, duration, megabytes, per_second, rate};
-use crate::text::layout::{paragraph, phrases, push};
+use crate::text::layout::{paragraph, phrases};
 use crate::text::style::Style;
-use crate::text::table_builder::TableBuilder;
 
 /// The key metrics without their notes, on as few lines as possible.
 pub fn key_metrics_line(result: &RunResult) -> String {
@@ -22,25 +22,25 @@ pub(super) fn names_and_values(headline: &Headline) -> Vec<String> {
     headline.figures.iter().map(KeyMetric::name_and_value).collect()
 }
 
-pub(super) fn write_key_metrics(out: &mut String, metrics: &[KeyMetric], style: Style) {
-    out.push('\n');
+pub(super) fn key_metrics(metrics: &[KeyMetric], style: Style) -> Vec<Block> {
     let width = metrics.iter().map(|metric| metric.value.width()).max().unwrap_or(0);
     let name_width = metrics.iter().map(|metric| metric.name.len()).fold("throughput".len(), usize::max);
+    let mut blocks = Vec::new();
     for metric in metrics {
         let value = format!("{:>width$}", metric.value);
         let painted = if metric.is_bad { style.bad(&value) } else { style.bold(&value) };
         let text = paragraph(&format!("  {:<name_width$}  {value}  ", metric.name), &metric.note);
-        push(out, &text.replacen(&format!("  {value}  "), &format!("  {painted}  "), 1));
+        blocks.push(Block::lines(text.replacen(&format!("  {value}  "), &format!("  {painted}  "), 1).trim_end()));
     }
-    out.push('\n');
+    blocks
 }
 
-/// Writes a row for each workload in each measured phase. Phases shorter than `min_seconds` are left out.
-pub(super) fn write_phases(out: &mut String, result: &RunResult, bounds: &LowerBounds, style: Style, min_seconds: f64) {
+/// A row for each workload in each measured phase. Phases shorter than `min_seconds` are left out.
+pub(super) fn phases(result: &RunResult, bounds: &LowerBounds, style: Style, min_seconds: f64) -> Vec<Block> {
     let is_shown = |row: &PhaseRow| row.measured && row.latency.samples > 0 && row.seconds() >= min_seconds;
     let mut rows = Vec::from_iter(result.measurements.measured.phases.iter().zip(&bounds.phases));
     rows.retain(|(row, _)| is_shown(row));
-    let Some((first, _)) = rows.first() else { return };
+    let Some((first, _)) = rows.first() else { return Vec::new() };
     let has_several_loads = rows.iter().any(|(row, _)| row.load != first.load);
     let percentile = |value: u64, latency: &Latency, from_us| micros(value, latency, is_open(value, from_us));
 
@@ -69,20 +69,21 @@ pub(super) fn write_phases(out: &mut String, result: &RunResult, bounds: &LowerB
         table.add("e2e p99", |(row, bounds)| percentile(row.e2e.p99_us, &row.e2e, bounds.e2e_from_us));
         table.add("lag max", |(row, _)| count(row.lag_max));
     }
-    table.write(out, if has_several_loads { 2 } else { 1 });
+    let mut blocks = table.into_section(if has_several_loads { 2 } else { 1 });
 
     let unfinished: u64 = rows.iter().map(|(row, _)| row.latency.censored).sum();
     if unfinished > 0 {
         let total = grouped(unfinished.cast_signed());
-        push(out, &format!("  {total} operations never finished; their latency is their age at the end of the run"));
+        let note = format!("  {total} operations never finished; their latency is their age at the end of the run");
+        blocks.push(Block::lines(note));
     }
-    out.push('\n');
+    blocks
 }
 
 const HOT_PARTITIONS_SHOWN: usize = 5;
 
-/// Writes the partitions that got much more than an even share of their topic's records.
-pub(super) fn write_hot_partitions(out: &mut String, result: &RunResult, bounds: &LowerBounds) {
+/// The partitions that got much more than an even share of their topic's records.
+pub(super) fn hot_partitions(result: &RunResult, bounds: &LowerBounds) -> Vec<Block> {
     let seconds = Totals::of(result.measurements.measured.phases.iter().filter(|row| row.measured)).seconds;
     let share = |part: u64, whole: u64| format!("{:.1} %", 100.0 * part as f64 / whole as f64);
     let partitions = result.measurements.delivery.partitions.iter().zip(&bounds.partitions);
@@ -95,11 +96,11 @@ pub(super) fn write_hot_partitions(out: &mut String, result: &RunResult, bounds:
     table.add("if even", |(row, _)| share(1, row.topic_partitions));
     table.add("p99", |(row, _)| duration(row.p99_us * 1_000));
     table.add("e2e p99", |(row, is_bound)| or_dash(row.e2e_p99_us.map(|micros| marked(micros * 1_000, *is_bound))));
-    table.write_section(out, 1);
+    table.into_section(1)
 }
 
-/// Writes how far each consumer group fell behind, with its rebalances and its longest time without progress.
-pub(super) fn write_groups(out: &mut String, result: &RunResult, bounds: &LowerBounds) {
+/// How far each consumer group fell behind, with its rebalances and its longest time without progress.
+pub(super) fn groups(result: &RunResult, bounds: &LowerBounds) -> Vec<Block> {
     let lengths = |row: &GroupRow| Vec::from_iter(row.rebalances.iter().map(Rebalance::length_ns));
     let mut table = TableBuilder::new(result.measurements.measured.groups.iter().zip(&bounds.groups));
     table.add("group", |(row, _)| &row.group);
@@ -119,5 +120,5 @@ pub(super) fn write_groups(out: &mut String, result: &RunResult, bounds: &LowerB
         let stall = row.stall().filter(|stall| stall.length_ns > 0);
         or_dash(stall.map(|stall| format!("{} at {}", stall.partition, seconds(stall.start_ns))))
     });
-    table.write_section(out, 1);
+    table.into_section(1)
 }

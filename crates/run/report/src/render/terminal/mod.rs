@@ -1,8 +1,9 @@
 //! The report of a run in a terminal: at most 100 columns wide, with the verdict as its first line and the command that
 //! repeats the run as its last.
 //!
-//! [`summary`] is the same for the same seed. [`closing`] holds what differs (wall time, CPU, memory) and the
-//! command. [`screen`] is the short form that commands print by default.
+//! Each section returns blocks, which the writers in `document` render. [`full_report`] is the same for the same seed.
+//! [`closing`] holds what differs (wall time, CPU, memory) and the command. [`screen`] is the short form that commands
+//! print by default.
 
 mod applications;
 mod benchmark;
@@ -25,15 +26,17 @@ mod sparklines;
 
 use history::Seconds;
 
+use crate::document::{Block, text};
 use crate::measure::lower_bounds::LowerBounds;
 use crate::render::headline::{Headline, warnings};
-use crate::render::terminal::page::{rendered, seconds, write_paragraph, write_warnings};
+use crate::render::terminal::page::{seconds, warning_list};
+use crate::render::terminal::screen::Failure;
 use crate::result::decided::RunResult;
 use crate::result::findings::RunFindings;
 use crate::result::measurements::Counters;
 use crate::result::rows::{Cost, ViolationRow};
 use crate::text::format::{self, bytes, wrap};
-use crate::text::layout::{WIDTH, phrases, push};
+use crate::text::layout::{WIDTH, phrases};
 use crate::verdict::reason::Verdict;
 use checks::Checks;
 
@@ -44,121 +47,134 @@ pub(crate) use crate::text::style::Style;
 
 /// Returns the full report of a run. It has only the facts that are the same in every run with this seed.
 pub fn summary(result: &RunResult, style: Style) -> String {
-    summary_with(result, None, style, style.verbose)
+    text::write_blocks(&full_report(result, None, style, style.verbose), style)
 }
 
 /// Formats a violation of the check named `slug`, with its evidence and its failure timeline.
 pub fn failure_text(slug: &str, violation: &ViolationRow, style: Style) -> String {
-    rendered(|out| checked::write_failure(out, slug, violation, style))
+    text::write_blocks(&checked::failure(slug, violation, style), style)
 }
 
 /// Returns the content of `summary.txt`: the verbose report without the probes that were never reached, which
 /// `result.json` lists.
 pub(crate) fn summary_file(result: &RunResult) -> String {
-    summary_with(result, None, Style { colour: false, verbose: true }, false)
+    let style = Style { colour: false, verbose: true };
+    text::write_blocks(&full_report(result, None, style, false), style)
 }
 
-/// Like [`summary`], but the text `failure`, if given, replaces the description of the first violation.
+/// The blocks of [`summary`]. `failure`, if given, is described in place of the first violation.
 /// `lists_unreached` says whether a verbose report lists the probes that the run never reached.
-pub fn summary_with(result: &RunResult, failure: Option<&str>, style: Style, lists_unreached: bool) -> String {
-    let mut out = String::new();
+pub fn full_report(
+    result: &RunResult,
+    failure: Option<Failure<'_>>,
+    style: Style,
+    lists_unreached: bool,
+) -> Vec<Block> {
     let headline = Headline::of(result);
+    let verdict = checked::verdict(result.verdict(), &headline.reason, style);
+    let mut blocks = vec![verdict.clone()];
+    blocks.extend(programs::findings(result, style));
+    if !result.findings.programs.is_empty() {
+        blocks.push(Block::gap());
+        if !style.verbose && !result.blames_cluster() {
+            blocks.extend(cluster_in_brief(result, &headline, style));
+            return blocks;
+        }
+    }
+
     let RunFindings { checks: rows, exempted, by_design, not_checked, .. } = &result.findings;
     let checks = Checks { rows, exempted, by_design, not_checked };
+    let explanations = result.notes.mechanisms.iter().map(|mechanism| Block::paragraph("  why      ", &mechanism.text));
+    let findings = [
+        checks.summary(style.verbose),
+        checked::slos(result, style),
+        checked::coverage_goals(result),
+        explanations.collect(),
+        warning_list("  warning  ", &headline.warnings, style),
+    ];
 
-    checked::write_verdict(&mut out, result.verdict(), &headline.reason, style);
-    programs::write_findings(&mut out, result, style);
-    if !result.findings.programs.is_empty() {
-        out.push('\n');
-        // When programs are tested and the cluster worked, the report leaves out the cluster's tables.
-        if !style.verbose && !result.blames_cluster() {
-            responses::write_responses(&mut out, result, style, false);
-            checked::write_crashes(&mut out, result, style);
-            checked::write_slos(&mut out, result, style);
-            checked::write_coverage_goals(&mut out, result, style);
-            write_warnings(&mut out, "  warning  ", &warnings::warn_of_missing_work(result), style);
-            programs::write_faults_and_cluster(&mut out, result, &headline);
-            checked::write_stuck(&mut out, result, style);
-            write_identity(&mut out, result, style);
-            return out;
-        }
-    }
-
-    // The key metrics and the findings come first.
-    write_identity(&mut out, result, style);
-    metrics::write_key_metrics(&mut out, &headline.figures, style);
-    checks.write_summary(&mut out, style, style.verbose);
-    checked::write_slos(&mut out, result, style);
-    checked::write_coverage_goals(&mut out, result, style);
-    for mechanism in &result.notes.mechanisms {
-        write_paragraph(&mut out, "  why      ", &mechanism.text);
-    }
-    write_warnings(&mut out, "  warning  ", &headline.warnings, style);
-    out.push('\n');
-
-    // The conditions of the run and the tables of measurements follow.
-    benchmark::write_metrics(&mut out, result, style);
-    circumstances::write_conditions(&mut out, result, style);
-    write_phase_line(&mut out, result, style);
-    let bounds = &LowerBounds::of(result);
-    metrics::write_phases(&mut out, result, bounds, style, 0.0);
-    metrics::write_hot_partitions(&mut out, result, bounds);
-    capacity::write_ramps(&mut out, result);
-    capacity::write_resources(&mut out, result);
-    faults::write_faults(&mut out, result, bounds, style);
-    metrics::write_groups(&mut out, result, bounds);
-    queues::write_share_groups(&mut out, result, bounds);
-    applications::write_applications(&mut out, result, style);
-    racks::write_rack_traffic(&mut out, result);
-    operations::write_reassignments(&mut out, &result.measurements.operations);
-    operations::write_broker_usage(&mut out, &result.measurements.operations);
-    responses::write_responses(&mut out, result, style, true);
-    circumstances::write_outages(&mut out, result, bounds, style);
-    faults::write_skipped(&mut out, result, style);
-    sparklines::write_sparklines(&mut out, result);
-
-    // The details of what went wrong come last. The violation of a program was already written at the top.
-    if !result.blames_program() {
-        if let Some(failure) = failure {
-            out.push('\n');
-            out.push_str(failure);
-        } else if let Some((check, violation)) = result.findings.violation() {
-            out.push('\n');
-            checked::write_failure(&mut out, &check.slug, violation, style);
-        }
-    }
-    out.push('\n');
-    checked::write_crashes(&mut out, result, style);
-    checked::write_core_recovery(&mut out, result, style);
-    checked::write_stuck(&mut out, result, style);
-    notes::write_losses(&mut out, result);
-    notes::write_loss_events(&mut out, result, style);
-    notes::write_unread(&mut out, result);
-    circumstances::write_weak_acks(&mut out, result);
-    checked::write_outage_bound(&mut out, result, style);
+    // The violation of a program is already at the top.
+    let first_violation = result.findings.violation().map(|(check, violation)| (check.slug.as_str(), violation));
+    let failure = failure.map(|it| (it.check, it.violation)).or(first_violation).filter(|_| !result.blames_program());
+    let mut sections = vec![
+        identity(result, style),
+        metrics::key_metrics(&headline.figures, style),
+        findings.concat(),
+        measurements(result, style),
+        failure.map(|(slug, violation)| checked::failure(slug, violation, style)).unwrap_or_default(),
+        incidents(result, style),
+    ];
     if style.verbose {
-        out.push('\n');
-        checks.write_list(&mut out, style);
-        checked::write_probes(&mut out, result, lists_unreached);
+        sections.push([checks.list(style), checked::probes(result, lists_unreached)].concat());
     }
+    blocks.extend(sections.join(&Block::gap()));
 
     // The verdict is repeated, because a failure timeline scrolls the first line off the screen.
     if result.verdict() != Verdict::Pass {
-        checked::write_verdict(&mut out, result.verdict(), &headline.reason, style);
+        blocks.push(verdict);
     }
-    // Sections without content have left runs of empty lines, which are reduced to one.
-    while out.contains("\n\n\n") {
-        out = out.replace("\n\n\n", "\n\n");
-    }
-    out
+    blocks
+}
+
+/// When programs are tested and the cluster worked, the report leaves out the cluster's tables.
+fn cluster_in_brief(result: &RunResult, headline: &Headline, style: Style) -> Vec<Block> {
+    [
+        responses::responses(result, style, false),
+        vec![Block::gap()],
+        checked::crashes(result),
+        checked::slos(result, style),
+        checked::coverage_goals(result),
+        warning_list("  warning  ", &warnings::warn_of_missing_work(result), style),
+        programs::faults_and_cluster(result, headline),
+        checked::stuck(result),
+        identity(result, style),
+    ]
+    .concat()
+}
+
+/// The conditions of the run, and the tables of measurements.
+fn measurements(result: &RunResult, style: Style) -> Vec<Block> {
+    let bounds = &LowerBounds::of(result);
+    [
+        benchmark::metrics(result, style),
+        [circumstances::conditions(result), vec![phase_line(result, style)]].concat(),
+        metrics::phases(result, bounds, style, 0.0),
+        metrics::hot_partitions(result, bounds),
+        capacity::ramps(result),
+        capacity::resources(result),
+        faults::faults(result, bounds, style),
+        metrics::groups(result, bounds),
+        queues::share_groups(result, bounds),
+        applications::applications(result, style),
+        racks::rack_traffic(result),
+        operations::reassignments(&result.measurements.operations),
+        operations::broker_usage(&result.measurements.operations),
+        responses::responses(result, style, true),
+        circumstances::outages(result, bounds, style),
+        faults::skipped(result, style),
+        sparklines::sparklines(result),
+    ]
+    .join(&Block::gap())
+}
+
+/// The details of what went wrong, apart from violations.
+fn incidents(result: &RunResult, style: Style) -> Vec<Block> {
+    [
+        checked::crashes(result),
+        checked::core_recovery(result),
+        checked::stuck(result),
+        notes::losses(result),
+        notes::loss_events(result, style),
+        notes::unread(result),
+        circumstances::weak_acks(result),
+        checked::outage_bound(result),
+    ]
+    .concat()
 }
 
 /// The last lines: the folder of the report, the cost of the run, and the command that repeats it.
 pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, style: Style) -> String {
-    let mut out = String::new();
-    if let Some(report) = report {
-        push(&mut out, &format!("report {report}"));
-    }
+    let mut blocks = Vec::from_iter(report.map(|report| Block::command("report", report)));
     if let Some(cost) = cost {
         let Counters { virtual_ns, events, produce_requests, requests, .. } = result.measurements.counters;
         let mut words = vec![
@@ -175,15 +191,15 @@ pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, st
                 words.push(format!("{:.1}us CPU/RPC", cost.cpu_s * 1e6 / requests as f64));
             }
         }
-        push(&mut out, &style.dim(&phrases("cost   ", &words, "  ")));
+        blocks.push(Block::phrases("cost   ", words, "  ").painted(Style::dim));
     }
-    let word = if result.verdict() == Verdict::Pass || result.identity.real.is_some() { "again " } else { "repro " };
-    push(&mut out, &format!("{word} {}", result.command()));
-    out
+    let word = if result.verdict() == Verdict::Pass || result.identity.real.is_some() { "again" } else { "repro" };
+    blocks.push(Block::command(word, result.command()));
+    text::write_blocks(&blocks, style)
 }
 
-/// Writes what ran: the build, the scenario, the target, the seed, the timeouts, the hardware and any injected bug.
-fn write_identity(out: &mut String, result: &RunResult, style: Style) {
+/// What ran: the build, the scenario, the target, the seed, the timeouts, the hardware and any injected bug.
+fn identity(result: &RunResult, style: Style) -> Vec<Block> {
     let build = &result.identity.build;
     let commit = if build.commit.is_empty() { String::new() } else { format!(" ({})", build.commit) };
     let name = format!("  {}  ", result.identity.scenario);
@@ -196,18 +212,20 @@ fn write_identity(out: &mut String, result: &RunResult, style: Style) {
     words.extend(result.identity.plant.as_ref().map(|plant| format!("injected bug {plant}")));
 
     // Colour codes would count as columns, so the text is wrapped before it is coloured.
+    let mut blocks = Vec::new();
     for (index, line) in wrap("", &words, "  ", WIDTH - 2).into_iter().enumerate() {
         let indent = if index > 0 { "  " } else { "" };
         let mut line = line.replacen(&name, &format!("  {}  ", style.bold(&result.identity.scenario)), 1);
         if let Some(plant) = &result.identity.plant {
             line = line.replacen(&format!("injected bug {plant}"), &format!("injected bug {}", style.bad(plant)), 1);
         }
-        push(out, &format!("{indent}{line}"));
+        blocks.push(Block::lines(format!("{indent}{line}").trim_end()));
     }
+    blocks
 }
 
-/// Writes each phase with its length, and marks the phases in which a process crashed or a check was violated.
-fn write_phase_line(out: &mut String, result: &RunResult, style: Style) {
+/// Each phase with its length. The phases in which a process crashed or a check was violated are marked.
+fn phase_line(result: &RunResult, style: Style) -> Block {
     let failure_times = find_failure_times(&result.findings);
     let mut words = Vec::new();
     for window in &result.measurements.windows {
@@ -227,8 +245,7 @@ fn write_phase_line(out: &mut String, result: &RunResult, style: Style) {
     }
     // Colour codes would count as columns, so the text is wrapped before it is painted.
     let text = phrases("  ", &words, " │ ");
-    push(out, &text.replace('✓', &style.good("✓")).replace('✗', &style.bad("✗")));
-    out.push('\n');
+    Block::lines(text.replace('✓', &style.good("✓")).replace('✗', &style.bad("✗")).trim_end())
 }
 
 /// The times of each crash and of the first violation of each violated guarantee.

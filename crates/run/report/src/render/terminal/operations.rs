@@ -2,22 +2,22 @@
 
 use scenario::metric::Aggregation;
 
+use crate::document::{Block, TableBuilder};
 use crate::measure::operations::{Operations, sampled_metrics};
 use crate::metrics::unit::Unit;
 use crate::render::headline::operations::describe_outcome;
 use crate::text::format::count;
-use crate::text::table_builder::TableBuilder;
 
-pub(super) fn write_reassignments(out: &mut String, operations: &Operations) {
+pub(super) fn reassignments(operations: &Operations) -> Vec<Block> {
     let mut table = TableBuilder::new(&operations.reassignments);
     table.add("reassignment", |row| &row.what);
     table.add("outcome", describe_outcome);
     table.add("partitions", |row| count(row.partitions));
     table.add("not moved", |row| count(row.remaining));
-    table.write_section(out, 2);
+    table.into_section(2)
 }
 
-pub(super) fn write_broker_usage(out: &mut String, operations: &Operations) {
+pub(super) fn broker_usage(operations: &Operations) -> Vec<Block> {
     let mut table = TableBuilder::new(operations.brokers.names());
     table.add("peak of", |broker| broker);
     for metric in sampled_metrics() {
@@ -27,5 +27,5 @@ pub(super) fn write_broker_usage(out: &mut String, operations: &Operations) {
             value.map_or("not measured".to_owned(), |value| Unit::of(metric).show(value as f64))
         });
     }
-    table.write_section(out, 1);
+    table.into_section(1)
 }

@@ -1,10 +1,12 @@
 //! Formatting helpers that several sections of the terminal report share.
 
 use history::Seconds;
+use unicode_width::UnicodeWidthStr;
 
+use crate::document::{Block, text};
 use crate::measure::Latency;
 use crate::measure::lower_bounds::marked;
-use crate::text::layout::{paragraph_with_numbers, push};
+use crate::text::layout::WIDTH;
 use crate::text::style::Style;
 
 /// Translates a label or a reason of `result.json` into the words that are printed. The file keeps the older words,
@@ -16,10 +18,6 @@ pub(super) fn printed(stored: &str) -> &str {
         "every item was excused" => "every item was exempted",
         other => other,
     }
-}
-
-pub(super) fn write_paragraph(out: &mut String, head: &str, text: &str) {
-    push(out, &paragraph_with_numbers(head, text));
 }
 
 /// How many of `total` items to show: all with `-v`, and otherwise at most `limit`.
@@ -35,22 +33,21 @@ pub(super) fn or_dash(cell: Option<String>) -> String {
 /// How many warnings are shown without `-v`.
 const WARNINGS_SHOWN: usize = 4;
 
-/// Writes a paragraph for each warning. Without `-v`, the last warnings are only counted.
-pub(super) fn write_warnings(out: &mut String, head: &str, warnings: &[String], style: Style) {
+/// A paragraph for each warning. Without `-v`, the last warnings are only counted.
+pub(super) fn warning_list(head: &str, warnings: &[String], style: Style) -> Vec<Block> {
     let shown = shown_count(warnings.len(), WARNINGS_SHOWN, style);
-    for text in &warnings[..shown] {
-        write_paragraph(out, head, text);
-    }
-    if shown < warnings.len() {
-        push(out, &format!("           and {} more (-v)", warnings.len() - shown));
-    }
+    let paragraphs = warnings[..shown].iter().map(|text| Block::paragraph(head, text));
+    paragraphs.chain(and_more("           ", warnings.len() - shown)).collect()
 }
 
-/// Calls a function that writes a section, and returns the text that it wrote.
-pub(super) fn rendered(write: impl FnOnce(&mut String)) -> String {
-    let mut out = String::new();
-    write(&mut out);
-    out
+/// The line that counts the items of a list that only `-v` shows, if there are any.
+pub(super) fn and_more(indent: &str, omitted: usize) -> Option<Block> {
+    (omitted > 0).then(|| Block::lines(format!("{indent}and {omitted} more (-v)")))
+}
+
+/// Whether no line of the blocks is wider than the terminal.
+pub(super) fn fits_terminal(blocks: &[Block]) -> bool {
+    text::write_blocks(blocks, Style::default()).lines().all(|line| line.width() <= WIDTH)
 }
 
 /// Formats a time of the run, such as `12.5s`.

@@ -2,81 +2,85 @@
 
 use wording::counted;
 
+use crate::document::Block;
 use crate::render::headline::Headline;
-use crate::render::terminal::page::{printed, seconds, story_time, write_paragraph, write_warnings};
+use crate::render::terminal::page::{printed, seconds, story_time, warning_list};
 use crate::render::terminal::{checks, metrics};
 use crate::result::decided::RunResult;
 use crate::result::programs::{Activity, Commits, GroupProtocol, ProgramRow};
 use crate::result::rows::{CheckOutcome, ViolationRow};
 use crate::text::format::{count, duration};
-use crate::text::layout::{first_phrases, paragraph, phrases, push};
+use crate::text::layout::first_phrases;
 use crate::text::style::Style;
 
 /// How many faults, and how many topics or groups of a program, are named.
 const MAX_NAMED_ITEMS: usize = 4;
 
-/// Writes the violations and the activity of the programs. The verdict line above already describes the first
-/// violation, so only the evidence of that violation is written.
-pub(super) fn write_findings(out: &mut String, result: &RunResult, style: Style) {
+/// The violations and the activity of the programs. The verdict line above already describes the first
+/// violation, so only the evidence of that violation is given.
+pub(super) fn findings(result: &RunResult, style: Style) -> Vec<Block> {
     let first = if result.blames_program() { result.findings.violation() } else { None };
-    if let Some((_, violation)) = first {
-        write_evidence(out, violation, true, style);
-    }
+    let mut blocks = first.map(|(_, violation)| evidence(violation, true)).unwrap_or_default();
     for (check, violation) in checks::violations(&result.findings.checks).filter(|(check, _)| check.is_of_programs()) {
         if first.is_none_or(|(first_check, _)| first_check.slug != check.slug) {
-            out.push('\n');
+            blocks.push(Block::gap());
             let label = if violation.allowed { "allowed  " } else { "also   " };
-            write_paragraph(out, label, &format!("{}: {}", check.slug, violation.claim));
+            blocks.push(Block::paragraph(label, &format!("{}: {}", check.slug, violation.claim)));
             if style.verbose || !violation.allowed {
-                write_evidence(out, violation, style.verbose, style);
+                blocks.extend(evidence(violation, style.verbose));
             }
         }
     }
 
     for program in &result.findings.programs {
-        out.push('\n');
-        write_program(out, program);
-        write_warnings(out, "  warning  ", &program.warnings, style);
-        write_warnings(out, "  unjudged ", &program.unjudged, style);
+        blocks.push(Block::gap());
+        blocks.extend(describe_program(program));
+        blocks.extend(warning_list("  warning  ", &program.warnings, style));
+        blocks.extend(warning_list("  unjudged ", &program.unjudged, style));
     }
     if let Some(clock) = &result.notes.clock {
-        write_paragraph(out, "  clock    ", &clock.to_string());
+        blocks.push(Block::paragraph("  clock    ", &clock.to_string()));
     }
     if !result.findings.programs.is_empty() {
         for user in &result.measurements.counters.users {
-            write_paragraph(out, "  warning  ", &user.to_string());
+            blocks.push(Block::paragraph("  warning  ", &user.to_string()));
         }
     }
+    blocks
 }
 
-fn write_evidence(out: &mut String, violation: &ViolationRow, with_timeline: bool, style: Style) {
+fn evidence(violation: &ViolationRow, with_timeline: bool) -> Vec<Block> {
     let width = violation.story.iter().map(|line| line.host.len()).max().unwrap_or(0);
+    let mut blocks = Vec::new();
     if with_timeline {
         for line in &violation.story {
-            write_paragraph(out, &format!("  {:>9}  {:<width$}  ", story_time(line.at_ns), line.host), &line.text);
+            let head = format!("  {:>9}  {:<width$}  ", story_time(line.at_ns), line.host);
+            blocks.push(Block::paragraph(&head, &line.text));
         }
     }
     for (label, text) in &violation.evidence {
-        let label = printed(label);
-        push(out, &style.bold(&paragraph(&format!("  {label:>9}  "), text)));
+        blocks.push(Block::words(&format!("  {:>9}  ", printed(label)), text).painted(Style::bold));
     }
+    blocks
 }
 
-pub(super) fn write_program(out: &mut String, program: &ProgramRow) {
+pub(super) fn describe_program(program: &ProgramRow) -> Vec<Block> {
     let mut what = vec![counted(program.hosts.len(), "instance"), counted(program.activity.requests, "request")];
     what.extend(describe_activity(&program.activity));
-    write_paragraph(out, &format!("  {:<8} ", program.name.escape_debug().to_string()), &what.join("; "));
+    let head = format!("  {:<8} ", program.name.escape_debug().to_string());
+    let mut blocks = vec![Block::paragraph(&head, &what.join("; "))];
     let tested_cases: Vec<String> =
         program.cases.iter().filter(|it| it.end.had_effect()).map(|it| it.name.clone()).collect();
     if !tested_cases.is_empty() {
-        push(out, &phrases("  cases    ", &tested_cases, " · "));
+        blocks.push(Block::phrases("  cases    ", tested_cases, " · "));
     }
     for (head, numbers) in [("  held     ", &program.held), ("  counted  ", &program.counts)] {
         let words: Vec<String> = numbers.iter().map(|(what, number)| format!("{what} {}", count(*number))).collect();
         if !words.is_empty() {
-            push(out, &phrases(head, &words, " · "));
+            blocks.push(Block::phrases(head, words, " · "));
         }
     }
+    blocks
 }
 
 /// Describes what a program consumed and produced, and which groups it used.
@@ -110,8 +114,8 @@ fn describe_activity(activity: &Activity) -> Vec<String> {
     .concat()
 }
 
-/// Writes the injected faults and the key metrics of the cluster, each in a line or two.
-pub(super) fn write_faults_and_cluster(out: &mut String, result: &RunResult, headline: &Headline) {
+/// The injected faults and the key metrics of the cluster, each in a line or two.
+pub(super) fn faults_and_cluster(result: &RunResult, headline: &Headline) -> Vec<Block> {
     let faults = &result.measurements.measured.faults;
     let mut words: Vec<String> = Vec::new();
     for span in faults.iter().take(MAX_NAMED_ITEMS).map(|row| &row.span) {
@@ -121,14 +125,14 @@ pub(super) fn write_faults_and_cluster(out: &mut String, result: &RunResult, hea
     if faults.len() > MAX_NAMED_ITEMS {
         words.push(format!("{} more (-v)", faults.len() - MAX_NAMED_ITEMS));
     }
-    write_paragraph(out, "  faults   ", &if faults.is_empty() { "none".to_owned() } else { words.join(" · ") });
-    write_cluster(out, result, headline);
+    let text = if faults.is_empty() { "none".to_owned() } else { words.join(" · ") };
+    vec![Block::paragraph("  faults   ", &text), cluster(result, headline)]
 }
 
-pub(super) fn write_cluster(out: &mut String, result: &RunResult, headline: &Headline) {
+pub(super) fn cluster(result: &RunResult, headline: &Headline) -> Block {
     let cluster_checks = result.findings.checks.iter().filter(|check| !check.is_of_programs());
     let held = cluster_checks.filter(|check| matches!(check.outcome, CheckOutcome::Held { .. })).count();
     let mut words = vec![format!("{} held", counted(held, "check"))];
     words.extend(metrics::names_and_values(headline));
-    push(out, &phrases("  cluster  ", &words, " · "));
+    Block::phrases("  cluster  ", words, " · ")
 }

@@ -2,13 +2,13 @@
 
 use wording::counted;
 
+use crate::document::{Block, TableBuilder};
 use crate::measure::lower_bounds::LowerBounds;
-use crate::render::terminal::page::{micros, write_paragraph};
+use crate::render::terminal::page::micros;
 use crate::result::decided::RunResult;
 use crate::text::format::count;
-use crate::text::table_builder::TableBuilder;
 
-pub(super) fn write_share_groups(out: &mut String, result: &RunResult, bounds: &LowerBounds) {
+pub(super) fn share_groups(result: &RunResult, bounds: &LowerBounds) -> Vec<Block> {
     let readers = &result.measurements.delivery.readers;
     let mut rows = Vec::new();
     for (reader, is_bound) in readers.iter().zip(&bounds.readers) {
@@ -16,9 +16,6 @@ pub(super) fn write_share_groups(out: &mut String, result: &RunResult, bounds: &
         let has_more_topics = readers.iter().any(|other| other.reader == reader.reader && other.topic != reader.topic);
         let name = if has_more_topics { reader.label() } else { reader.reader.clone() };
         rows.push((name, queue, reader, *is_bound));
-    }
-    if rows.is_empty() {
-        return;
     }
 
     let mut table = TableBuilder::new(&rows);
@@ -31,17 +28,17 @@ pub(super) fn write_share_groups(out: &mut String, result: &RunResult, bounds: &
     table.add("released", |(_, queue, ..)| count(queue.released));
     table.add("rejected", |(_, queue, ..)| count(queue.rejected));
     table.add("archived", |(.., reader, _)| count(reader.archived));
-    table.write(out, 1);
+    let mut blocks = table.into_section(1);
 
     for (name, queue, ..) in &rows {
         if queue.unacknowledged > 0 {
             let acknowledgements = counted(queue.unacknowledged, "acknowledgement");
-            write_paragraph(out, "  ", &format!("{name}: {acknowledgements} failed or got no response"));
+            blocks.push(Block::paragraph("  ", &format!("{name}: {acknowledgements} failed or got no response")));
         }
         if queue.is_drained == Some(false) {
             let note = format!("{name}: the group coordinator did not report a lag of 0 at the end of the run");
-            write_paragraph(out, "  ", &note);
+            blocks.push(Block::paragraph("  ", &note));
         }
     }
-    out.push('\n');
+    blocks
 }

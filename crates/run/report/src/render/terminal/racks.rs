@@ -2,15 +2,14 @@
 
 use wording::grouped;
 
+use crate::document::{Block, Table};
 use crate::measure::racks::RackTraffic;
-use crate::render::terminal::page::write_paragraph;
 use crate::result::decided::RunResult;
 use crate::text::format::megabytes;
-use crate::text::layout::table;
 
-pub(super) fn write_rack_traffic(out: &mut String, result: &RunResult) {
+pub(super) fn rack_traffic(result: &RunResult) -> Vec<Block> {
     let Some(traffic) = result.measurements.usage.racks.as_ref().filter(|traffic| traffic.measured_ns > 0) else {
-        return;
+        return Vec::new();
     };
     let mut rows = Vec::new();
     for row in &traffic.kinds {
@@ -18,24 +17,27 @@ pub(super) fn write_rack_traffic(out: &mut String, result: &RunResult) {
     }
     let bytes = traffic.kinds.iter().map(|row| row.bytes).sum();
     rows.push(traffic_row(traffic, "in all", traffic.crossing_bytes(), bytes, traffic.month_cost_micros()));
-    table(out, &["between racks", "MB/s", "of its bytes", "GB a month", "cost a month"], &rows, 1);
+    let header = ["between racks", "MB/s", "of its bytes", "GB a month", "cost a month"];
+    let mut blocks = vec![Block::table(Table::of_texts(&header, 1, rows))];
 
     if result.measurements.measured.faults.iter().any(|fault| fault.span.hits > 0) {
-        write_paragraph(out, "  ", "this month repeats the run with its faults; a healthy month may cost more or less");
+        let note = "this month repeats the run with its faults; a healthy month may cost more or less";
+        blocks.push(Block::paragraph("  ", note));
     }
     if !traffic.without_rack.is_empty() {
         let names = traffic.without_rack.join(", ");
-        write_paragraph(out, "  ", &format!("not counted, because these hosts have no rack (see `racks`): {names}"));
+        let note = format!("not counted, because these hosts have no rack (see `racks`): {names}");
+        blocks.push(Block::paragraph("  ", &note));
     }
     let without_price =
         traffic.links.iter().filter(|link| link.price_per_gb_micros.is_none() && link.prices_by_kind.is_empty());
     let links = Vec::from_iter(without_price.map(|link| format!("{} -> {}", link.from, link.to)));
     if !links.is_empty() && links.len() < traffic.links.len() {
-        write_paragraph(out, "  ", &format!("links without a price: {}", links.join(", ")));
+        blocks.push(Block::paragraph("  ", &format!("links without a price: {}", links.join(", "))));
     } else if !links.is_empty() {
-        write_paragraph(out, "  ", "to see the cost, set a price: --set hardware.between_racks.price=0.02/GB");
+        blocks.push(Block::paragraph("  ", "to see the cost, set a price: --set hardware.between_racks.price=0.02/GB"));
     }
-    out.push('\n');
+    blocks
 }
 
 /// The row for one kind of traffic. Of `all` bytes of that kind, `crossing` bytes went from one rack to another.

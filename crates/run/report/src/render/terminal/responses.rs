@@ -6,31 +6,24 @@ use collections::StableSort;
 use protocol::ApiKey;
 use wording::counted;
 
+use crate::document::{Block, TableBuilder};
 use crate::measure::responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};
-use crate::render::terminal::page::{micros, seconds, shown_count, write_paragraph};
+use crate::render::terminal::page::{and_more, micros, seconds, shown_count};
 use crate::result::decided::RunResult;
 use crate::text::format::{count, duration};
 use crate::text::style::Style;
-use crate::text::table_builder::TableBuilder;
 
 /// How many rows of a table are shown without `-v`.
 const ROWS_SHOWN: usize = 6;
 
-/// Writes the errors and throttle times in the brokers' responses. If `with_latencies` is set, the latency of each
+/// The errors and throttle times in the brokers' responses. If `with_latencies` is set, the latency of each
 /// broker comes first.
-pub(super) fn write_responses(out: &mut String, result: &RunResult, style: Style, with_latencies: bool) {
-    let Some(exchanges) = &result.measurements.counters.exchanges else { return };
+pub(super) fn responses(result: &RunResult, style: Style, with_latencies: bool) -> Vec<Block> {
+    let Some(exchanges) = &result.measurements.counters.exchanges else { return Vec::new() };
     let responses = Responses::of(exchanges);
-    if with_latencies {
-        write_broker_latencies(out, &responses.brokers, style);
-    }
-    write_errors(out, &responses.errors, style);
-    for row in &responses.throttled {
-        write_paragraph(out, "  throttled  ", &describe_throttling(row));
-    }
-    if !responses.throttled.is_empty() {
-        out.push('\n');
-    }
+    let latencies = if with_latencies { broker_latencies(&responses.brokers, style) } else { Vec::new() };
+    let throttled = responses.throttled.iter().map(|row| Block::paragraph("  throttled  ", &describe_throttling(row)));
+    [latencies, errors(&responses.errors, style), throttled.collect()].join(&Block::gap())
 }
 
 pub(super) fn describe_throttling(row: &ThrottleRow) -> String {
@@ -40,7 +33,7 @@ pub(super) fn describe_throttling(row: &ThrottleRow) -> String {
 }
 
 /// Without `-v`, the table has only Produce requests, and only the slowest brokers if there are many.
-fn write_broker_latencies(out: &mut String, all: &[BrokerRow], style: Style) {
+fn broker_latencies(all: &[BrokerRow], style: Style) -> Vec<Block> {
     let mut rows = Vec::from_iter(all.iter().filter(|row| style.verbose || row.api == ApiKey::Produce.name()));
     let shown = shown_count(rows.len(), ROWS_SHOWN, style);
     if shown < rows.len() {
@@ -56,11 +49,11 @@ fn write_broker_latencies(out: &mut String, all: &[BrokerRow], style: Style) {
     table.add("p50", |row| micros(row.latency.p50_us, &row.latency, false));
     table.add("p99", |row| micros(row.latency.p99_us, &row.latency, false));
     table.add("max", |row| micros(row.latency.max_us, &row.latency, false));
-    table.write_first_rows(out, 2, rows.len() - shown);
+    table.into_section(2).into_iter().chain(and_more("  ", rows.len() - shown)).collect()
 }
 
 /// Without `-v`, the table lacks the errors that are a normal step of a handshake, and rare errors if there are many.
-fn write_errors(out: &mut String, all: &[ErrorRow], style: Style) {
+fn errors(all: &[ErrorRow], style: Style) -> Vec<Block> {
     let rows = Vec::from_iter(all.iter().filter(|row| style.verbose || !row.is_handshake()));
     let shown = shown_count(rows.len(), ROWS_SHOWN, style);
 
@@ -71,5 +64,5 @@ fn write_errors(out: &mut String, all: &[ErrorRow], style: Style) {
     table.add("times", |row| count(row.times));
     table.add("first", |row| seconds(row.first_ns));
     table.add("last", |row| seconds(row.last_ns));
-    table.write_first_rows(out, 3, rows.len() - shown);
+    table.into_section(3).into_iter().chain(and_more("  ", rows.len() - shown)).collect()
 }

@@ -1,10 +1,10 @@
 //! What the documents of a run, a checked history and a program test have in common.
 
 use crate::document::screen::MAX_PARAGRAPH_LINES;
-use crate::document::{Block, Document, Priority};
+use crate::document::{Block, Document, Priority, text};
 use crate::render::terminal::checked::tone_of;
 use crate::result::not_checked::NotChecked;
-use crate::text::layout::{first_lines, visible_chars};
+use crate::text::layout::first_lines;
 use crate::text::style::Style;
 use crate::verdict::reason::Verdict;
 
@@ -24,12 +24,12 @@ pub(crate) fn not_checked_warning(row: &NotChecked) -> Block {
     Block::warning(priority, &format!("not checked by {row}"))
 }
 
-/// Adds a section of the full report as a list, which the screen may shorten. A line that has a label starts a new
-/// item, and a line that is indented further continues the previous item.
-pub(crate) fn add_section(document: &mut Document, priority: Priority, noun: &'static str, text: &str) {
-    let lines: Vec<&str> = text.trim_matches('\n').lines().collect();
-    let is_continuation = |line: &str| visible_chars(line).take(3).all(|(_, letter)| letter == ' ');
-    let items = lines.chunk_by(|_, next| is_continuation(next));
-    let items = items.map(|lines| Block::lines(first_lines(&lines.join("\n"), MAX_PARAGRAPH_LINES)));
-    document.add_all(Block::list(priority, noun, items));
+/// Blocks of the full report as one block, which the screen shows in full or not at all.
+pub(super) fn excerpt(blocks: &[Block], style: Style) -> Block {
+    Block::lines(text::write_blocks(blocks, style))
+}
+
+/// The text of a block, cut off after as many lines as a paragraph may have on the screen.
+pub(super) fn shorten(block: Block, style: Style) -> String {
+    first_lines(&text::write_blocks(&[block], style), MAX_PARAGRAPH_LINES)
 }

@@ -1,6 +1,6 @@
 //! The blocks of a run's document that the default screen shows, and their priorities.
 //!
-//! Most blocks are laid out by the sections of the full report. `document::screen` decides which blocks fit.
+//! Most blocks come from the sections of the full report. `document::screen` decides which blocks fit.
 
 pub(super) mod frame;
 mod hints;

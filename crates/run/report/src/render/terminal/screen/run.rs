@@ -2,18 +2,17 @@
 
 use collections::{SortedSet, StableSort};
 use scenario::{FaultKind, Scenario};
-use unicode_width::UnicodeWidthStr;
 
-use crate::document::screen::{MAX_PARAGRAPH_LINES, table_blocks};
-use crate::document::{Block, Document, Priority};
+use crate::document::screen::table_blocks;
+use crate::document::{Block, Document, Priority, text};
 use crate::measure::bottleneck::Bottleneck;
 use crate::measure::circumstances::OutageRow;
 use crate::measure::lower_bounds::{LowerBounds, marked};
 use crate::measure::responses::Responses;
 use crate::measure::{FaultRow, Totals};
 use crate::render::headline::{Headline, harm, operations, warnings};
-use crate::render::terminal::page::{rendered, seconds};
-use crate::render::terminal::screen::frame::{add_section, begin_document, not_checked_warning};
+use crate::render::terminal::page::{fits_terminal, seconds};
+use crate::render::terminal::screen::frame::{begin_document, excerpt, not_checked_warning, shorten};
 use crate::render::terminal::screen::violation::{Failure, add_evidence, add_failure, add_other_violations};
 use crate::render::terminal::screen::{hints, settings};
 use crate::render::terminal::{
@@ -26,7 +25,7 @@ use crate::result::measurements::Measurements;
 use crate::result::mechanism::MechanismRow;
 use crate::result::rows::{SloRow, SloVerdict};
 use crate::text::format::{count, duration};
-use crate::text::layout::{WIDTH, first_lines, first_phrases};
+use crate::text::layout::first_phrases;
 use crate::text::style::Style;
 use crate::verdict::reason::Verdict;
 
@@ -62,8 +61,7 @@ pub fn of_run(result: &RunResult, plan: &Scenario, failure: Option<Failure<'_>>,
     if result.findings.programs.is_empty() {
         // The evidence and the timeline of a failure matter more than its throughput and latency.
         let priority = if failure.is_some() { Priority::Extra } else { Priority::Always };
-        let text = rendered(|out| metrics::write_key_metrics(out, &headline.figures, style));
-        document.add(Block::lines(text).with_priority(priority));
+        document.add(excerpt(&metrics::key_metrics(&headline.figures, style), style).with_priority(priority));
     } else {
         add_programs(&mut document, result, &headline);
     }
@@ -87,13 +85,8 @@ pub fn of_run(result: &RunResult, plan: &Scenario, failure: Option<Failure<'_>>,
         for (index, row) in unmet.enumerate() {
             document.add(slo_block(row, index, style).with_priority(Priority::Filler));
         }
-        add_section(
-            &mut document,
-            Priority::Detail,
-            "note",
-            &rendered(|out| checked::write_crashes(out, result, style)),
-        );
-        add_section(&mut document, Priority::Detail, "note", &rendered(|out| checked::write_stuck(out, result, style)));
+        add_notes(&mut document, Priority::Detail, checked::crashes(result));
+        add_notes(&mut document, Priority::Detail, checked::stuck(result));
     }
     settings::add_settings(&mut document, result, plan);
 
@@ -128,9 +121,16 @@ fn join_first(phrases: impl IntoIterator<Item = String>) -> String {
     first_phrases(phrases, MAX_NAMED_ITEMS).join(" · ")
 }
 
+/// Adds a section of the full report as a list, which the screen may end early.
+fn add_notes(document: &mut Document, priority: Priority, section: Vec<Block>) {
+    let style = document.style;
+    let notes = section.into_iter().map(|block| Block::lines(shorten(block, style)));
+    document.add_all(Block::list(priority, "note", notes));
+}
+
 fn add_programs(document: &mut Document, result: &RunResult, headline: &Headline) {
     for program in &result.findings.programs {
-        add_section(document, Priority::Answer, "note", &rendered(|out| programs::write_program(out, program)));
+        add_notes(document, Priority::Answer, programs::describe_program(program));
         for warning in &program.warnings {
             document.add(Block::warning(Priority::Answer, warning));
         }
@@ -138,7 +138,7 @@ fn add_programs(document: &mut Document, result: &RunResult, headline: &Headline
             document.add(Block::warning(Priority::Caveat, &format!("not checked: {what}")));
         }
     }
-    document.add(Block::lines(rendered(|out| programs::write_cluster(out, result, headline))));
+    document.add(excerpt(&[programs::cluster(result, headline)], document.style));
 }
 
 /// Adds the situations in which Apache Kafka would have done worse than this broker. They qualify a pass; after a
@@ -183,8 +183,8 @@ fn slo_block(row: &SloRow, index: usize, style: Style) -> Block {
         SloVerdict::Missed | SloVerdict::Allowed => "missed SLO",
         SloVerdict::NoSamples | SloVerdict::NotJudged => "undecided SLO",
     };
-    let text = rendered(|out| checked::write_slo(out, if index == 0 { "slo" } else { "" }, row, style));
-    Block::lines(first_lines(&text, MAX_PARAGRAPH_LINES)).counted_as(noun).after_previous(index > 0)
+    let block = checked::slo(if index == 0 { "slo" } else { "" }, row, style);
+    Block::lines(shorten(block, style)).counted_as(noun).after_previous(index > 0)
 }
 
 fn add_hints(document: &mut Document, result: &RunResult) {
@@ -205,7 +205,7 @@ fn add_faults(document: &mut Document, result: &RunResult) {
     for FaultRow { span, recover_ns, recover_after_ns, .. } in &result.measurements.measured.faults {
         let outcome = match (recover_ns, recover_after_ns) {
             _ if span.hits == 0 => ", no effect".to_owned(),
-            _ if span.kind == "roll" => {
+            _ if span.kind == FaultKind::Roll.word() => {
                 format!(", took {}", marked(span.end_ns.saturating_sub(span.start_ns), span.end_ns >= end_ns))
             }
             (Some(nanos @ 1..), _) => format!(", recovered after {}", duration(*nanos)),
@@ -274,15 +274,14 @@ fn is_beside_missed_slos(result: &RunResult, outage: &OutageRow) -> bool {
 /// The details behind the key metrics that count failed, lost and unread records.
 fn add_record_details(document: &mut Document, result: &RunResult) {
     let style = document.style;
-    add_section(document, Priority::Cause, "note", &rendered(|out| checked::write_stuck(out, result, style)));
-    add_section(document, Priority::Answer, "note", &rendered(|out| checked::write_crashes(out, result, style)));
+    add_notes(document, Priority::Cause, checked::stuck(result));
+    add_notes(document, Priority::Answer, checked::crashes(result));
 
     let losses = result.findings.loss_events.iter().flatten().map(ToString::to_string);
     document.add(Block::finding(Priority::Cause, "allowed", &join_first(losses)));
-    add_section(document, Priority::Answer, "note", &rendered(|out| notes::write_unread(out, result)));
-    add_section(document, Priority::Answer, "note", &rendered(|out| circumstances::write_weak_acks(out, result)));
-    let applications = rendered(|out| applications::write_applications(out, result, style));
-    add_section(document, Priority::Answer, "note", &applications);
+    add_notes(document, Priority::Answer, notes::unread(result));
+    add_notes(document, Priority::Answer, circumstances::weak_acks(result));
+    add_notes(document, Priority::Answer, applications::applications(result, style));
 
     let Some(exchanges) = &result.measurements.counters.exchanges else { return };
     let responses = Responses::of(exchanges);
@@ -338,31 +337,30 @@ fn add_tables(document: &mut Document, result: &RunResult, bounds: &LowerBounds)
     let style = document.style;
 
     document.add(Block::gap());
-    document
-        .add(Block::lines(rendered(|out| benchmark::write_metrics(out, result, style))).with_priority(Priority::Cause));
+    document.add(excerpt(&benchmark::metrics(result, style), style).with_priority(Priority::Cause));
     document.add(Block::gap());
     let has_price = usage.racks.as_ref().is_some_and(|traffic| traffic.month_cost_micros().is_some());
     let priority = if has_price { Priority::Cause } else { Priority::Extra };
-    document.add(Block::lines(rendered(|out| racks::write_rack_traffic(out, result))).with_priority(priority));
+    document.add(excerpt(&racks::rack_traffic(result), style).with_priority(priority));
     document.add(Block::gap());
 
+    let rows = |section: Vec<Block>, priority| table_blocks(&text::write_blocks(&section, style), priority);
     // The key metrics already describe a single group that never rebalanced after its start.
     if delivery.readers.len() > 1 || measured.groups.iter().any(|group| group.rebalances.len() > 1) {
-        document.add_all(table_blocks(&rendered(|out| metrics::write_groups(out, result, bounds)), Priority::Answer));
+        document.add_all(rows(metrics::groups(result, bounds), Priority::Answer));
     }
-    document.add_all(table_blocks(&rendered(|out| queues::write_share_groups(out, result, bounds)), Priority::Cause));
-    document
-        .add_all(table_blocks(&rendered(|out| metrics::write_hot_partitions(out, result, bounds)), Priority::Answer));
+    document.add_all(rows(queues::share_groups(result, bounds), Priority::Cause));
+    document.add_all(rows(metrics::hot_partitions(result, bounds), Priority::Answer));
 
     let has_several_loads = measured.phases.iter().any(|row| row.load != measured.phases[0].load);
-    let table = rendered(|out| metrics::write_phases(out, result, bounds, style, MIN_PHASE_SECONDS));
-    if table.lines().all(|line| line.width() <= WIDTH) {
+    let phases = metrics::phases(result, bounds, style, MIN_PHASE_SECONDS);
+    if fits_terminal(&phases) {
         let priority = if has_several_loads { Priority::Answer } else { Priority::Extra };
-        document.add(Block::lines(table).with_priority(priority));
+        document.add(excerpt(&phases, style).with_priority(priority));
     }
 
     document.add(Block::gap());
-    for (index, line) in rendered(|out| sparklines::write_sparklines(out, result)).lines().enumerate() {
-        document.add(Block::lines(line).with_priority(Priority::Extra).after_previous(index > 0));
+    for (index, line) in sparklines::sparklines(result).into_iter().enumerate() {
+        document.add(line.with_priority(Priority::Extra).after_previous(index > 0));
     }
 }

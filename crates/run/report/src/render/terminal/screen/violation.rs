@@ -3,13 +3,13 @@
 use collections::SortedMap;
 use wording::grouped;
 
-use crate::document::screen::MAX_PARAGRAPH_LINES;
 use crate::document::{Block, Document, Priority};
-use crate::render::terminal::page::{printed, rendered, story_time};
+use crate::render::terminal::page::{printed, story_time};
+use crate::render::terminal::screen::frame::{excerpt, shorten};
 use crate::render::terminal::{checked, checks};
 use crate::result::rows::{CheckRow, StoryRow, ViolationRow};
 use crate::result::step_rank::StepRank;
-use crate::text::layout::{first_lines, paragraph_with_numbers};
+use crate::text::style::Style;
 
 /// A timeline step that only gives context is shortened to this many characters, which fill two lines.
 const MAX_CONTEXT_CHARS: usize = 150;
@@ -37,8 +37,8 @@ impl<'a> Failure<'a> {
 
 /// Adds a violation with its evidence and its timeline.
 pub fn add_failure(document: &mut Document, failure: &Failure<'_>) {
-    let heading = paragraph_with_numbers("  failure  ", &format!("{} — {}", failure.check, failure.violation.claim));
-    document.add(Block::lines(document.style.bad(&first_lines(&heading, MAX_PARAGRAPH_LINES))));
+    let heading = Block::paragraph("  failure  ", &format!("{} — {}", failure.check, failure.violation.claim));
+    document.add(Block::lines(document.style.bad(&shorten(heading, Style::default()))));
     add_evidence(document, failure);
 }
 
@@ -90,8 +90,8 @@ fn add_timeline(document: &mut Document, failure: &Failure<'_>) {
         let max_chars = if matches!(rank, StepRank::Context(_)) { MAX_CONTEXT_CHARS } else { MAX_STEP_CHARS };
         let head = format!("  {:>8} {:<width$}  ", story_time(step.at_ns), step.host);
         let step = StoryRow { text: elide_middle(&step.text, max_chars), ..step.clone() };
-        let text = rendered(|out| checked::write_timeline_step(out, &head, &step, style));
-        document.add(Block::lines(text).with_priority(priority).with_rank(place).counted_as("timeline step"));
+        let block = excerpt(&[checked::timeline_step(&head, &step)], style);
+        document.add(block.with_priority(priority).with_rank(place).counted_as("timeline step"));
     }
 }
 
