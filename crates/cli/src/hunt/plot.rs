@@ -1,39 +1,34 @@
 //! The result of a hunt as a plot: for each bug the median number of seeds to find it, with its interval.
 
 use pages::odds;
-use report::chart::ValueAxis;
-use report::svg::{self, Canvas, DIM, GRID, HPos, Legend, SERIES, TEXT};
+use report::chart::layout::{Legend, RIGHT, Section, stack};
+use report::chart::{Style, ValueAxis};
+use report::metrics::Unit;
+use report::svg::{Canvas, HPos, SERIES, TEXT};
 
 use super::tally::Tally;
 
 const LEGEND: [&str; 2] = ["all checks", "black-box checks alone"];
 /// The end of the logarithmic axis.
 const SEEDS_MAX: f64 = 10_000.0;
-/// The first row's top, and the height of a row, in pixels.
-const TOP: i32 = 60;
+/// The height of a row, in pixels.
 const ROW: i32 = 24;
 const LEFT: i32 = 300;
-const WIDTH: i32 = 640;
 
 pub fn plot(scenario: &str, tallies: &[Tally]) -> String {
-    let title = format!("Seeds of {scenario} needed to find an injected bug: median and 95 % interval");
-    let height = TOP + ROW * (tallies.len() as i32 + 2);
-    svg::render(WIDTH, height, &title, &|canvas| draw(canvas, tallies, height - ROW))
+    let legend = Legend::new(LEGEND.into_iter().zip(SERIES.map(Style::plain)));
+    let section = Section::new(ROW * (tallies.len() as i32 + 2), |canvas, top| draw(canvas, tallies, top));
+    let section = section.headed("Median and 95 % interval", "dashed: not found", legend);
+    stack(&format!("Seeds of {scenario} needed to find an injected bug"), vec![section], &[])
 }
 
-fn draw(canvas: &Canvas<'_>, tallies: &[Tally], bottom: i32) {
-    Legend::new(LEGEND.into_iter().zip(SERIES.map(Into::into)), WIDTH).draw(canvas, 33);
-    canvas.label(TEXT, "dashed: not found", (WIDTH - 40, 42), HPos::Right);
-
-    let axis = ValueAxis::logarithmic(1.0, SEEDS_MAX, [LEFT, WIDTH - 40]);
-    for &seeds in &axis.ticks {
-        canvas.line(GRID, 1, &[(axis.pixel(seeds), TOP), (axis.pixel(seeds), bottom)]);
-        canvas.label(DIM, &format!("{seeds:.0}"), (axis.pixel(seeds), bottom + ROW / 2), HPos::Center);
-    }
+fn draw(canvas: &Canvas<'_>, tallies: &[Tally], top: i32) {
+    let axis = ValueAxis::logarithmic(1.0, SEEDS_MAX, [LEFT, RIGHT]);
+    axis.draw_horizontal(canvas, &axis.ticks(Unit::Count), top + ROW / 2..top + ROW * (tallies.len() as i32 + 1));
 
     let column = |share| axis.pixel(SEEDS_MAX.min(odds::seeds_to_find(share, 0.5).unwrap_or(u64::MAX) as f64));
     for (tally, number) in tallies.iter().zip(1..) {
-        let middle = TOP + ROW * number;
+        let middle = top + ROW * number;
         canvas.label(TEXT, tally.plant.name, (LEFT - 12, middle), HPos::Right);
         let rates = [(tally.all(), middle - 4), (tally.black_box(), middle + 4)];
         for ((rate, y), colour) in rates.into_iter().zip(SERIES) {
@@ -65,7 +60,7 @@ mod tests {
         let tallies: Vec<Tally> = injected_bugs::PLANTS.iter().zip(finds).map(tally).collect();
         let svg = plot("swarm", &tallies);
         assert_eq!(svg.matches("<circle").count(), LEGEND.len() + 3, "{svg}");
-        for text in ["1", "100", "10000", tallies[2].plant.name] {
+        for text in ["1", "100", "10k", tallies[2].plant.name] {
             assert!(svg.lines().any(|line| line == text), "no {text} in {svg}");
         }
     }

@@ -1,6 +1,7 @@
 //! The second stage: checks the SLOs, whether the loads and faults did their work, and whether the metrics agree.
 
 use collections::SortedMap;
+use scenario::Limit;
 
 use crate::conclusion::evidence::RunTimeline;
 use crate::conclusion::stage_input::StageInput;
@@ -76,7 +77,7 @@ fn check_slos(input: &StageInput<'_>, measurements: &Measurements, kept: Kept<'_
 
     let (slo, slo_metrics) = slos.check_all(input.findings.is_safe(), input.recoveries);
     let bound = scenario.needs_cluster().then(|| slos.bound());
-    let is_bound_used = scenario.expect.slo.iter().any(|slo| slo.value == scenario::Limit::Bound);
+    let is_bound_used = scenario.expect.slo.iter().any(|slo| slo.value == Limit::Bound);
     Evaluation { slo, slo_outages: slos.outages(), slo_metrics, bound, is_bound_used, ..Evaluation::default() }
 }
 

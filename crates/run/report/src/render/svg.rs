@@ -1,4 +1,4 @@
-//! What all charts share: the colours of the pages, a [`Canvas`] that becomes SVG, and a [`Legend`].
+//! What all charts share: the colours of the pages, and a [`Canvas`] that becomes SVG.
 //!
 //! A plot is drawn in the colours of the light theme, and an embedded style sheet replaces them if the reader prefers a
 //! dark theme. Plots are narrow, so that their texts can be read on a phone.
@@ -114,7 +114,7 @@ pub fn css_variables() -> String {
 }
 
 /// Returns the SVG of a plot with this size and title. `draw` draws the contents.
-pub fn render(width: i32, height: i32, title: &str, draw: &dyn Fn(&Canvas<'_>)) -> String {
+pub(crate) fn render(width: i32, height: i32, title: &str, draw: &dyn Fn(&Canvas<'_>)) -> String {
     let mut svg = String::new();
     let size = (width.unsigned_abs(), height.unsigned_abs());
     let canvas = Canvas(SVGBackend::with_string(&mut svg, size).into_drawing_area());
@@ -138,7 +138,7 @@ pub fn render(width: i32, height: i32, title: &str, draw: &dyn Fn(&Canvas<'_>)) 
     svg.replacen('\n', &format!("\n<style>{DARK_THEME_QUERY} {{ {rules}}}</style>\n"), 1)
 }
 
-/// Extends an SVG of [`render`] downwards by some paragraphs of text.
+/// Extends the SVG of a chart downwards by some paragraphs of text.
 pub fn add_caption(svg: &str, paragraphs: &[String]) -> String {
     let (root, body) = svg.split_once('\n').unwrap_or_default();
     let [width, height] = [" width=\"", " height=\""].map(|attribute| {
@@ -160,7 +160,7 @@ pub fn add_caption(svg: &str, paragraphs: &[String]) -> String {
 }
 
 /// Breaks a text into labels of at most `width` pixels, between words if possible.
-pub fn wrap_label(text: &str, width: i32) -> Vec<String> {
+pub(crate) fn wrap_label(text: &str, width: i32) -> Vec<String> {
     let text = text.replace(char::is_control, " ");
     let mut rest = text.trim();
     let mut lines = Vec::new();
@@ -239,51 +239,6 @@ impl Canvas<'_> {
     }
 }
 
-/// Names with their colours, in as many rows as they need.
-pub struct Legend<'a> {
-    entries: Vec<LegendEntry<'a>>,
-}
-
-struct LegendEntry<'a> {
-    name: &'a str,
-    colour: RGBAColor,
-    /// The distance from the left edge.
-    x: i32,
-    /// The distance from the first row.
-    y: i32,
-}
-
-impl<'a> Legend<'a> {
-    /// Places the entries from left to right, and starts a new row where they would exceed the plot's `width`.
-    pub fn new(entries: impl Iterator<Item = (&'a str, RGBAColor)>, width: i32) -> Self {
-        let mut x = MARGIN;
-        let mut y = 0;
-        let mut placed = Vec::new();
-        for (name, colour) in entries {
-            let needed = width_of(name) + 32;
-            if x > MARGIN && x + needed > width {
-                x = MARGIN;
-                y += LINE;
-            }
-            placed.push(LegendEntry { name, colour, x, y });
-            x += needed;
-        }
-        Self { entries: placed }
-    }
-
-    pub fn height(&self) -> i32 {
-        self.entries.last().map_or(0, |last| last.y + LINE)
-    }
-
-    pub fn draw(&self, canvas: &Canvas<'_>, top: i32) {
-        for &LegendEntry { name, colour, x, y } in &self.entries {
-            let middle = top + y + LINE / 2;
-            canvas.dot(colour, 5, (x + 5, middle));
-            canvas.label(TEXT, name, (x + 14, middle), HPos::Left);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -296,12 +251,5 @@ mod tests {
             assert!(style.starts_with("<style>@media") && style.contains(rule), "{style}");
         }
         assert!(css_variables().contains("--c0: #0B6BCB;") && css_variables().contains("--c0: #62AEFF;"));
-    }
-
-    #[test]
-    fn a_legend_that_is_too_wide_takes_more_rows() {
-        let height =
-            |width| Legend::new(["offered", "acknowledged"].map(|it| (it, DIM.into())).into_iter(), width).height();
-        assert_eq!([height(400), height(150)], [LINE, 2 * LINE]);
     }
 }

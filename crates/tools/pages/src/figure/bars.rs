@@ -1,8 +1,9 @@
 //! Draws a panel of categories as horizontal bars, which leave room for long names.
 
+use report::chart::layout::{Section, TEXT_WIDTH, WIDTH};
 use report::svg::{BAD, Canvas, DIM, HPos, IDLE, LINE, MARGIN, TEXT, abbreviate, width_of};
 
-use super::model::{Panel, Point, WIDTH};
+use super::model::{Panel, Point};
 
 const BAR_HEIGHT: i32 = 18;
 const GAP: i32 = 12;
@@ -19,20 +20,14 @@ fn group_height(panel: &Panel, names: &[String]) -> i32 {
     heading + BAR_HEIGHT * panel.curves.len() as i32 + GAP
 }
 
-fn title_height(panel: &Panel) -> i32 {
-    if panel.y_title.is_empty() { 0 } else { LINE }
+pub(super) fn section<'a>(panel: &'a Panel, names: &'a [String]) -> Section<'a> {
+    let height = group_height(panel, names) * names.len() as i32 + GAP;
+    let heading =
+        if panel.y_title.is_empty() { String::new() } else { format!("{}, by {}", panel.y_title, panel.x_title) };
+    Section::new(height, |canvas, top| draw(canvas, panel, names, top)).headed(&heading, "", panel.legend())
 }
 
-pub(super) fn height(panel: &Panel, names: &[String]) -> i32 {
-    title_height(panel) + group_height(panel, names) * names.len() as i32 + GAP
-}
-
-pub(super) fn draw(canvas: &Canvas<'_>, panel: &Panel, names: &[String], top: i32) {
-    if !panel.y_title.is_empty() {
-        let title = format!("{}, by {}", panel.y_title, panel.x_title);
-        canvas.label(TEXT, &abbreviate(&title, WIDTH - 2 * MARGIN), (MARGIN, top + LINE / 2), HPos::Left);
-    }
-
+fn draw(canvas: &Canvas<'_>, panel: &Panel, names: &[String], top: i32) {
     let has_headings = name_width(names) > MAX_NAME_WIDTH;
     let left = MARGIN + GAP + if has_headings { 0 } else { name_width(names) };
     let right = WIDTH - 2 * MARGIN - panel.points().map(|it| width_of(&bar_label(panel, it))).max().unwrap_or(0);
@@ -40,10 +35,10 @@ pub(super) fn draw(canvas: &Canvas<'_>, panel: &Panel, names: &[String], top: i3
     let column = |value: f64| left + (f64::from(right - left) * value.max(0.0) / max).round() as i32;
 
     for (index, name) in names.iter().enumerate() {
-        let bottom = top + title_height(panel) + group_height(panel, names) * (index as i32 + 1);
+        let bottom = top + group_height(panel, names) * (index as i32 + 1);
         let first = bottom - BAR_HEIGHT * panel.curves.len() as i32;
         if has_headings {
-            canvas.label(TEXT, &abbreviate(name, WIDTH - 2 * MARGIN), (MARGIN, first - LINE / 2), HPos::Left);
+            canvas.label(TEXT, &abbreviate(name, TEXT_WIDTH), (MARGIN, first - LINE / 2), HPos::Left);
         } else {
             canvas.label(TEXT, name, (left - 8, (first + bottom) / 2), HPos::Right);
         }

@@ -3,16 +3,17 @@
 use std::ops::Range;
 
 use collections::StableSort;
-use report::chart::ValueAxis;
+use report::chart::layout::{LEFT, RIGHT, Section, WIDTH};
+use report::chart::{Tick, ValueAxis};
 use report::metrics::Unit;
-use report::svg::{BAD, Canvas, DIM, GRID, HPos, IDLE, LINE, MARGIN, Pixel, TEXT, abbreviate, width_of};
+use report::svg::{BAD, Canvas, DIM, HPos, IDLE, LINE, MARGIN, Pixel, TEXT, abbreviate, width_of};
 
-use super::model::{Curve, LOGARITHMIC_RATIO, Panel, Point, Tick, WIDTH, XAxis};
+use super::model::{Curve, LOGARITHMIC_RATIO, Panel, Point, XAxis};
 
-/// The height of a panel, in pixels.
-pub(super) const HEIGHT: i32 = 330;
-const LEFT: i32 = 70;
-const RIGHT: i32 = WIDTH - 30;
+/// The length of the y axis, in pixels.
+const PLOT_HEIGHT: i32 = 244;
+/// The room for the labels and the title of the x axis.
+const SPACE_BELOW: i32 = 50;
 /// The distance of the first and the last value from the ends of the x axis.
 const INSET: i32 = 20;
 /// Each segment of a line is sampled at this many points, which the labels of points must not cover.
@@ -30,28 +31,25 @@ impl Axes {
     }
 }
 
-pub(super) fn draw(canvas: &Canvas<'_>, panel: &Panel, top: i32) {
-    let plot_top = top + 2 * LINE;
-    let bottom = top + HEIGHT - 50;
+pub(super) fn section(panel: &Panel) -> Section<'_> {
+    let y = y_axis(panel, [PLOT_HEIGHT, 0]);
+    let heading = axis_title(&panel.y_title, &y);
+    // The line above the plot is for the label of a mark.
+    let section = Section::new(LINE + PLOT_HEIGHT + SPACE_BELOW, move |canvas, top| {
+        draw(canvas, panel, y.moved_by(top + LINE), top + LINE);
+    });
+    section.headed(&heading, "", panel.legend())
+}
+
+fn draw(canvas: &Canvas<'_>, panel: &Panel, y: ValueAxis, plot_top: i32) {
+    let bottom = plot_top + PLOT_HEIGHT;
     let (x, ticks) = x_axis(panel);
-    let axes = Axes { x, y: y_axis(panel, [bottom, plot_top]), bottom };
+    let axes = Axes { x, y, bottom };
 
-    canvas.label(TEXT, &axis_title(&panel.y_title, &axes.y), (MARGIN, top + LINE / 2), HPos::Left);
     canvas.label(TEXT, &axis_title(&panel.x_title, &axes.x), ((LEFT + RIGHT) / 2, bottom + 34), HPos::Center);
-    axes.y.draw(canvas, LEFT..RIGHT, &|tick| format_tick(panel.unit, tick));
+    axes.y.draw_vertical(canvas, panel.unit);
     canvas.line(IDLE, 1, &[(LEFT, bottom), (RIGHT, bottom)]);
-
-    // Every tick gets a mark, but a label only if the label does not overlap the previous one.
-    let mut next_free_column = 0;
-    for Tick { at, label } in &ticks {
-        let column = axes.x.pixel(*at);
-        canvas.line(IDLE, 1, &[(column, bottom), (column, bottom + 4)]);
-        if column - width_of(label) / 2 >= next_free_column {
-            canvas.line(GRID, 1, &[(column, plot_top), (column, bottom)]);
-            canvas.label(DIM, label, (column, bottom + 14), HPos::Center);
-            next_free_column = column + width_of(label) / 2 + 6;
-        }
-    }
+    axes.x.draw_horizontal(canvas, &ticks, plot_top..bottom);
 
     if let Some(Tick { at, label }) = &panel.mark {
         let column = axes.x.pixel(*at);
@@ -87,7 +85,7 @@ fn x_axis(panel: &Panel) -> (ValueAxis, Vec<Tick>) {
     let unit = if let XAxis::Metric(unit) = panel.x { unit } else { Unit::Count };
     let max = panel.points().map(|point| point.x.max).fold(0.0, f64::max);
     let axis = ValueAxis::linear(if max > 0.0 { max } else { 1.0 }, 0.0, [LEFT, RIGHT]);
-    let ticks = axis.ticks.iter().map(|at| Tick { at: *at, label: format_tick(unit, *at) }).collect();
+    let ticks = axis.ticks(unit);
     (axis, ticks)
 }
 
@@ -99,13 +97,6 @@ fn y_axis(panel: &Panel, ends: [i32; 2]) -> ValueAxis {
     } else {
         ValueAxis::linear(max, 0.0, ends)
     }
-}
-
-/// A value without trailing zeros: `20k/s` for `20.0k/s`.
-fn format_tick(unit: Unit, value: f64) -> String {
-    let text = unit.show(value);
-    let (number, suffix) = text.split_at(text.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(text.len()));
-    if number.contains('.') { number.trim_end_matches('0').trim_end_matches('.').to_owned() + suffix } else { text }
 }
 
 /// Draws the line and the markers of a curve. A point that has a problem and no value gets a cross on the x axis;

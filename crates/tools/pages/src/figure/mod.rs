@@ -1,4 +1,5 @@
-//! The renderer of all charts without a time axis, such as throughput over the batch size.
+//! The charts without a time axis, such as throughput over the batch size. Their axes and layout are those of
+//! `report::chart`.
 //!
 //! A [`Figure`] stacks [`Panel`]s between a title and a caption. A panel with a numeric [`XAxis`] has lines, and one
 //! with categories has bars. Each [`Point`] is a median with the range of its seeds.
@@ -8,8 +9,7 @@ mod layout;
 mod lines;
 mod model;
 mod numbers;
-mod style;
 
-pub use model::{Curve, Figure, Panel, Point, Spread, Tick, XAxis};
+pub use model::{Curve, Figure, Panel, Point, Spread, XAxis};
 pub use numbers::magnitudes;
-pub use style::Style;
+pub use report::chart::{Style, Tick};

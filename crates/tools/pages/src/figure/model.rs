@@ -1,11 +1,9 @@
 //! The contents of a figure, in measured values.
 
+use report::chart::layout::Legend;
+use report::chart::{Style, Tick};
 use report::metrics::{Amount, Ranking, Unit};
 
-use super::style::Style;
-
-/// The width of a figure, in pixels.
-pub(super) const WIDTH: i32 = 640;
 /// An axis is logarithmic if its largest value is at least this many times its smallest.
 pub(super) const LOGARITHMIC_RATIO: f64 = 16.0;
 
@@ -29,6 +27,10 @@ pub struct Panel {
 impl Panel {
     pub fn points(&self) -> impl Iterator<Item = &Point> {
         self.curves.iter().flat_map(|curve| &curve.points)
+    }
+
+    pub(super) fn legend(&self) -> Legend {
+        Legend::new(self.curves.iter().map(|curve| (curve.name.as_str(), curve.style)))
     }
 
     /// The largest y value, or 1 if no value is positive. A linear y axis must reach this value.
@@ -62,12 +64,6 @@ impl XAxis {
             Self::Categories(_) | Self::Metric(_) => index as f64,
         }
     }
-}
-
-#[derive(Clone)]
-pub struct Tick {
-    pub at: f64,
-    pub label: String,
 }
 
 pub struct Curve {

@@ -3,42 +3,30 @@
 use std::ops::Range;
 
 use collections::{SortedMap, StableSort};
-use plotters::style::{Color, RGBAColor, RGBColor};
+use plotters::style::{Color, RGBColor};
 
-use super::axis::{ValueAxis, round_up};
+use super::axis::{ValueAxis, time_ticks};
+use super::layout::{LEFT, Legend, RIGHT, Section, TEXT_WIDTH, WIDTH, stack};
 use super::model::{Band, Chart, Curve, Panel, Span};
 use super::run::Point;
 use super::series::Series;
 use super::stripes::{Line, stripes_of_hidden};
-use crate::metrics::unit::Unit;
-use crate::render::svg::{
-    self, BAD, Canvas, DIM, HPos, IDLE, LINE, Legend, MARGIN, Pixel, SERIES, TEXT, WARN, width_of,
-};
-use crate::text::columns::truncate;
+use super::style::{SHADE_OPACITY, Style};
+use crate::render::svg::{BAD, Canvas, DIM, HPos, IDLE, LINE, MARGIN, Pixel, SERIES, TEXT, WARN, abbreviate, width_of};
 use crate::text::format::{megabytes, rate};
 
-/// The width of a chart. This constant and the next five are in pixels.
-const WIDTH: i32 = 640;
-/// The x coordinate at which the time axis begins.
-const LEFT: i32 = 70;
-const RIGHT: i32 = WIDTH - 20;
-/// The height of the title and the subtitle together.
-const HEADER_HEIGHT: i32 = 54;
+/// The height of the subtitle, and of each row of phases or faults. This constant and the next two are in pixels.
+const ROW_HEIGHT: i32 = LINE + 2;
 /// The space between the legend of a panel and its curves.
 const SPACE_ABOVE: i32 = 10;
 /// The space below the curves of a panel, for the labels of the time axis.
 const SPACE_BELOW: i32 = 28;
 
-/// The maximum lengths of a title, of the subtitle and of a name in a legend, in characters.
-const MAX_TITLE_CHARS: usize = 66;
-const MAX_SUBTITLE_CHARS: usize = 88;
-const MAX_NAME_CHARS: usize = 82;
 /// A latency curve is interrupted where it has no samples for more than this many seconds.
 const MAX_GAP_SECONDS: f64 = 1.1;
 
 /// Overlapping faults are spread over at most this many rows.
 const MAX_FAULT_ROWS: usize = 3;
-const HIGHLIGHT: RGBAColor = RGBAColor(BAD.0, BAD.1, BAD.2, 0.2);
 
 /// An uninterrupted part of a curve that is drawn in one style.
 struct Piece {
@@ -46,33 +34,34 @@ struct Piece {
     is_lower_bound: bool,
 }
 
+/// The time axis that the panels share, and the rows of faults on it.
+struct Timeline {
+    seconds: Range<f64>,
+    axis: ValueAxis,
+    faults: Vec<Band>,
+}
+
 impl Chart {
-    pub fn svg(mut self) -> String {
-        self.faults = std::mem::take(&mut self.faults).into_iter().flat_map(|band| self.split_band(band)).collect();
-        for curve in self.panels.iter_mut().flat_map(|panel| &mut panel.curves) {
-            curve.name = shorten(&curve.name, MAX_NAME_CHARS);
-        }
+    pub fn svg(self) -> String {
+        let Self { title, subtitle, caption, seconds, phases, faults, panels } = self;
+        let axis = ValueAxis::between(seconds.start, seconds.end, false, [LEFT, RIGHT]);
+        let mut timeline = Timeline { seconds, axis, faults: Vec::new() };
+        timeline.faults = faults.into_iter().flat_map(|band| timeline.split_band(band)).collect();
 
-        // The y coordinate of the top of each panel, followed by the height of the whole chart.
-        let mut tops = vec![HEADER_HEIGHT + (LINE + 2) * (1 + self.faults.len() as i32) + 4];
-        for (index, panel) in self.panels.iter().enumerate() {
-            tops.push(tops[index] + LINE + self.legend(index).height() + SPACE_ABOVE + panel.height + SPACE_BELOW);
-        }
-
-        let drawing = svg::render(WIDTH, tops[self.panels.len()], &shorten(&self.title, MAX_TITLE_CHARS), &|canvas| {
-            canvas.label(DIM, &shorten(&self.subtitle, MAX_SUBTITLE_CHARS), (MARGIN, 38), HPos::Left);
-            self.draw_band(canvas, "phases", &self.phases, SERIES[0], HEADER_HEIGHT);
-            for (band, row) in self.faults.iter().zip(1..) {
-                self.draw_band(canvas, &band.name, &band.spans, band.colour, HEADER_HEIGHT + (LINE + 2) * row);
-            }
-            for (index, panel) in self.panels.iter().enumerate() {
-                self.legend(index).draw(canvas, tops[index] + LINE);
-                self.draw_panel(canvas, panel, tops[index], tops[index + 1] - SPACE_BELOW);
+        let header = Section::new(ROW_HEIGHT * (2 + timeline.faults.len() as i32) + 4, |canvas, top| {
+            canvas.label(DIM, &abbreviate(&subtitle, TEXT_WIDTH), (MARGIN, top + 4), HPos::Left);
+            timeline.draw_band(canvas, "phases", &phases, SERIES[0], top + ROW_HEIGHT);
+            for (band, row) in timeline.faults.iter().zip(2..) {
+                timeline.draw_band(canvas, &band.name, &band.spans, band.colour, top + ROW_HEIGHT * row);
             }
         });
-        svg::add_caption(&drawing, &self.caption)
+        let mut sections = vec![header];
+        sections.extend(panels.iter().map(|panel| timeline.section(panel)));
+        stack(&title, sections, &caption)
     }
+}
 
+impl Timeline {
     /// Moves each visible span to the first row where it does not cover another span or name, or else to the last row.
     fn split_band(&self, mut band: Band) -> Vec<Band> {
         let mut rows = Vec::new();
@@ -91,25 +80,9 @@ impl Chart {
         rows
     }
 
-    /// The legend of a panel. It is empty if the previous panel has the same legend.
-    fn legend(&self, index: usize) -> Legend<'_> {
-        let entries = |panel: usize| {
-            let Panel { curves, highlights, .. } = &self.panels[panel];
-            let named = curves.iter().filter(|curve| !curve.name.is_empty());
-            let highlight = highlights.first().map(|first| (first.name, HIGHLIGHT));
-            Vec::from_iter(named.map(|curve| (curve.name.as_str(), curve.colour.into())).chain(highlight))
-        };
-        let mut entries_of_panel = entries(index);
-        if index > 0 && entries_of_panel == entries(index - 1) {
-            entries_of_panel.clear();
-        }
-        Legend::new(entries_of_panel.into_iter(), WIDTH)
-    }
-
     /// The x coordinate of a time.
     fn column(&self, seconds: f64) -> i32 {
-        let share = (seconds - self.seconds.start) / (self.seconds.end - self.seconds.start);
-        LEFT + (share.clamp(0.0, 1.0) * f64::from(RIGHT - LEFT)).round() as i32
+        self.axis.pixel(seconds).min(RIGHT)
     }
 
     /// The range of x coordinates that a span covers, or `None` if no part of the span is in view.
@@ -148,8 +121,7 @@ impl Chart {
         }
     }
 
-    /// Draws one panel. Its title begins at the y coordinate `top`, and its time axis is at `bottom`.
-    fn draw_panel(&self, canvas: &Canvas<'_>, panel: &Panel, top: i32, bottom: i32) {
+    fn section<'a>(&'a self, panel: &'a Panel) -> Section<'a> {
         let mut values: Vec<f64> = Vec::new();
         let mut usual: f64 = 0.0;
         for curve in &panel.curves {
@@ -159,26 +131,35 @@ impl Chart {
             values.extend(own.first().into_iter().chain(own.last()));
         }
         values.stable_sort_by(f64::total_cmp);
-        let axis = value_axis(panel.series, &values, usual, [bottom, bottom - panel.height]);
+        let axis = value_axis(panel.series, &values, usual, [panel.height, 0]);
 
-        canvas.label(TEXT, &shorten(&panel.title, MAX_TITLE_CHARS), (MARGIN, top + LINE / 2), HPos::Left);
+        let mut notes = Vec::new();
         if let Some(&peak) = values.last().filter(|peak| **peak > axis.max() * 1.001) {
             let peak = if panel.series == Series::Megabytes { megabytes(peak * 1e6) } else { rate(peak) };
-            canvas.label(DIM, &format!("peak {peak}, cut off"), (RIGHT, top + LINE / 2), HPos::Right);
+            notes.push(format!("peak {peak}, cut off"));
         }
-
         if panel.curves.iter().flat_map(|curve| self.visible_points(curve)).any(|point| point.is_lower_bound) {
-            canvas.label(DIM, "dashed: lower bound", (RIGHT, top + LINE / 2), HPos::Right);
+            notes.push("dashed: lower bound".to_owned());
         }
 
-        self.shade_faults(canvas, bottom - panel.height, bottom);
-        axis.draw(canvas, LEFT..RIGHT, &|tick| tick_text(panel.series, tick));
-        self.draw_time_axis(canvas, bottom);
-        self.draw_highlights(canvas, panel, &axis);
+        let curves = panel.curves.iter().map(|curve| (curve.name.as_str(), Style::plain(curve.colour)));
+        let highlight = panel.highlights.first().map(|first| (first.name, Style::of_shade(BAD)));
+        let section = Section::new(SPACE_ABOVE + panel.height + SPACE_BELOW, move |canvas, top| {
+            let rows = top + SPACE_ABOVE..top + SPACE_ABOVE + panel.height;
+            self.draw_panel(canvas, panel, &axis.moved_by(rows.start), rows);
+        });
+        section.headed(&panel.title, &notes.join("; "), Legend::new(curves.chain(highlight)))
+    }
+
+    fn draw_panel(&self, canvas: &Canvas<'_>, panel: &Panel, axis: &ValueAxis, rows: Range<i32>) {
+        self.shade_faults(canvas, rows.start, rows.end);
+        axis.draw_vertical(canvas, panel.series.unit());
+        self.axis.draw_horizontal(canvas, &time_ticks(&self.seconds), rows);
+        self.draw_highlights(canvas, panel, axis);
 
         let mut lines = Vec::new();
         for curve in &panel.curves {
-            for piece in self.pieces(curve, panel.series, &axis) {
+            for piece in self.pieces(curve, panel.series, axis) {
                 match piece.pixels[..] {
                     _ if piece.is_lower_bound => canvas.lower_bound(curve.colour, &piece.pixels, axis.pixel(f64::MAX)),
                     [only] => canvas.dot(curve.colour, 2, only),
@@ -207,7 +188,7 @@ impl Chart {
         let columns = Vec::from_iter(rows_by_column);
         for alike in columns.chunk_by(|one, next| one.0 + 1 == next.0 && one.1 == next.1) {
             let (left, [top, bottom]) = alike[0];
-            canvas.rectangle(HIGHLIGHT, [(left, top), (left + alike.len() as i32, bottom)]);
+            canvas.rectangle(BAD.mix(SHADE_OPACITY), [(left, top), (left + alike.len() as i32, bottom)]);
         }
     }
 
@@ -221,19 +202,6 @@ impl Chart {
             if columns.end > shaded_to {
                 canvas.rectangle(WARN.mix(0.1), [(columns.start.max(shaded_to), top), (columns.end, bottom)]);
                 shaded_to = columns.end;
-            }
-        }
-    }
-
-    fn draw_time_axis(&self, canvas: &Canvas<'_>, bottom: i32) {
-        let step = round_up((self.seconds.end - self.seconds.start) / 10.0);
-        let first = (self.seconds.start / step).ceil();
-        for number in 0..=10 {
-            let seconds = (first + f64::from(number)) * step;
-            if seconds <= self.seconds.end {
-                let column = self.column(seconds);
-                canvas.line(IDLE, 1, &[(column, bottom), (column, bottom + 4)]);
-                canvas.label(DIM, &format!("{}s", format_number(seconds)), (column, bottom + 13), HPos::Center);
             }
         }
     }
@@ -311,35 +279,4 @@ fn value_axis(series: Series, values: &[f64], usual: f64, ends: [i32; 2]) -> Val
     // Cut off a rare burst, which would make the outage before it too small to see.
     let max = if series.has_bursts() && usual > 0.0 && peak > 2.0 * usual { 1.5 * usual } else { peak };
     ValueAxis::linear(max, if series == Series::Megabytes { 0.0 } else { 1.0 }, ends)
-}
-
-/// Formats a number without trailing zeros.
-fn format_number(number: f64) -> String {
-    format!("{number:.6}").trim_end_matches('0').trim_end_matches('.').to_owned()
-}
-
-fn tick_text(series: Series, value: f64) -> String {
-    let unit = if let Series::OfBrokers(metric) = series { Unit::of(metric) } else { Unit::Count };
-    if unit == Unit::Bytes && value >= 1e9 {
-        return format_number(value / 1e9) + "GB";
-    }
-    let [one, thousand, million] = match series {
-        _ if unit == Unit::Bytes => ["B", "kB", "MB"],
-        _ if series.is_latency() || unit == Unit::Micros => ["us", "ms", "s"],
-        Series::Throughput | Series::Offered | Series::Consumed | Series::Errors => ["/s", "k/s", "M/s"],
-        _ => ["", "k", "M"],
-    };
-    if value >= 1e6 {
-        format_number(value / 1e6) + million
-    } else if value >= 1e3 {
-        format_number(value / 1e3) + thousand
-    } else {
-        format_number(value) + one
-    }
-}
-
-/// Puts a text on one line, and shortens it with an ellipsis if it has more than `max_chars` characters.
-fn shorten(text: &str, max_chars: usize) -> String {
-    let line = text.replace(char::is_control, " ");
-    if truncate(&line, max_chars) == line { line } else { format!("{}…", truncate(&line, max_chars - 1)) }
 }

@@ -3,6 +3,7 @@
 use scenario::Metric;
 
 use crate::measure::operations::sampled_metrics;
+use crate::metrics::unit::Unit;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Series {
@@ -81,6 +82,16 @@ impl Series {
             Self::MovedKeys => "Total keys that changed partition",
         };
         title.to_owned()
+    }
+
+    /// The unit of the labels on the value axis.
+    pub(super) const fn unit(self) -> Unit {
+        match self {
+            Self::OfBrokers(metric) => Unit::of(metric),
+            Self::Throughput | Self::Offered | Self::Consumed | Self::Errors => Unit::PerSecond,
+            _ if self.is_latency() => Unit::Micros,
+            _ => Unit::Count,
+        }
     }
 
     /// Whether the series is a latency. Latencies are in microseconds, and are drawn on a logarithmic axis.
