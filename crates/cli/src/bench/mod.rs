@@ -15,7 +15,7 @@ use std::path::Path;
 use local_machine::folder::{self, marked};
 use real_cluster::local;
 use real_cluster::measure::{brokers, check_measurable};
-use report::document::{Block, Document};
+use report::document::{Block, Document, text};
 use report::{Style, Verdict};
 use runtime::Address;
 use scenario::Reading;
@@ -123,11 +123,12 @@ fn report_checks(
 ) -> Result<u8, CommandError> {
     let Some((seed, worst)) = real.checked.iter().max_by_key(|(_, checked)| checked.verdict) else { return Ok(0) };
     let title = format!("real brokers, run {seed}");
+    let report = |style| text::write_blocks(&worst.full_report(&title, style), style);
     if !terminal.is_brief(verbose) {
-        terminal.print_result(&worst.text(&title, terminal.style(false)));
+        terminal.print_result(&report(terminal.style(false)));
     }
     let file = out.join("checks.txt");
-    folder::save(&file, worst.text(&title, Style::default()).as_bytes())?;
+    folder::save(&file, report(Style::default()).as_bytes())?;
 
     if worst.verdict != Verdict::Pass {
         document.set_verdict(worst.verdict.word(), "bad");

@@ -97,7 +97,9 @@ pub(super) fn stuck(result: &RunResult) -> Vec<Block> {
         blocks.push(Block::words("  stuck    ", &text).painted_if(!row.allowed, Style::bad));
     }
     let omitted = result.findings.stuck.len() - blocks.len();
-    if let Some(last) = blocks.pop_if(|_| omitted > 0) {
+    if omitted > 0
+        && let Some(last) = blocks.pop()
+    {
         blocks.push(Block::group(vec![last, Block::lines(format!("           and {omitted} more"))]));
     }
     blocks

@@ -116,8 +116,8 @@ impl Checks<'_> {
         if self.not_checked.len() <= MAX_REASONS_IN_SUMMARY || self.not_checked.iter().any(|row| row.prevents_pass) {
             blocks.extend(self.not_checked_reasons());
         } else {
-            blocks
-                .extend(self.shares("  unjudged ", self.not_checked.iter().map(|row| (row.slug.as_str(), row.items))));
+            let unchecked = self.not_checked.iter().map(|row| (row.slug.as_str(), row.items));
+            blocks.extend(self.shares("  unjudged ", unchecked));
         }
         blocks.extend(self.shares("  exempted ", self.exempted.iter().map(|row| (row.slug.as_str(), row.items))));
         blocks

@@ -93,15 +93,18 @@ pub fn full_report(
         warning_list("  warning  ", &headline.warnings, style),
     ];
 
-    // The violation of a program is already at the top.
     let first_violation = result.findings.violation().map(|(check, violation)| (check.slug.as_str(), violation));
-    let failure = failure.map(|it| (it.check, it.violation)).or(first_violation).filter(|_| !result.blames_program());
+    let failure = match failure.map(|it| (it.check, it.violation)).or(first_violation) {
+        // The violation of a program is already at the top.
+        Some((slug, violation)) if !result.blames_program() => checked::failure(slug, violation, style),
+        _ => Vec::new(),
+    };
     let mut sections = vec![
         identity(result, style),
         metrics::key_metrics(&headline.figures, style),
         findings.concat(),
         measurements(result, style),
-        failure.map(|(slug, violation)| checked::failure(slug, violation, style)).unwrap_or_default(),
+        failure,
         incidents(result, style),
     ];
     if style.verbose {
