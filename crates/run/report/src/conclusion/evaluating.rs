@@ -1,6 +1,7 @@
 //! The second stage: checks the SLOs, whether the loads and faults did their work, and whether the metrics agree.
 
 use collections::SortedMap;
+use scenario::Limit;
 
 use crate::conclusion::evidence::RunTimeline;
 use crate::conclusion::stage_input::StageInput;
@@ -66,7 +67,8 @@ pub(super) fn evaluate(input: &StageInput<'_>, real: &Measurements, audit: Audit
         let (slo, slo_metrics) = slos.check_all(readings, input.findings.is_safe());
         let bound = slos.scenario.needs_cluster().then(|| slos.bound());
         let marks = symptom::find_marks(input.findings, input.timeline.milestones);
-        Evaluation { slo, slo_outages: slos.outages(), slo_metrics, bound, idle, marks, other }
+        let is_bound_used = slos.scenario.expect.slo.iter().any(|slo| slo.value == Limit::Bound);
+        Evaluation { slo, slo_outages: slos.outages(), slo_metrics, bound, is_bound_used, idle, marks, other }
     })
 }
 
