@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use scenario::deployed::Deployment;
 use scenario::{Files, Problems, Setting, Source, Spanned, code};
 use server::properties::placeholders::{Providers, is_of_providers};
 use user_files::input;
@@ -48,5 +49,9 @@ impl Files for Beside<'_> {
             own.notes = problem.notes;
         }
         settings
+    }
+
+    fn deployment(&self, source: &Source, problems: &mut Problems) -> Option<Deployment> {
+        deployment::read(source, self, problems)
     }
 }

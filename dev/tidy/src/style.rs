@@ -24,7 +24,7 @@ const UNNAMED_TYPES: &[Exception] = &[
     item("replication/src/gather/fetch.rs", "share_out"),
     item("history-checks/src/judge.rs", "Findings"),
     // The trait `Files`, and its implementations.
-    item("scenario/src/parse/include/deployment/tests.rs", "read"),
+    item("deployment/src/tests.rs", "read"),
     item("scenario/src/parse/include/files.rs", "read"),
     item("scenario/src/parse/include/tests.rs", "read"),
     item("sim/tests/all/loads/properties.rs", "read"),

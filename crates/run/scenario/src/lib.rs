@@ -12,7 +12,7 @@
 //! | `generate` | chooses the values and faults that a scenario leaves to the seed |
 //! | `derived` | computes what follows from a scenario, such as node properties and time bounds |
 //!
-//! The crate reads no files; the caller does that.
+//! The crate reads no files; the caller does that, through [`Files`].
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
@@ -31,7 +31,7 @@ pub use config::Conduct;
 pub use derived::effective::Effective;
 pub use derived::hardware::prices;
 pub use derived::index::Index;
-pub use derived::omissions::Omission;
+pub use derived::omissions::{Omission, Remarks};
 pub use derived::requirements::Requirement;
 pub use derived::scope::Scope;
 pub use derived::threads::{sets_thread_pools, thread_pools};
@@ -71,8 +71,10 @@ pub use model::{
     Allow, Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load,
     Pace, Phase, Produce, Reach, Scenario, Timers, Topic, Work, client_host, initial_load,
 };
-pub use parse::include::{Files, Setting};
+pub use parse::include::Files;
+pub use parse::include::deployment::model as deployed;
 pub use parse::presets::{describe_profiles, profile_names};
+pub use parse::property::Setting;
 pub use parse::reader::added::BadAddition;
 pub use parse::reader::reference::key_reference;
 pub use parse::relevance::ignored_server_property;
@@ -85,7 +87,7 @@ pub use syntax::formula::{show_distribution, show_price};
 pub use syntax::reach::{EventTerm, ReachKind};
 pub use syntax::term::{LinkTerm, NodeTerm, Sides};
 pub use syntax::toml_text::{key as toml_key, quoted};
-pub use syntax::{reach, units};
+pub use syntax::{reach, units, yaml};
 pub use world::Price;
 
 #[cfg(test)]

@@ -19,16 +19,16 @@ pub(crate) struct Assumption {
 
 /// What an answer must say about the files of a scenario.
 #[derive(Clone, Default)]
-pub(crate) struct Remarks {
-    pub assumed: Vec<Assumption>,
+pub struct Remarks {
+    pub(crate) assumed: Vec<Assumption>,
     /// What the files say, could change an answer, and is not modelled.
     pub ignored: Vec<String>,
     /// The same for what cannot change which host failures the cluster survives.
     pub details: Vec<String>,
     /// Which service or pod each simulated host stands for.
-    pub hosts: Vec<String>,
+    pub(crate) hosts: Vec<String>,
     /// The topics that a deployment creates.
-    pub topics: Vec<String>,
+    pub(crate) topics: Vec<String>,
 }
 
 impl Remarks {

@@ -8,6 +8,11 @@ use config::names::{self, Standing};
 use config::validation;
 use probe::Scale;
 
+use crate::syntax::diagnostic::Spanned;
+
+/// A property of a file: its name and its value.
+pub type Setting = (Spanned<String>, Spanned<String>);
+
 /// Properties that the simulator sets.
 pub(crate) const OURS: &[&str] = &[
     "advertised.listeners",

@@ -11,4 +11,4 @@ pub(crate) mod term;
 pub(crate) mod toml_text;
 pub(crate) mod tree;
 pub mod units;
-pub(crate) mod yaml;
+pub mod yaml;

@@ -11,28 +11,29 @@ const MAX_DEPTH: usize = 64;
 /// The most memory that anchors and aliases may copy, because nested aliases grow exponentially.
 const MAX_COPIED_BYTES: usize = 32 << 20;
 
+/// `T` is the text of a scalar.
 #[derive(Clone)]
-pub struct Node {
+pub struct Node<T = String> {
     /// Of a list or a map, only its beginning.
     pub span: Range<usize>,
-    pub value: Value,
+    pub value: Value<T>,
     /// The name in a tag such as `!reset`.
     pub tag: Option<String>,
 }
 
 #[derive(Clone)]
-pub enum Value {
+pub enum Value<T = String> {
     Null,
     /// `is_plain`: it has no quotes, so it may mean a number or a boolean.
     Scalar {
-        text: String,
+        text: T,
         is_plain: bool,
     },
-    List(Vec<Node>),
-    Map(Vec<(Spanned<String>, Node)>),
+    List(Vec<Node<T>>),
+    Map(Vec<(Spanned<String>, Node<T>)>),
 }
 
-impl Node {
+impl<T: AsRef<str>> Node<T> {
     /// The value at a path of keys.
     pub fn get(&self, path: &[&str]) -> Option<&Self> {
         let mut node = self;
@@ -43,8 +44,12 @@ impl Node {
     }
 
     /// The scalar at a path of keys.
-    pub fn text(&self, path: &[&str]) -> Option<&str> {
+    pub fn scalar(&self, path: &[&str]) -> Option<&T> {
         if let Value::Scalar { text, .. } = &self.get(path)?.value { Some(text) } else { None }
+    }
+
+    pub fn text(&self, path: &[&str]) -> Option<&str> {
+        self.scalar(path).map(T::as_ref)
     }
 
     /// The items of the list at a path of keys; none if there is no such list.

@@ -1,9 +1,9 @@
 //! Turns the properties of Kafka's clients into the keys of a load. Those without a key stay in its `config`.
 
-use super::files::Setting;
 use crate::parse::client_properties::{self, PROPERTIES};
 use crate::parse::dotted_names;
 use crate::parse::key::kafka::{ClientProperty, Of};
+use crate::parse::property::Setting;
 use crate::parse::relevance::ignored_property;
 use crate::syntax::diagnostic::{Problems, Spanned, closest, code};
 use crate::syntax::document::{Entry, TomlNode, TomlValue};

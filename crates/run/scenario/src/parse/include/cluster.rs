@@ -11,11 +11,10 @@ use super::deployment::model::{
     DeployedNode, Deployment, LAST_WITH_ZOOKEEPER, Version, feature_levels, implied, uses_zookeeper,
 };
 use super::deployment::topics;
-use super::files::Setting;
 use crate::derived::omissions::Remarks;
 use crate::model::security::NEEDED;
 use crate::parse::configs::read_properties;
-use crate::parse::property::{self, PropertyOf, PropertyProblem};
+use crate::parse::property::{self, PropertyOf, PropertyProblem, Setting};
 use crate::parse::relevance::ignored_property;
 use crate::parse::set::Change;
 use crate::syntax::diagnostic::{Problems, Severity, closest, code};

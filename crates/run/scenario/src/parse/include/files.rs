@@ -1,9 +1,8 @@
 //! The caller's access to the files that a scenario names.
 
-use crate::syntax::diagnostic::{Problems, Source, Spanned};
-
-/// A property of a file: its name and its value.
-pub type Setting = (Spanned<String>, Spanned<String>);
+use super::deployment::model::Deployment;
+use crate::parse::property::Setting;
+use crate::syntax::diagnostic::{Problems, Source, code};
 
 /// Reads the files that a scenario names.
 pub trait Files {
@@ -18,4 +17,10 @@ pub trait Files {
     /// The properties in a node's configuration file, as a real node reads them. A value with a placeholder that cannot
     /// be resolved stays as it is written, and has a problem `code::UNRESOLVED` at its place.
     fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting>;
+
+    /// The cluster that a YAML file deploys, as the crate `deployment` reads it. `None` after an error.
+    fn deployment(&self, _source: &Source, problems: &mut Problems) -> Option<Deployment> {
+        problems.whole(code::UNREADABLE, "this scenario was loaded without a reader of deployments");
+        None
+    }
 }

@@ -6,10 +6,10 @@
 use protocol::run_time::MILLISECOND;
 
 use super::clients::Kind;
-use super::files::Setting;
 use crate::model::IDEMPOTENT_IN_FLIGHT;
 use crate::model::shape::IGNORE_KEYS;
 use crate::parse::key::kafka::Of;
+use crate::parse::property::Setting;
 use crate::parse::reader::producer::KAFKA_REQUEST_TIMEOUT;
 use crate::syntax::diagnostic::{Problems, code};
 use crate::syntax::document::{Entry, TomlValue};

@@ -5,7 +5,7 @@
 
 pub(crate) mod clients;
 mod cluster;
-mod deployment;
+pub(crate) mod deployment;
 mod files;
 mod format;
 pub(crate) mod java;
@@ -17,7 +17,7 @@ mod tests;
 
 use std::ops::Range;
 
-pub use files::{Files, Setting};
+pub use files::Files;
 pub(crate) use format::Format;
 
 use crate::derived::omissions::Remarks;
@@ -308,7 +308,7 @@ impl Includer<'_> {
         let described = self.read(&name, &span, Format::Cluster, |files, source, problems| {
             let is_replaced = |name: &str| cluster::replacement(root, name).is_some();
             if deployment::is_yaml(source) {
-                let deployment = deployment::read(source, files, &is_replaced, problems)?;
+                let deployment = deployment::validate(files.deployment(source, problems)?, &is_replaced, problems)?;
                 let described = cluster::describe(root, changes, &deployment.common(), Some(&deployment), problems);
                 for node in &deployment.nodes {
                     placeholders::hide_resolved(&node.settings, source, problems);

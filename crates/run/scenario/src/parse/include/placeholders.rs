@@ -1,7 +1,6 @@
 //! What becomes of the placeholders in a file of properties, which the caller has tried to resolve.
 
-use super::files::Setting;
-use crate::parse::property::{self, PropertyOf, PropertyProblem};
+use crate::parse::property::{self, PropertyOf, PropertyProblem, Setting};
 use crate::parse::relevance::ignored_server_property;
 use crate::syntax::diagnostic::{Problems, Severity, Source, code};
 

@@ -1,7 +1,7 @@
 //! Nothing that a user says about a cluster is dropped or added silently.
 
 use crate::parse::relevance::{ignored_property, ignored_server_property};
-use crate::{Files, Problems, Reading, Rejection, Scenario, Setting, Source, Spanned, code, node};
+use crate::{Files, Problems, Reading, Rejection, Setting, Source, Spanned, code, node};
 
 const BASE: &str = r#"schema = 2
 name = "base"
@@ -34,10 +34,6 @@ fn read(scenario: &str, sets: &[&str], file: &str) -> Result<Reading, Box<Reject
 
 fn with_sets(sets: &[&str]) -> Result<Reading, Box<Rejection>> {
     read(&format!("{BASE}cluster.brokers = 3\n"), sets, "")
-}
-
-fn deployed(yaml: &str) -> Scenario {
-    read(BASE, &["cluster.properties=f.yml"], yaml).unwrap().scenario
 }
 
 fn codes(problems: &Problems) -> Vec<&'static str> {
@@ -142,104 +138,6 @@ fn an_assignment_holds_until_the_command_line_changes_what_it_is_for() {
     for wrong in ["1:1", "1:2,3", "0:1", "1:4", "1,,2", "c1"] {
         assert!(with_sets(&[&format!("topics.t.assignment='{wrong}'")]).is_err(), "{wrong}");
     }
-}
-
-const COMPOSE: &str = "
-x-common: &common
-  KAFKA_PROCESS_ROLES: broker
-  KAFKA_MIN_INSYNC_REPLICAS: ${MIN_ISR:-2}
-  KAFKA_SSL_KEY_PASSWORD: hunter2
-services:
-  second:
-    image: apache/kafka:3.9.1
-    environment: { <<: *common, KAFKA_NODE_ID: 2, KAFKA_BROKER_RACK: west, KAFKA_LOG_RETENTION_HOURS: 1 }
-  first:
-    image: confluentinc/cp-kafka:7.9.0
-    environment: { <<: *common, KAFKA_NODE_ID: 1, KAFKA_BROKER_RACK: east }
-  controller:
-    image: bitnami/kafka
-    environment: [KAFKA_CFG_NODE_ID=9, KAFKA_CFG_PROCESS_ROLES=controller, KAFKA_CFG_BROKER_SESSION_TIMEOUT_MS=7000]
-  setup: { image: apache/kafka, command: create-topics }
-";
-
-#[test]
-fn a_compose_file_gives_each_node_its_properties() {
-    let scenario = deployed(COMPOSE);
-    let cluster = &scenario.cluster;
-    assert_eq!((cluster.brokers, cluster.controllers, cluster.rack("west")), (2, 1, vec!["b2".to_owned()]));
-    assert_eq!(cluster.config["min.insync.replicas"], "2");
-    assert_eq!(cluster.config["wavetank.eligible.leader.replicas.version"], "0");
-    assert_eq!(cluster.host_config["b2"]["log.retention.hours"], "1");
-    assert_eq!(cluster.host_config["c1"]["broker.session.timeout.ms"], "7000");
-    assert_eq!(scenario.ignored(), ["ssl.*"]);
-    assert!(!scenario.resolved().contains("hunter2"));
-}
-
-const STRIMZI: &str = "
-apiVersion: kafka.strimzi.io/v1
-kind: Kafka
-spec:
-  kafka: { rack: { topologyKey: zone }, tieredStorage: {}, config: { default.replication.factor: 3 } }
-";
-
-#[test]
-fn strimzi_resources_give_nodes_racks_and_disks() {
-    let pool = |spec: &str| format!("---\nkind: KafkaNodePool\nspec: {{ {spec} }}\n");
-    let brokers = pool("replicas: 4, roles: [broker], storage: { volumes: [{ id: 0 }, { id: 1 }] }");
-    let scenario = deployed(&format!("{STRIMZI}{brokers}{}", pool("replicas: 3, roles: [controller]")));
-    let cluster = &scenario.cluster;
-    assert_eq!((cluster.brokers, cluster.controllers, cluster.racks().len()), (4, 3, 3));
-    assert_eq!((scenario.topics[0].replicas.value, node::layout(&scenario, "b1").for_replicas.len()), (3, 2));
-    assert!(scenario.ignored().contains(&"`tieredStorage`".to_owned()));
-}
-
-#[test]
-fn yaml_that_cannot_be_understood_is_refused_once() {
-    let mut aliases = "services:\na0: &a0 x\n".to_owned();
-    for level in 0..40 {
-        aliases.push_str(&format!("a{next}: &a{next} [*a{level}, *a{level}]\n", next = level + 1));
-    }
-    for yaml in [
-        STRIMZI,
-        "controller:\n  replicaCount: 3\n",
-        "services:\n  db: { image: postgres }\n",
-        "services: [",
-        &COMPOSE.replace(":-2", ""),
-        &COMPOSE.replace("ID: 2", "ID: 1"),
-        &aliases,
-    ] {
-        let rejection = read(BASE, &["cluster.properties=f.yml"], yaml).expect_err(yaml);
-        assert_eq!(rejection.problems.list.len(), 1, "{yaml}");
-        assert!(!rejection.problems.render(&rejection.source, false).contains("hunter2"));
-    }
-}
-
-#[test]
-fn every_file_with_zookeeper_gets_its_feature_levels_and_names_kraft() {
-    for file in [
-        "zookeeper.connect=zk:2181",
-        "services:\n  kafka: { build: ., environment: { KAFKA_ZOOKEEPER_CONNECT: zk } }\n",
-        "apiVersion: v1\nkind: Kafka\nspec: { kafka: { version: 2.3.1, replicas: 3 }, zookeeper: { replicas: 3 } }\n",
-    ] {
-        let Reading { scenario, problems, source, .. } =
-            read(BASE, &["cluster.properties=f", "load.r.protocol=consumer"], file).unwrap();
-        assert_eq!(scenario.cluster.config["wavetank.eligible.leader.replicas.version"], "0", "{file}");
-        assert_eq!(scenario.ignored()[1], "ZooKeeper (simulated as KRaft)");
-
-        let warnings = problems.render(&source, false);
-        assert!(warnings.contains("uses KRaft") && warnings.contains("too old"), "{warnings}");
-    }
-}
-
-#[test]
-fn a_group_protocol_that_the_kafka_version_lacks_is_named() {
-    let is_named = |tag: &str, protocol: &str| {
-        let file = format!("services:\n  kafka:\n    image: apache/kafka:{tag}\n");
-        let reading = read(BASE, &["cluster.properties=f", &format!("load.r.protocol={protocol}")], &file).unwrap();
-        reading.scenario.ignored().concat().contains("too old")
-    };
-    assert!(is_named("3.9.1", "consumer") && is_named("4.1.0", "share"));
-    assert!(!is_named("3.9.1", "classic") && !is_named("4.0.0", "consumer") && !is_named("latest", "share"));
 }
 
 #[test]

@@ -3,8 +3,7 @@
 use collections::{SortedMap, SortedSet};
 
 use crate::derived::omissions::Remarks;
-use crate::parse::include::files::Setting;
-use crate::parse::property::OURS;
+use crate::parse::property::{OURS, Setting};
 use crate::syntax::diagnostic::Spanned;
 
 pub const MAX_BROKERS: usize = 99;
@@ -26,7 +25,7 @@ const REPLICATION_FACTORS: [&str; 3] =
 /// A major and a minor version of Kafka.
 pub type Version = (u32, u32);
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct DeployedNode {
     /// Its service, or its pool and number.
     pub name: String,
@@ -34,6 +33,9 @@ pub struct DeployedNode {
     /// A ZooKeeper server counts as a controller.
     pub is_controller: bool,
     pub settings: Vec<Setting>,
+    /// The properties of `settings` whose values only the running deployment knows, because they depend on a variable
+    /// or on a config provider. Such a value has a placeholder for the unknown part.
+    pub unresolved: SortedSet<String>,
 }
 
 /// A topic that the deployment creates. A missing count means the brokers' default.
@@ -64,12 +66,6 @@ pub fn implied(name: &str, value: &str) -> Setting {
     (Spanned::new(name.to_owned(), 0..0), Spanned::new(value.to_owned(), 0..0))
 }
 
-/// The major and minor version in `3.9.1` or `3.8-IV0`.
-pub fn parse_version(text: &str) -> Option<Version> {
-    let mut numbers = text.split(['.', '-']).map(|part| part.parse().ok());
-    numbers.next()?.zip(numbers.next().unwrap_or(Some(u32::MAX)))
-}
-
 /// The last version of Kafka that can use ZooKeeper.
 pub const LAST_WITH_ZOOKEEPER: Version = (3, 9);
 
@@ -93,7 +89,7 @@ impl DeployedNode {
     }
 
     /// For example `kafka-1 (broker+controller, rack east)`.
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let roles = match (self.is_broker, self.is_controller) {
             (true, true) => "broker+controller",
             (true, false) => "broker",
@@ -106,7 +102,7 @@ impl DeployedNode {
 
 impl Deployment {
     /// Those that are also controllers come first, because the simulated voters are the first brokers.
-    pub fn brokers(&self) -> impl Iterator<Item = &DeployedNode> {
+    pub(crate) fn brokers(&self) -> impl Iterator<Item = &DeployedNode> {
         let voters = self.nodes.iter().filter(|node| node.is_broker && node.is_controller);
         voters.chain(self.nodes.iter().filter(|node| node.is_broker && !node.is_controller))
     }
@@ -117,17 +113,17 @@ impl Deployment {
     }
 
     /// The number of voters, if they are some of the brokers but not all.
-    pub fn voting_brokers(&self) -> Option<usize> {
+    pub(crate) fn voting_brokers(&self) -> Option<usize> {
         let voters = self.nodes.iter().filter(|node| node.is_controller).count();
         (self.is_combined() && voters < self.nodes.len()).then_some(voters)
     }
 
-    pub fn dedicated_controllers(&self) -> Vec<&DeployedNode> {
+    pub(crate) fn dedicated_controllers(&self) -> Vec<&DeployedNode> {
         if self.is_combined() { Vec::new() } else { self.nodes.iter().filter(|node| node.is_controller).collect() }
     }
 
     /// The nodes by their simulated hosts, in a cluster with these numbers of hosts.
-    pub fn hosts(&self, brokers: i64, controllers: i64) -> Vec<(String, &DeployedNode)> {
+    pub(crate) fn hosts(&self, brokers: i64, controllers: i64) -> Vec<(String, &DeployedNode)> {
         let brokers = (1..=brokers)
             .map(|number| format!("b{number}"))
             .zip(self.brokers().collect::<Vec<_>>().into_iter().cycle());
@@ -136,7 +132,7 @@ impl Deployment {
     }
 
     /// The default replication factors in which the brokers differ.
-    pub fn disputed_replication_factors(&self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn disputed_replication_factors(&self) -> impl Iterator<Item = &'static str> {
         REPLICATION_FACTORS.into_iter().filter(|property| {
             let values = SortedSet::from_iter(self.brokers().map(|broker| broker.value(property)));
             values.len() > 1
@@ -144,7 +140,7 @@ impl Deployment {
     }
 
     /// The settings that all brokers share, with the first broker's addresses.
-    pub fn common(&self) -> Vec<Setting> {
+    pub(crate) fn common(&self) -> Vec<Setting> {
         let mut counts: SortedMap<(&str, &str), usize> = SortedMap::new();
         for (name, value) in self.brokers().flat_map(|broker| &broker.settings) {
             *counts.entry((name.value.as_str(), value.value.as_str())).or_default() += 1;

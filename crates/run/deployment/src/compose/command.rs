@@ -3,9 +3,10 @@
 //! A command is often a script inside `sh -c`. Property values and topic names have no spaces, so the text is split
 //! into words without regard to its quotes.
 
+use scenario::deployed::DeployedTopic;
+
 use super::service::file_name;
 use super::variables::{self, Budget, Variables};
-use crate::parse::include::deployment::model::DeployedTopic;
 
 const SERVER: &str = "kafka-server-start";
 const TOPICS_TOOL: &str = "kafka-topics";
@@ -43,7 +44,7 @@ fn program_name(word: &str) -> &str {
 impl Command {
     /// `variables` are those of the container, which its shell substitutes.
     pub fn parse(text: &str, variables: &Variables, budget: &mut Budget) -> Self {
-        let text = variables::interpolate(text, &[variables], budget).replace("\\\n", " ");
+        let text = variables::interpolate(text, &[variables], budget).text.replace("\\\n", " ");
         let mut statements: Vec<Vec<String>> = Vec::new();
         for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
             for statement in line.split([';', '&', '|']) {

@@ -4,10 +4,13 @@ use std::ops::Range;
 use std::path::Path;
 
 use collections::SortedMap;
+use scenario::{Spanned, yaml};
 
 use super::variables::Variables;
-use crate::syntax::diagnostic::Spanned;
-use crate::syntax::yaml::Node;
+use crate::values::Expanded;
+
+/// YAML after interpolation.
+pub type Node = yaml::Node<Expanded>;
 
 /// One YAML document of a project, after interpolation.
 pub struct ComposeFile {
@@ -64,10 +67,10 @@ pub struct Service {
     pub name: String,
     /// Where the user's file defines or includes the service.
     pub span: Range<usize>,
-    pub image: Option<String>,
+    pub image: Option<Expanded>,
     pub is_built: bool,
     /// The variables of `environment`. One without a value is taken from the shell.
-    pub environment: SortedMap<String, Spanned<Option<String>>>,
+    pub environment: SortedMap<String, Spanned<Option<Expanded>>>,
     pub env_files: Vec<EnvFile>,
     /// The variables of `env_files`.
     pub file_variables: Variables,
@@ -97,7 +100,7 @@ impl Service {
             let values = node.one_or_more(&[]);
             let texts = || values.iter().filter_map(|value| value.text(&[]));
             match key.value.as_str() {
-                "image" => self.image = node.text(&[]).map(str::to_owned),
+                "image" => self.image = node.scalar(&[]).cloned(),
                 "build" => self.is_built = true,
                 "environment" => self.merge_environment(node, variables),
                 "env_file" => self.env_files.extend(values.iter().filter_map(|it| env_file_of(it, file))),
@@ -137,23 +140,23 @@ impl Service {
 
     /// `environment` is a map, or a list of `NAME=value`.
     fn merge_environment(&mut self, environment: &Node, variables: &Variables) {
-        let mut set = |name: &str, value: Option<&str>, node: &Node| {
+        let mut set = |name: &str, value: Option<Expanded>, node: &Node| {
             if is_reset(node) {
                 self.environment.remove(name);
             } else {
-                let value = value.map(str::to_owned).or_else(|| variables.get(name).cloned());
+                let value = value.or_else(|| variables.get(name).cloned());
                 self.environment.insert(name.to_owned(), Spanned::new(value, node.span.clone()));
             }
         };
 
         for (name, node) in environment.entries() {
-            set(&name.value, node.text(&[]), node);
+            set(&name.value, node.scalar(&[]).cloned(), node);
         }
         for node in environment.items(&[]) {
-            let text = node.text(&[]).unwrap_or_default();
-            match text.split_once('=') {
-                Some((name, value)) => set(name, Some(value), node),
-                None => set(text, None, node),
+            let item = node.scalar(&[]).cloned().unwrap_or_default();
+            match item.text.split_once('=') {
+                Some((name, value)) => set(name, Some(item.part(value)), node),
+                None => set(&item.text, None, node),
             }
         }
     }

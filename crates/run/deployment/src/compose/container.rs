@@ -1,21 +1,19 @@
 //! What the container of a service does: whether it runs a Kafka node, with which properties, and which topics it
 //! creates.
 
+use std::ops::Range;
+
 use collections::SortedMap;
 use config::names::{self, Standing};
+use scenario::deployed::{self, DeployedNode, DeployedTopic, LAST_WITH_ZOOKEEPER, Version, feature_levels};
+use scenario::{Problems, Remarks, Setting, Source, Spanned, code, ignored_server_property};
 
 use super::command::Command;
 use super::images::{self, Base, Image, TOPICS_SEPARATOR};
 use super::project::Loader;
 use super::service::{MountSource, Service, file_name};
 use super::variables::Variables;
-use crate::derived::omissions::Remarks;
-use crate::parse::include::deployment::model::{
-    DeployedNode, DeployedTopic, LAST_WITH_ZOOKEEPER, Version, feature_levels, implied, uses_zookeeper,
-};
-use crate::parse::include::files::Setting;
-use crate::parse::relevance::ignored_server_property;
-use crate::syntax::diagnostic::{Problems, Source, Spanned, code};
+use crate::values::Expanded;
 
 /// A service that sets one of these is meant to be a node.
 const NODE_PROPERTIES: [&str; 4] = ["process.roles", "listeners", "advertised.listeners", "advertised.host.name"];
@@ -37,6 +35,28 @@ const IMAGE_DEPENDENT_DEFAULTS: [(&str, &str); 4] = [
     ("group.initial.rebalance.delay.ms", "3000"),
 ];
 
+/// A property of a node, with its place in the user's file.
+struct Property {
+    name: String,
+    value: Expanded,
+    span: Range<usize>,
+}
+
+impl Property {
+    fn to_setting(&self) -> Setting {
+        [&self.name, &self.value.text].map(|text| Spanned::new(text.clone(), self.span.clone())).into()
+    }
+}
+
+/// A property that follows from the image, and has no place in a file.
+fn implied(name: &str, value: &str) -> Property {
+    Property { name: name.to_owned(), value: Expanded::literal(value), span: 0..0 }
+}
+
+fn uses_zookeeper(properties: &[Property]) -> bool {
+    deployed::uses_zookeeper(&Vec::from_iter(properties.iter().map(Property::to_setting)))
+}
+
 pub struct Container<'a> {
     pub service: &'a Service,
     variables: Variables,
@@ -53,7 +73,7 @@ impl<'a> Container<'a> {
         let variables = service.variables();
         let command =
             Command::parse(&format!("{} {}", service.entrypoint, service.command), &variables, &mut loader.budget);
-        let (repository, tag) = images::split_reference(service.image.as_deref().unwrap_or_default());
+        let (repository, tag) = images::split_reference(service.image.as_ref().map_or("", |it| &it.text));
         let known = Image::find(repository, tag);
         let image = known.unwrap_or_else(|| Image::guess(variables.keys()));
         Self { service, variables, command, image, is_image_known: known.is_some(), repository, tag }
@@ -62,7 +82,7 @@ impl<'a> Container<'a> {
     /// The number of servers that a ZooKeeper container lists as its ensemble, or 0.
     pub fn ensemble_size(&self) -> usize {
         let list = self.variables.get("ZOOKEEPER_SERVERS").or(self.variables.get("ZOO_SERVERS"));
-        let entries = list.map_or("", String::as_str).split([';', ',', ' ', '\n']);
+        let entries = list.map_or("", |it| &it.text).split([';', ',', ' ', '\n']);
 
         // A server has a host and two ports. Its client port may follow a semicolon.
         entries.filter(|entry| entry.matches(':').count() >= 2).count()
@@ -83,10 +103,10 @@ impl<'a> Container<'a> {
         let is_named_kafka = self.is_image_known || self.repository.ends_with("kafka") || is_built_node;
         let mut settings = self.variable_settings();
         if !is_named_kafka {
-            settings.retain(|(_, value)| self.service.environment.values().any(|own| own.span == value.span));
+            settings.retain(|setting| self.service.environment.values().any(|own| own.span == setting.span));
         }
-        settings.iter().any(|(name, value)| match name.value.as_str() {
-            "node.id" | "broker.id" => value.value.trim().parse::<u32>().is_ok(),
+        settings.iter().any(|setting| match setting.name.as_str() {
+            "node.id" | "broker.id" => setting.value.text.trim().parse::<u32>().is_ok(),
             "zookeeper.connect" => is_built_node,
             name => NODE_PROPERTIES.contains(&name),
         })
@@ -102,7 +122,8 @@ impl<'a> Container<'a> {
             _ => self.script_settings(version, loader, remarks)?,
         };
         if self.image.takes_overrides || self.command.server_file().is_some() {
-            settings.extend(self.command.overrides().map(|(name, value)| self.setting(name, value)));
+            settings
+                .extend(self.command.overrides().map(|(name, value)| self.setting(name, Expanded::shell_word(value))));
         } else {
             let dropped = self.command.overrides().filter_map(|(name, value)| ignored_server_property(name, value));
             remarks.details.extend(dropped.map(|name| format!("--override {name}, which the image ignores too")));
@@ -112,14 +133,20 @@ impl<'a> Container<'a> {
         if has_zookeeper {
             version = Some(LAST_WITH_ZOOKEEPER);
         }
-        settings.splice(..0, version.into_iter().flat_map(feature_levels));
-        let last_of_each = SortedMap::from_iter(settings.into_iter().map(|it| (it.0.value.clone(), it)));
+        let levels = version.into_iter().flat_map(feature_levels);
+        settings.splice(..0, levels.map(|(name, value)| implied(&name.value, &value.value)));
+        let last_of_each = SortedMap::from_iter(settings.into_iter().map(|it| (it.name.clone(), it)));
 
-        let name = self.service.name.clone();
-        let settings = last_of_each.into_values().collect();
-        let mut node = DeployedNode { name, is_broker: true, is_controller: !has_zookeeper, settings };
+        let unresolved = last_of_each.values().filter(|it| it.value.is_unresolved || it.value.uses_config_provider());
+        let mut node = DeployedNode {
+            name: self.service.name.clone(),
+            is_broker: true,
+            is_controller: !has_zookeeper,
+            settings: last_of_each.values().map(Property::to_setting).collect(),
+            unresolved: unresolved.map(|it| it.name.clone()).collect(),
+        };
         match node.value("process.roles").map(str::to_owned) {
-            Some(roles) if !roles.contains('$') => {
+            Some(roles) if !node.unresolved.contains("process.roles") => {
                 node.is_broker = roles.contains("broker");
                 node.is_controller = roles.contains("controller");
             }
@@ -131,8 +158,8 @@ impl<'a> Container<'a> {
         Some((node, version))
     }
 
-    fn setting(&self, name: &str, value: &str) -> Setting {
-        [name, value].map(|text| Spanned::new(text.to_owned(), self.service.span.clone())).into()
+    fn setting(&self, name: &str, value: Expanded) -> Property {
+        Property { name: name.to_owned(), value, span: self.service.span.clone() }
     }
 
     /// The properties that the image's script writes. Later ones win.
@@ -141,14 +168,14 @@ impl<'a> Container<'a> {
         version: Option<Version>,
         loader: &mut Loader<'_>,
         remarks: &mut Remarks,
-    ) -> Option<Vec<Setting>> {
+    ) -> Option<Vec<Property>> {
         let image = self.image;
         let of_variables = self.variable_settings();
         self.record_dropped_variables(remarks);
 
         if let Some(source) = image.complete_files.iter().find_map(|path| self.read_mounted(path, loader, remarks)) {
-            for (name, value) in of_variables {
-                if let Some(name) = ignored_server_property(&name.value, &value.value) {
+            for setting in of_variables {
+                if let Some(name) = ignored_server_property(&setting.name, &setting.value.text) {
                     remarks.details.push(format!("the variable for {name}, as the image uses the mounted file"));
                 }
             }
@@ -178,7 +205,7 @@ impl<'a> Container<'a> {
         version: Option<Version>,
         loader: &mut Loader<'_>,
         remarks: &mut Remarks,
-    ) -> Option<Vec<Setting>> {
+    ) -> Option<Vec<Property>> {
         // A relative path begins in the working directory of the image, which is unknown.
         let relative = format!("/{}", file.trim_start_matches("./"));
         let mounted = self.service.mounts().find(|mount| mount.target.ends_with(&relative));
@@ -203,7 +230,7 @@ impl<'a> Container<'a> {
         Some(settings)
     }
 
-    fn sample_settings(&self, version: Option<Version>, has_zookeeper: bool) -> Vec<Setting> {
+    fn sample_settings(&self, version: Option<Version>, has_zookeeper: bool) -> Vec<Property> {
         let mut properties = images::sample_properties(if has_zookeeper { Some(LAST_WITH_ZOOKEEPER) } else { version });
         if has_zookeeper {
             properties.extend(self.image.zookeeper_defaults);
@@ -212,24 +239,23 @@ impl<'a> Container<'a> {
     }
 
     /// The properties that the image makes of the variables. Later ones win.
-    fn variable_settings(&self) -> Vec<Setting> {
+    fn variable_settings(&self) -> Vec<Property> {
         let mut settings = Vec::new();
         settings.extend(self.image.role_variable.map(|variable| self.mode_setting(variable)));
         for property_of in [Image::prefixed_property, Image::aliased_property] {
             for (variable, value) in self.variables.iter() {
-                if let Some(property) = property_of(self.image, variable) {
-                    let span = self.service.span_of(variable);
-                    settings.push((Spanned::new(property, span.clone()), Spanned::new(value.clone(), span)));
+                if let Some(name) = property_of(self.image, variable) {
+                    settings.push(Property { name, value: value.clone(), span: self.service.span_of(variable) });
                 }
             }
         }
         // Kafka does not know what the prefix of another image leaves of a name.
-        settings.retain(|(name, _)| !name.value.starts_with("cfg."));
+        settings.retain(|setting| !setting.name.starts_with("cfg."));
         settings
     }
 
     /// What selects ZooKeeper or KRaft in an image that has a variable for the role.
-    fn mode_setting(&self, role_variable: &str) -> Setting {
+    fn mode_setting(&self, role_variable: &str) -> Property {
         let may_use_zookeeper = match self.image.kafka_version(self.tag) {
             Some(version) => version <= LAST_WITH_ZOOKEEPER,
             None => self.variables.contains_key("ZOOKEEPER_CONNECT"),
@@ -238,7 +264,7 @@ impl<'a> Container<'a> {
             return implied("zookeeper.connect", "localhost:2181");
         }
 
-        match self.variables.get(role_variable).map(String::as_str) {
+        match self.variables.get(role_variable).map(Expanded::as_ref) {
             Some(role @ ("broker" | "controller")) => implied("process.roles", role),
             _ => implied("process.roles", "broker,controller"),
         }
@@ -264,13 +290,18 @@ impl<'a> Container<'a> {
         }
     }
 
-    fn file_settings(&self, source: &Source, loader: &mut Loader<'_>) -> Option<Vec<Setting>> {
+    fn file_settings(&self, source: &Source, loader: &mut Loader<'_>) -> Option<Vec<Property>> {
         let mut found = Problems::default();
         let settings = loader.files.settings(source, &mut found);
         // An unresolved placeholder stays in its value, and is reported if the value matters.
         found.list.retain(|problem| problem.code != code::UNRESOLVED);
         loader.check_file(source, found, &self.service.span)?;
-        Some(settings.iter().map(|(name, value)| self.setting(&name.value, &value.value)).collect())
+        Some(
+            settings
+                .iter()
+                .map(|(name, value)| self.setting(&name.value, Expanded::with_placeholders(&value.value)))
+                .collect(),
+        )
     }
 
     /// Names the variables that are meant as properties, but have the prefix of another image.
@@ -279,7 +310,8 @@ impl<'a> Container<'a> {
             let Some(rest) = variable.strip_prefix("KAFKA_CFG_").or(variable.strip_prefix("KAFKA_")) else { continue };
             let meant = images::property_name(rest);
             let taken = self.image.aliased_property(variable).or(self.image.prefixed_property(variable));
-            let matters = names::of_node(&meant) == Standing::Acted && ignored_server_property(&meant, value).is_some();
+            let matters =
+                names::of_node(&meant) == Standing::Acted && ignored_server_property(&meant, &value.text).is_some();
             if matters && taken.as_ref() != Some(&meant) {
                 if self.is_image_known {
                     remarks.details.push(format!("{variable} ({meant}), which the image ignores too"));
@@ -306,7 +338,7 @@ impl<'a> Container<'a> {
         let service = self.service;
         if !self.is_image_known {
             self.record_unknown_image(node, remarks);
-        } else if self.tag.contains('$') {
+        } else if service.image.as_ref().is_some_and(|image| image.part(self.tag).is_unresolved) {
             remarks.assume("the Kafka version", format!("the newest Kafka, as the tag {} has no value", self.tag));
         }
         if self.command.has_unknown_statement(self.image.scripts) {
@@ -343,7 +375,7 @@ impl<'a> Container<'a> {
         let of_variables = self.variable_settings();
         let mut text = format!("{image} (unknown) {rules}");
         for (property, of_kafka) in IMAGE_DEPENDENT_DEFAULTS {
-            if !of_variables.iter().any(|(name, _)| name.value == property) {
+            if !of_variables.iter().any(|setting| setting.name == property) {
                 text.push_str(&format!(", {property}={}", node.value(property).unwrap_or(of_kafka)));
             }
         }
@@ -368,8 +400,8 @@ impl<'a> Container<'a> {
         if let Some(list) = list
             && self.is_node()
         {
-            let separators = self.variables.get(TOPICS_SEPARATOR).map_or(",", String::as_str);
-            let items = list.split(|letter| letter == '\n' || separators.contains(letter)).map(str::trim);
+            let separators = self.variables.get(TOPICS_SEPARATOR).map_or(",", |it| &it.text);
+            let items = list.text.split(|letter| letter == '\n' || separators.contains(letter)).map(str::trim);
             topics.extend(items.filter(|item| !item.is_empty()).map(topic_of));
         }
         topics

@@ -1,13 +1,15 @@
 //! Compose's variables: their interpolation into a text, and the files that define them, such as `.env`.
 //!
 //! The environment of this process is not read, because a run depends only on its files. A variable that has no value
-//! therefore stays in the text as `${NAME}`, and counts as unknown wherever the text matters.
+//! therefore stays in the text as `${NAME}`, and marks the text as unresolved.
 
 use collections::SortedMap;
 
+use crate::values::Expanded;
+
 const MAX_NESTING: usize = 32;
 
-pub type Variables = SortedMap<String, String>;
+pub type Variables = SortedMap<String, Expanded>;
 
 /// Limits the text that is read and substituted, because files and variables can repeat each other exponentially.
 pub struct Budget {
@@ -33,44 +35,48 @@ impl Budget {
 }
 
 /// Replaces `$NAME`, `${NAME}` with any operator, and `$$`. An earlier scope wins over a later one.
-pub fn interpolate(text: &str, scopes: &[&Variables], budget: &mut Budget) -> String {
+pub fn interpolate(text: &str, scopes: &[&Variables], budget: &mut Budget) -> Expanded {
     interpolate_nested(text, scopes, budget, 0)
 }
 
-fn interpolate_nested(text: &str, scopes: &[&Variables], budget: &mut Budget, depth: usize) -> String {
-    let mut result = String::new();
+fn interpolate_nested(text: &str, scopes: &[&Variables], budget: &mut Budget, depth: usize) -> Expanded {
+    let mut result = Expanded::default();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
-        result.push_str(before);
+        result.text.push_str(before);
         let (expression, after) = if let Some(braced) = after.strip_prefix('{') {
-            let Some(end) = closing_brace(braced) else { return format!("{result}${after}") };
+            let Some(end) = closing_brace(braced) else {
+                return Expanded { text: format!("{}${after}", result.text), is_unresolved: true };
+            };
             (&braced[..end], &braced[end + 1..])
         } else {
             after.split_at(name_length(after))
         };
 
         if expression.is_empty() {
-            result.push('$');
+            result.text.push('$');
             rest = after.strip_prefix('$').unwrap_or(after);
             continue;
         }
         let value = evaluate(expression, scopes, budget, depth);
-        if !budget.spend(value.len()) {
+        if !budget.spend(value.text.len()) {
             return result;
         }
-        result.push_str(&value);
+        result.text.push_str(&value.text);
+        result.is_unresolved |= value.is_unresolved;
         rest = after;
     }
-    result + rest
+    result.text.push_str(rest);
+    result
 }
 
 /// The value of what stands between `${` and `}`.
-fn evaluate(expression: &str, scopes: &[&Variables], budget: &mut Budget, depth: usize) -> String {
+fn evaluate(expression: &str, scopes: &[&Variables], budget: &mut Budget, depth: usize) -> Expanded {
     let (name, operation) = expression.split_at(name_length(expression));
     let mut value = scopes.iter().find_map(|scope| scope.get(name));
     // After a colon, an empty variable counts as unset.
     if operation.starts_with(':') {
-        value = value.filter(|value| !value.is_empty());
+        value = value.filter(|value| !value.text.is_empty());
     }
 
     let mut operand = operation.strip_prefix(':').unwrap_or(operation).chars();
@@ -79,8 +85,8 @@ fn evaluate(expression: &str, scopes: &[&Variables], budget: &mut Budget, depth:
         (Some('-'), None) | (Some('+'), Some(_)) if depth < MAX_NESTING => {
             interpolate_nested(operand.as_str(), scopes, budget, depth + 1)
         }
-        (Some('+'), None) => String::new(),
-        _ => format!("${{{name}}}"),
+        (Some('+'), None) => Expanded::default(),
+        _ => Expanded { text: format!("${{{name}}}"), is_unresolved: true },
     }
 }
 
@@ -200,7 +206,7 @@ mod tests {
             ("${SET:?needed}|${UNSET:?needed}|$UNSET", "1|${UNSET}|${UNSET}"),
             ("$$SET $${SET} 5$ $1", "$SET ${SET} 5$ $1"),
         ] {
-            assert_eq!(interpolate(text, &[&variables], &mut Budget::new()), expected, "{text}");
+            assert_eq!(interpolate(text, &[&variables], &mut Budget::new()).text, expected, "{text}");
         }
     }
 
@@ -214,7 +220,7 @@ mod tests {
             ("V=\"$ONE\\t\\$ONE\\\"\nmore\"", "1\t$ONE\"\nmore"),
         ] {
             let variables = read(&format!("# comment\nONE=1\n\n{line}\nLAST=2")).unwrap();
-            assert_eq!([&variables["V"], &variables["LAST"]], [expected, "2"], "{line}");
+            assert_eq!([&variables["V"].text, &variables["LAST"].text], [expected, "2"], "{line}");
         }
         assert_eq!(read("A=1\nB=\"open\n"), Err(InvalidLine { number: 2 }));
         assert_eq!(read("A B=1"), Err(InvalidLine { number: 1 }));

@@ -5,11 +5,11 @@
 
 use std::ops::Range;
 
-use super::service::{ComposeFile, Service, beside, file_name, is_reset};
+use scenario::yaml::{self, Value};
+use scenario::{Files, Problem, Problems, Severity, Source, code};
+
+use super::service::{ComposeFile, Node, Service, beside, file_name, is_reset};
 use super::variables::{self, Budget, Variables};
-use crate::parse::include::files::Files;
-use crate::syntax::diagnostic::{Problem, Problems, Severity, Source, code};
-use crate::syntax::yaml::{self, Node, Value};
 
 /// The names that Compose finds by itself. Only then does it add the first of the override files.
 const DEFAULT_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
@@ -40,7 +40,7 @@ pub struct Loader<'a> {
 
 impl Loader<'_> {
     /// `documents` are those of the user's file at `path`.
-    pub fn load(&mut self, path: &str, documents: Vec<Node>) -> Option<Project> {
+    pub fn load(&mut self, path: &str, documents: Vec<yaml::Node>) -> Option<Project> {
         let mut project = Project::default();
         let mut variables = Variables::new();
         self.read_variables(&beside(path, ".env"), &(0..0), &Variables::new(), &mut variables)?;
@@ -139,37 +139,35 @@ impl Loader<'_> {
     fn interpolate(
         &mut self,
         path: &str,
-        documents: Vec<Node>,
+        documents: Vec<yaml::Node>,
         variables: &Variables,
         span: Option<&Range<usize>>,
     ) -> Vec<ComposeFile> {
-        let mut files = Vec::new();
-        for mut root in documents {
-            self.interpolate_node(&mut root, variables, span);
-            files.push(ComposeFile { path: path.to_owned(), root });
-        }
-        files
+        let roots = documents.into_iter().map(|root| self.interpolate_node(root, variables, span));
+        roots.map(|root| ComposeFile { path: path.to_owned(), root }).collect()
     }
 
-    fn interpolate_node(&mut self, node: &mut Node, variables: &Variables, span: Option<&Range<usize>>) {
+    fn interpolate_node(&mut self, node: yaml::Node, variables: &Variables, span: Option<&Range<usize>>) -> Node {
         // Aliases can make a tree much larger than its file.
         self.budget.spend(size_of::<Node>() + node.text(&[]).map_or(0, str::len));
-        node.span = span.unwrap_or(&node.span).clone();
-        match &mut node.value {
-            Value::Null => {}
-            Value::Scalar { text, .. } => *text = variables::interpolate(text, &[variables], &mut self.budget),
+        let value = match node.value {
+            Value::Null => Value::Null,
+            Value::Scalar { text, is_plain } => {
+                Value::Scalar { text: variables::interpolate(&text, &[variables], &mut self.budget), is_plain }
+            }
             Value::List(items) => {
-                for item in items {
-                    self.interpolate_node(item, variables, span);
-                }
+                Value::List(items.into_iter().map(|item| self.interpolate_node(item, variables, span)).collect())
             }
             Value::Map(entries) => {
-                for (key, value) in entries {
-                    key.span = span.unwrap_or(&key.span).clone();
-                    self.interpolate_node(value, variables, span);
+                let mut interpolated = Vec::new();
+                for (mut key, value) in entries {
+                    key.span = span.cloned().unwrap_or(key.span);
+                    interpolated.push((key, self.interpolate_node(value, variables, span)));
                 }
+                Value::Map(interpolated)
             }
-        }
+        };
+        Node { span: span.cloned().unwrap_or(node.span), value, tag: node.tag }
     }
 
     fn add_file(

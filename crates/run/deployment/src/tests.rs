@@ -2,8 +2,8 @@
 //! resources as its operator applies them.
 
 use proptest::prelude::*;
-
-use crate::{Files, Problems, Reading, Rejection, Scenario, Setting, Source, Spanned};
+use scenario::deployed::Deployment;
+use scenario::{Files, Problems, Reading, Rejection, Scenario, Setting, Source, Spanned, node};
 
 const SCENARIO: &str = r#"schema = 2
 name = "base"
@@ -31,11 +31,15 @@ impl Files for Folder<'_> {
         let pairs = source.text.lines().filter_map(|line| line.split_once(['=', ':']));
         pairs.map(|(name, value)| [name, value].map(|it| Spanned::new(it.trim().to_owned(), 0..0)).into()).collect()
     }
+
+    fn deployment(&self, source: &Source, problems: &mut Problems) -> Option<Deployment> {
+        crate::read(source, self, problems)
+    }
 }
 
 fn try_read(files: &[(&str, &str)]) -> Result<Reading, Box<Rejection>> {
     let sets = [format!("cluster.properties={}", files[0].0)];
-    crate::read_with("base.toml", SCENARIO.as_bytes(), &sets, Some(&Folder(files)))
+    scenario::read_with("base.toml", SCENARIO.as_bytes(), &sets, Some(&Folder(files)))
 }
 
 fn read(files: &[(&str, &str)]) -> Scenario {
@@ -44,6 +48,13 @@ fn read(files: &[(&str, &str)]) -> Scenario {
 
 fn read_yaml(text: &str) -> Scenario {
     read(&[("compose.yaml", text)])
+}
+
+/// The scenario also has a group with this protocol, and its topic has the cluster's default number of replicas.
+fn read_with_group(file: &str, protocol: &str) -> Reading {
+    let text = SCENARIO.replace("{ replicas = 1 }", "{}") + r#"load.r = { consume = "t", group = "g" }"#;
+    let sets = ["cluster.properties=f".to_owned(), format!("load.r.protocol={protocol}")];
+    scenario::read_with("base.toml", text.as_bytes(), &sets, Some(&Folder(&[("f", file)]))).unwrap()
 }
 
 fn refusal(files: &[(&str, &str)]) -> String {
@@ -222,6 +233,28 @@ fn variables_come_from_the_files_that_compose_reads() {
 }
 
 #[test]
+fn an_escaped_dollar_sign_is_text_and_a_variable_without_a_value_is_not() {
+    let variables = (".env", "QUOTED='a$b'\nINDIRECT=$UNSET");
+    for (value, rack) in [("a$$b", "a$b"), ("$${UNSET}", "${UNSET}"), ("$QUOTED", "a$b"), ("${UNSET:-a$$b}", "a$b")] {
+        for environment in [format!("{{ KAFKA_BROKER_RACK: '{value}' }}"), format!("['KAFKA_BROKER_RACK={value}']")] {
+            let yaml = service("apache/kafka", &format!("environment: {environment}"));
+            assert_eq!(read(&[("compose.yaml", &yaml), variables]).cluster.rack(rack), ["b1"], "{environment}");
+        }
+    }
+
+    for yaml in [
+        service("apache/kafka", "environment: { KAFKA_NUM_PARTITIONS: '${UNSET}' }"),
+        service("apache/kafka", "environment: [KAFKA_NUM_PARTITIONS=$INDIRECT]"),
+        service("apache/kafka", "environment: { KAFKA_NUM_PARTITIONS: '$${env:COUNT}' }"),
+        service("bitnami/kafka", "command: '/run.sh --override num.partitions=$$(nproc)'"),
+        strimzi("config: { num.partitions: '${env:COUNT}' }", &[("north", 3)]),
+    ] {
+        let message = refusal(&[("compose.yaml", &yaml), variables]);
+        assert!(message.contains("`num.partitions` depends on a variable"), "{message}");
+    }
+}
+
+#[test]
 fn extends_include_and_the_override_file_are_merged() {
     let scenario = read(&[
         ("compose.yaml", "include: [parts/kafka.yaml]"),
@@ -285,7 +318,7 @@ fn no_message_shows_a_value_of_a_file_of_variables() {
 fn a_broker_that_is_a_voter_stays_one_host() {
     let scenario = read_yaml(&nodes("apache/kafka", &["broker", "broker,controller", "broker"]));
     assert_eq!((scenario.cluster.brokers, scenario.cluster.controllers), (3, 0));
-    assert_eq!(property(&scenario, crate::parse::property::FIRST_VOTERS), Some("1"));
+    assert_eq!(property(&scenario, "wavetank.world.voters"), Some("1"));
     assert!(shown(&scenario, "hosts").starts_with("b1 is node2 (broker+controller)"));
 
     let mixed = read_yaml(&nodes("apache/kafka", &["broker,controller", "controller", "controller"]));
@@ -411,4 +444,101 @@ fn a_broker_may_list_any_part_of_its_zookeeper_ensemble() {
     for (ensemble, addresses) in [("", ["zk1:2181", "zk2:2181"]), (of_confluent, ["zk1:2181/a", "zk1:2181/b"])] {
         assert!(refusal(&[("compose.yaml", &file(ensemble, addresses))]).contains("several Kafka clusters"));
     }
+}
+
+const COMPOSE: &str = "
+x-common: &common
+  KAFKA_PROCESS_ROLES: broker
+  KAFKA_MIN_INSYNC_REPLICAS: ${MIN_ISR:-2}
+  KAFKA_SSL_KEY_PASSWORD: hunter2
+services:
+  second:
+    image: apache/kafka:3.9.1
+    environment: { <<: *common, KAFKA_NODE_ID: 2, KAFKA_BROKER_RACK: west, KAFKA_LOG_RETENTION_HOURS: 1 }
+  first:
+    image: confluentinc/cp-kafka:7.9.0
+    environment: { <<: *common, KAFKA_NODE_ID: 1, KAFKA_BROKER_RACK: east }
+  controller:
+    image: bitnami/kafka
+    environment: [KAFKA_CFG_NODE_ID=9, KAFKA_CFG_PROCESS_ROLES=controller, KAFKA_CFG_BROKER_SESSION_TIMEOUT_MS=7000]
+  setup: { image: apache/kafka, command: create-topics }
+";
+
+#[test]
+fn a_compose_file_gives_each_node_its_properties() {
+    let scenario = read_yaml(COMPOSE);
+    let cluster = &scenario.cluster;
+    assert_eq!((cluster.brokers, cluster.controllers, cluster.rack("west")), (2, 1, vec!["b2".to_owned()]));
+    assert_eq!(cluster.config["min.insync.replicas"], "2");
+    assert_eq!(cluster.config["wavetank.eligible.leader.replicas.version"], "0");
+    assert_eq!(cluster.host_config["b2"]["log.retention.hours"], "1");
+    assert_eq!(cluster.host_config["c1"]["broker.session.timeout.ms"], "7000");
+    assert_eq!(scenario.ignored(), ["ssl.*"]);
+    assert!(!scenario.resolved().contains("hunter2"));
+}
+
+const STRIMZI: &str = "
+apiVersion: kafka.strimzi.io/v1
+kind: Kafka
+spec:
+  kafka: { rack: { topologyKey: zone }, tieredStorage: {}, config: { default.replication.factor: 3 } }
+";
+
+#[test]
+fn strimzi_resources_give_nodes_racks_and_disks() {
+    let pool = |spec: &str| format!("---\nkind: KafkaNodePool\nspec: {{ {spec} }}\n");
+    let brokers = pool("replicas: 4, roles: [broker], storage: { volumes: [{ id: 0 }, { id: 1 }] }");
+    let yaml = format!("{STRIMZI}{brokers}{}", pool("replicas: 3, roles: [controller]"));
+    let scenario = read_with_group(&yaml, "classic").scenario;
+    let cluster = &scenario.cluster;
+    assert_eq!((cluster.brokers, cluster.controllers, cluster.racks().len()), (4, 3, 3));
+    assert_eq!((scenario.topics[0].replicas.value, node::layout(&scenario, "b1").for_replicas.len()), (3, 2));
+    assert!(scenario.ignored().contains(&"`tieredStorage`".to_owned()));
+}
+
+#[test]
+fn yaml_that_cannot_be_understood_is_refused_once() {
+    let mut aliases = "services:\na0: &a0 x\n".to_owned();
+    for level in 0..40 {
+        aliases.push_str(&format!("a{next}: &a{next} [*a{level}, *a{level}]\n", next = level + 1));
+    }
+    for yaml in [
+        STRIMZI,
+        "controller:\n  replicaCount: 3\n",
+        "services:\n  db: { image: postgres }\n",
+        "services: [",
+        &COMPOSE.replace(":-2", ""),
+        &COMPOSE.replace("ID: 2", "ID: 1"),
+        &aliases,
+    ] {
+        let rejection = try_read(&[("f.yml", yaml)]).expect_err(yaml);
+        assert_eq!(rejection.problems.list.len(), 1, "{yaml}");
+        assert!(!rejection.problems.render(&rejection.source, false).contains("hunter2"));
+    }
+}
+
+#[test]
+fn every_file_with_zookeeper_gets_its_feature_levels_and_names_kraft() {
+    for file in [
+        "zookeeper.connect=zk:2181",
+        "services:\n  kafka: { build: ., environment: { KAFKA_ZOOKEEPER_CONNECT: zk } }\n",
+        "apiVersion: v1\nkind: Kafka\nspec: { kafka: { version: 2.3.1, replicas: 3 }, zookeeper: { replicas: 3 } }\n",
+    ] {
+        let Reading { scenario, problems, source, .. } = read_with_group(file, "consumer");
+        assert_eq!(scenario.cluster.config["wavetank.eligible.leader.replicas.version"], "0", "{file}");
+        assert_eq!(scenario.ignored()[1], "ZooKeeper (simulated as KRaft)");
+
+        let warnings = problems.render(&source, false);
+        assert!(warnings.contains("uses KRaft") && warnings.contains("too old"), "{warnings}");
+    }
+}
+
+#[test]
+fn a_group_protocol_that_the_kafka_version_lacks_is_named() {
+    let is_named = |tag: &str, protocol: &str| {
+        let file = format!("services:\n  kafka:\n    image: apache/kafka:{tag}\n");
+        read_with_group(&file, protocol).scenario.ignored().concat().contains("too old")
+    };
+    assert!(is_named("3.9.1", "consumer") && is_named("4.1.0", "share"));
+    assert!(!is_named("3.9.1", "classic") && !is_named("4.0.0", "consumer") && !is_named("latest", "share"));
 }

@@ -1,7 +1,9 @@
 //! How the common Kafka images turn variables and mounted files into properties. The facts come from the start
 //! scripts of the images.
 
-use crate::parse::include::deployment::model::{LAST_WITH_ZOOKEEPER, Version, parse_version};
+use scenario::deployed::{LAST_WITH_ZOOKEEPER, Version};
+
+use crate::values::parse_version;
 
 pub const TOPICS_SEPARATOR: &str = "KAFKA_CREATE_TOPICS_SEPARATOR";
 /// Variables that look like properties, and that only scripts read.

@@ -10,13 +10,11 @@ mod service;
 mod variables;
 
 use collections::{SortedSet, StableSort};
+use scenario::deployed::{DeployedNode, Deployment, MAX_BROKERS, uses_zookeeper};
+use scenario::yaml::Node;
+use scenario::{Files, Problems, Remarks, code};
 use wording::counted;
 
-use super::model::{DeployedNode, Deployment, MAX_BROKERS, uses_zookeeper};
-use crate::derived::omissions::Remarks;
-use crate::parse::include::files::Files;
-use crate::syntax::diagnostic::{Problems, code};
-use crate::syntax::yaml::Node;
 use container::{Container, assume_empty};
 use project::{Loader, Project};
 use service::Service;
@@ -54,7 +52,7 @@ pub(super) fn read(path: &str, documents: Vec<Node>, files: &dyn Files, problems
 
 /// Removes the services of inactive profiles. If no node would be left, the profile of the first node is active.
 fn select_profiles(project: &Project, containers: &mut Vec<Container<'_>>, remarks: &mut Remarks) {
-    let listed = project.variables.get("COMPOSE_PROFILES").map_or("", String::as_str);
+    let listed = project.variables.get("COMPOSE_PROFILES").map_or("", |it| &it.text);
     let mut active = SortedSet::from_iter(listed.split(',').map(str::trim));
     let is_active = |service: &Service, active: &SortedSet<&str>| {
         service.profiles.is_empty()
@@ -154,7 +152,7 @@ fn complete_quorum(deployment: &mut Deployment, ensemble_size: usize) {
         let kind = if deployment.uses_zookeeper { "zookeeper" } else { "external" };
         for number in 1..=listed.unwrap_or(1).min(MAX_BROKERS) {
             let name = format!("{kind}-{number}");
-            deployment.nodes.push(DeployedNode { name, is_broker: false, is_controller: true, settings: Vec::new() });
+            deployment.nodes.push(DeployedNode { name, is_controller: true, ..DeployedNode::default() });
         }
     }
 

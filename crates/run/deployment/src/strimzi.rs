@@ -1,15 +1,13 @@
 //! Reads Strimzi's `Kafka` resource with its `KafkaNodePool` and `KafkaTopic` resources.
 
 use collections::SortedSet;
-
-use super::model::{
+use scenario::deployed::{
     DeployedNode, DeployedTopic, Deployment, LAST_WITH_ZOOKEEPER, MAX_BROKERS, Version, feature_levels, implied,
-    parse_version,
 };
-use crate::derived::omissions::Remarks;
-use crate::parse::include::files::Setting;
-use crate::syntax::diagnostic::{Problems, Spanned, code};
-use crate::syntax::yaml::Node;
+use scenario::yaml::Node;
+use scenario::{Problems, Remarks, Setting, Spanned, code};
+
+use crate::values::{Expanded, parse_version};
 
 /// The operator drops the properties that begin with one of these. From `KafkaClusterSpec` of Strimzi.
 const FORBIDDEN_PREFIXES: &[&str] = &[
@@ -221,11 +219,12 @@ fn add_nodes(
         let mut settings = settings.to_vec();
         settings.extend(log_dirs(pool.spec));
         settings.extend(zones.next().map(|zone| implied("broker.rack", zone)));
-        let name = format!("{}-{number}", pool.name);
+        let unresolved = settings.iter().filter(|(_, value)| Expanded::with_placeholders(&value.value).is_unresolved);
         deployment.nodes.push(DeployedNode {
-            name,
+            name: format!("{}-{number}", pool.name),
             is_broker: pool.is_broker,
             is_controller: pool.is_controller,
+            unresolved: unresolved.map(|(name, _)| name.value.clone()).collect(),
             settings,
         });
     }
