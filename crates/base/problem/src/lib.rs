@@ -77,6 +77,11 @@ impl<C> Problem<C> {
         Self { code, severity, title, place, label: None, notes: Vec::new() }
     }
 
+    /// Its bytes; `None` if it concerns a whole source, or none.
+    pub fn span(&self) -> Option<Range<usize>> {
+        self.place.as_ref()?.span.clone()
+    }
+
     /// Sets the text at the caret.
     pub fn label(&mut self, label: impl Into<String>) -> &mut Self {
         self.label = Some(label.into());

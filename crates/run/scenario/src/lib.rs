@@ -117,10 +117,7 @@ impl Rejection {
         let mut problems = Problems::default();
         let problem = problems.whole(code::UNREADABLE, why);
         problem.label = what_to_do;
-        Box::new(Self {
-            problems,
-            source: Source { path: problem::secret::hide_setting(path), text: String::new(), sets_from: 0 },
-        })
+        Box::new(Self { problems, source: Source::new(problem::secret::hide_setting(path), String::new()) })
     }
 }
 
@@ -159,7 +156,7 @@ fn read_checking(
 ) -> Result<Reading, Box<Rejection>> {
     let decoded = problem::decode_text(bytes)
         .map_err(|why| Rejection::unreadable(path, why.to_string(), Some("a scenario is a TOML file".to_owned())))?;
-    let mut source = Source { path: path.to_owned(), text: decoded.text.clone(), sets_from: 0 };
+    let mut source = Source::new(path.to_owned(), decoded.text.clone());
     let mut problems = Problems::default();
     if !sets.is_empty() {
         if !source.text.ends_with('\n') {
@@ -170,8 +167,6 @@ fn read_checking(
             source.text.push_str(&set.replace(['\n', '\r'], " "));
             source.text.push('\n');
         }
-    } else {
-        source.sets_from = source.text.len();
     }
     let is_workload = parse::workload::is_workload(path);
     let mut ignored = Vec::new();

@@ -276,9 +276,7 @@ impl<'a> Container<'a> {
         let rest = mount.remainder(path)?;
         match &mount.source {
             MountSource::Volume => None,
-            MountSource::Text(text) => {
-                Some(Source { path: path.to_owned(), text: text.clone(), sets_from: text.len() })
-            }
+            MountSource::Text(text) => Some(Source::new(path.to_owned(), text.clone())),
             MountSource::Path(source) => {
                 let file = loader.read(&format!("{source}{rest}"));
                 // A mount further up holds the data, and rarely the file.

@@ -81,8 +81,7 @@ impl Loader<'_> {
         }
         let (path, bytes) = self.files.read(path).ok()?;
         self.budget.spend(bytes.len());
-        let text = problem::decode_text(&bytes).ok()?.text;
-        Some(Source { path, sets_from: text.len(), text })
+        Some(Source::new(path, problem::decode_text(&bytes).ok()?.text))
     }
 
     pub fn check_budget(&mut self) -> Option<()> {

@@ -9,7 +9,6 @@ use crate::derived::index::Index;
 use crate::derived::timers::client_of;
 use crate::model::content::Values;
 use crate::model::handling::{CommitAt, SlowRecord};
-use crate::model::shape::RateSource;
 use crate::model::{Load, Work};
 use crate::syntax::diagnostic::code;
 use crate::syntax::units::{show_duration, show_size};
@@ -101,14 +100,8 @@ impl Lint<'_> {
 
     /// A producer refuses a record above its own limits, which a record of more than 1 MiB is by default.
     fn large_records(&mut self, load: &Load, client: &ClientConfig) {
-        let shape = &load.options.shape;
-        let mut largest = shape.sizes.as_ref().map_or(0, Quantiles::median);
-        if let Work::Produce(produce) = &load.work {
-            largest = largest.max(produce.pace.record);
-        }
-        if let RateSource::Steps(steps) = &shape.rate {
-            largest = steps.iter().filter_map(|step| step.record).fold(largest, u64::max);
-        }
+        let median = load.options.shape.sizes.as_ref().map_or(0, Quantiles::median);
+        let largest = median.max(load.largest_fixed_record());
         for (property, limit) in
             [("max.request.size", client.max_request_size), ("buffer.memory", client.buffer_memory)]
         {

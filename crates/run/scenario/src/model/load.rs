@@ -5,7 +5,7 @@ use client::GroupProtocol;
 use crate::model::handling::GiveUp;
 use crate::model::load_options::LoadOptions;
 use crate::model::queue::Queue;
-use crate::model::shape::FuzzerKind;
+use crate::model::shape::{FuzzerKind, RateSource};
 use crate::syntax::diagnostic::Spanned;
 
 /// `[load.NAME]`.
@@ -30,6 +30,13 @@ impl Load {
 
     pub(crate) const fn is_pipeline(&self) -> bool {
         self.reads() && self.writes()
+    }
+
+    /// The largest record size that the load names outside of a distribution, or 0.
+    pub(crate) fn largest_fixed_record(&self) -> u64 {
+        let usual = if let Work::Produce(produce) = &self.work { produce.pace.record } else { 0 };
+        let RateSource::Steps(steps) = &self.options.shape.rate else { return usual };
+        steps.iter().filter_map(|step| step.record).fold(usual, u64::max)
     }
 
     pub(crate) const fn is_echo(&self) -> bool {

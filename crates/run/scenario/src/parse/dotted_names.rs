@@ -79,10 +79,9 @@ fn rest_of_name(entry: &Entry, named: Named) -> Option<String> {
 
 fn label_errors(spans: [&Range<usize>; 3], suggestion: &str, problems: &mut Problems) {
     for problem in &mut problems.list {
-        let span = problem.place.as_ref().and_then(|place| place.span.as_ref());
         if problem.severity == Severity::Error
             && matches!(problem.code, code::UNKNOWN_KEY | code::MISSING_KEY | code::WRONG_TYPE)
-            && span.is_some_and(|span| spans.contains(&span))
+            && problem.span().is_some_and(|span| spans.contains(&&span))
         {
             problem.label(format!("did you mean `{suggestion}`?"));
             problem.notes.clear();

@@ -208,7 +208,7 @@ impl Families {
 
         let mut seen = SortedSet::new();
         problems.list.retain(|problem| {
-            let start = problem.place.as_ref().and_then(|place| place.span.as_ref()).map(|span| span.start);
+            let start = problem.span().map(|span| span.start);
             seen.insert((start, problem.title.replace(|letter: char| letter.is_ascii_digit(), "")))
         });
     }

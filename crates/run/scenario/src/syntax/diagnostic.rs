@@ -151,6 +151,11 @@ impl fmt::Debug for Source {
 }
 
 impl Source {
+    /// A text without lines of `--set`.
+    pub const fn new(path: String, text: String) -> Self {
+        Self { path, sets_from: text.len(), text }
+    }
+
     /// The line and the column of a byte, counted from 1. Columns count characters.
     pub fn line_and_column(&self, at: usize) -> (usize, usize) {
         let at = at.min(self.text.len());
@@ -194,14 +199,13 @@ impl Problems {
 
     /// Sorts by place. Problems of the whole file come first.
     pub fn sort(&mut self) {
-        let span = |problem: &Problem| problem.place.as_ref().and_then(|place| place.span.clone());
-        self.list.stable_sort_by_key(|problem| span(problem).map_or((0, 0), |span| (1 + span.start, span.end)));
+        self.list.stable_sort_by_key(|problem| problem.span().map_or((0, 0), |span| (1 + span.start, span.end)));
     }
 
     /// The problems as text with at most 100 columns, except for the user's own lines. `styled` adds terminal
     /// colours.
     pub fn render(&self, source: &Source, styled: bool) -> String {
-        let of_problem = |problem: &Problem| match problem.place.as_ref().and_then(|place| place.span.clone()) {
+        let of_problem = |problem: &Problem| match problem.span() {
             Some(span) if (source.sets_from..source.text.len()).contains(&span.start) => {
                 render_at_option(problem, span, source, styled)
             }

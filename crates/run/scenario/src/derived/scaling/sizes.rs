@@ -2,8 +2,7 @@
 
 use crate::derived::effective::Effective;
 use crate::model::scale::Factors;
-use crate::model::shape::RateSource;
-use crate::model::{Load, Scenario, Topic, Work};
+use crate::model::{Load, Scenario, Topic};
 
 /// The bytes that typically surround a value in a batch.
 pub(super) const RECORD_HEADER: u64 = 9;
@@ -61,15 +60,8 @@ pub(super) fn batch_limit(effective: &Effective<'_>, topic: &Topic, writers: &[&
 
 /// 0 for a load that does not produce.
 pub(super) fn largest_record(load: &Load) -> u64 {
-    let shape = &load.options.shape;
-    let mut largest = shape.sizes.as_ref().map_or(0, |sizes| sizes.at(1_000_000));
-    if let Work::Produce(produce) = &load.work {
-        largest = largest.max(produce.pace.record);
-    }
-    if let RateSource::Steps(steps) = &shape.rate {
-        largest = steps.iter().filter_map(|step| step.record).fold(largest, u64::max);
-    }
-    largest
+    let of_distribution = load.options.shape.sizes.as_ref().map_or(0, |sizes| sizes.at(1_000_000));
+    of_distribution.max(load.largest_fixed_record())
 }
 
 /// The value size of a topic's initial records, in the scenario that a world runs.

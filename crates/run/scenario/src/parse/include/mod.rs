@@ -156,7 +156,7 @@ impl Includer<'_> {
             }
         };
 
-        let source = source(path, decoded.text.clone());
+        let source = Source::new(path, decoded.text.clone());
         let mut problems = Problems::default();
         format.check_encoding(&source, &decoded, files, &mut problems);
         if problems.has_errors() {
@@ -170,7 +170,7 @@ impl Includer<'_> {
             return Err(Box::new((source, problems)));
         }
         for warning in problems.list {
-            let own = warning.place.and_then(|place| place.span).filter(|own| *own != (0..0));
+            let own = warning.span().filter(|own| *own != (0..0));
             let line = own.map_or(String::new(), |own| format!(":{}", source.line_and_column(own.start).0));
             let title = format!("{}{line}: {}", source.path, warning.title);
             let problem = self.problems.warning(warning.code, span.clone(), title);
@@ -337,13 +337,9 @@ fn preset(hardware: &mut Vec<Entry>) {
     let span = if profile.is_empty() { volume_span } else { profile_span };
     for text in presets::layers(&profile, &volume) {
         let mut problems = Problems::default();
-        put_below(hardware, document::parse(&source(String::new(), text), &mut problems), &span);
+        put_below(hardware, document::parse(&Source::new(String::new(), text), &mut problems), &span);
         assert!(problems.list.is_empty(), "a preset is no TOML: {problems:?}");
     }
-}
-
-fn source(path: String, text: String) -> Source {
-    Source { path, sets_from: text.len(), text }
 }
 
 /// Adds the entries that a table lacks, as if they stood at `span`.

@@ -43,8 +43,8 @@ pub(crate) fn drop_unneeded(
         if problem.code != code::UNRESOLVED {
             return true;
         }
-        let at = problem.place.as_ref().and_then(|it| it.span.as_ref());
-        let Some(index) = settings.iter().position(|(_, value)| Some(&value.span) == at) else { return true };
+        let at = problem.span();
+        let Some(index) = settings.iter().position(|(_, value)| Some(&value.span) == at.as_ref()) else { return true };
         let (name, value) = settings.remove(index);
         matters(&name.value, (&value.value, &mut problem.severity))
     });

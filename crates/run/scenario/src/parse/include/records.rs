@@ -107,7 +107,7 @@ mod tests {
     fn of(path: &str, bytes: impl AsRef<[u8]>) -> (Vec<String>, String) {
         let text = problem::decode_text(bytes.as_ref()).unwrap().text;
         let mut problems = Problems::default();
-        let records = read(&Source { path: path.to_owned(), sets_from: text.len(), text }, &mut problems);
+        let records = read(&Source::new(path.to_owned(), text), &mut problems);
         (records, problems.list.iter().map(|problem| problem.title.as_str()).collect())
     }
 

@@ -105,7 +105,7 @@ impl Scenario {
 
 /// Reads a document with one key.
 fn read<T>(text: String, read: impl FnOnce(Entry, &mut Context<'_>) -> Option<T>) -> Result<T, BadAddition> {
-    let source = Source { path: "request".to_owned(), sets_from: text.len(), text };
+    let source = Source::new("request".to_owned(), text);
     let mut problems = Problems::default();
     let mut entries = document::parse(&source, &mut problems).into_iter();
     let first = entries.next();

@@ -120,7 +120,7 @@ fn settings(
     problems: &mut Problems,
 ) -> Vec<Setting> {
     let Some(block) = fields.text(key, problems) else { return Vec::new() };
-    let own = Source { path: source.path.clone(), text: block.value.to_owned(), sets_from: block.value.len() };
+    let own = Source::new(source.path.clone(), block.value.to_owned());
     let mut found = Problems::default();
     let mut settings = files.settings(&own, &mut found);
     placeholders::drop_unneeded(&mut settings, &mut found, |name, _| {
@@ -131,7 +131,7 @@ fn settings(
         value.span = in_file(&value.span, &block, source);
     }
     for mut problem in found.list {
-        let span = problem.place.and_then(|place| place.span).unwrap_or_default();
+        let span = problem.span().unwrap_or_default();
         problem.place = Some(Place::at(0, in_file(&span, &block, source)));
         problems.list.push(problem);
     }

@@ -169,8 +169,7 @@ fn add_replicas(root: &mut Vec<Entry>, wanted: Option<&Spanned<i64>>, problems: 
 pub(crate) fn without_repeats(problems: &mut Problems, from: usize) {
     let mut seen = SortedSet::new();
     for problem in problems.list.split_off(from) {
-        let span = problem.place.as_ref().and_then(|place| place.span.as_ref());
-        if span.is_none_or(|span| seen.insert((problem.code, span.start, span.end))) {
+        if problem.span().is_none_or(|span| seen.insert((problem.code, span.start, span.end))) {
             problems.list.push(problem);
         }
     }
