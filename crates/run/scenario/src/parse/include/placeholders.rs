@@ -1,7 +1,6 @@
 //! What becomes of the placeholders in a file of properties, which the caller has tried to resolve.
 
-use super::files::Setting;
-use crate::parse::property::{self, PropertyOf, PropertyProblem};
+use crate::parse::property::{self, PropertyOf, PropertyProblem, Setting};
 use crate::parse::relevance::ignored_server_property;
 use crate::syntax::diagnostic::{Problems, Severity, Source, code};
 
@@ -44,8 +43,8 @@ pub(crate) fn drop_unneeded(
         if problem.code != code::UNRESOLVED {
             return true;
         }
-        let at = problem.place.as_ref().and_then(|it| it.span.as_ref());
-        let Some(index) = settings.iter().position(|(_, value)| Some(&value.span) == at) else { return true };
+        let at = problem.span();
+        let Some(index) = settings.iter().position(|(_, value)| Some(&value.span) == at.as_ref()) else { return true };
         let (name, value) = settings.remove(index);
         matters(&name.value, (&value.value, &mut problem.severity))
     });

@@ -8,8 +8,8 @@ use super::yaml;
 use crate::parse::client_properties::{self, PROPERTIES};
 use crate::parse::configs::read_properties;
 use crate::parse::include::clients::{Kind, translate};
-use crate::parse::include::{Files, Setting, java, placeholders};
-use crate::parse::property::PropertyOf;
+use crate::parse::include::{Files, java, placeholders};
+use crate::parse::property::{PropertyOf, Setting};
 use crate::parse::relevance::ignored_property;
 use crate::syntax::diagnostic::{Problems, Severity, Source, Spanned, closest, code};
 use crate::syntax::document::{Entry, Fields, TomlNode, TomlValue};
@@ -120,7 +120,7 @@ fn settings(
     problems: &mut Problems,
 ) -> Vec<Setting> {
     let Some(block) = fields.text(key, problems) else { return Vec::new() };
-    let own = Source { path: source.path.clone(), text: block.value.to_owned(), sets_from: block.value.len() };
+    let own = Source::new(source.path.clone(), block.value.to_owned());
     let mut found = Problems::default();
     let mut settings = files.settings(&own, &mut found);
     placeholders::drop_unneeded(&mut settings, &mut found, |name, _| {
@@ -131,7 +131,7 @@ fn settings(
         value.span = in_file(&value.span, &block, source);
     }
     for mut problem in found.list {
-        let span = problem.place.and_then(|place| place.span).unwrap_or_default();
+        let span = problem.span().unwrap_or_default();
         problem.place = Some(Place::at(0, in_file(&span, &block, source)));
         problems.list.push(problem);
     }
