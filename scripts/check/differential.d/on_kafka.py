@@ -1,9 +1,7 @@
 """Starts a case on Apache Kafka, imports the cluster, injects the fault and observes the clients."""
 
 import json
-import os
 import signal
-import socket
 import subprocess
 import tempfile
 import threading
@@ -14,17 +12,31 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from cluster import ROOT, START_SECONDS_MAX, is_free
+from cluster import (
+    CONTROLLER_OFFSET,
+    KAFKA_DIR,
+    START_SECONDS_MAX,
+    Command,
+    Kafka,
+    Process,
+    archive_option,
+    free_port,
+    is_listening,
+    node_properties,
+    write_properties,
+)
 from outcome import Event, measure
 from untidy import OFFSETS_TOPIC, Case, Fault, Group, Topic, host_name, keeps_quorum
 
-KAFKA = Path(os.environ.get("APACHE_KAFKA_DIR", "target/apache-kafka")).resolve()
 # The workload's jar and the class-data archives.
-BUILD = KAFKA / "differential"
-PORTS_PER_CASE = 8
+BUILD = KAFKA_DIR / "differential"
+WORKLOAD = BUILD / "workload.jar"
+NODE_ARCHIVE = BUILD / "node.jsa"
 RECOVERY_SECONDS_MAX = 60
 SIGNALS = {"kill": signal.SIGKILL, "stop": signal.SIGTERM, "pause": signal.SIGSTOP}
 JVM_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xms256m", "-Xmx256m"]
+# The JVM's own warnings would go to standard output, among the events.
+JVM_OPTIONS += ["-Xlog:disable"]
 SMALL_NODE = {
     "auto.create.topics.enable": "false",
     "background.threads": 2,
@@ -46,13 +58,13 @@ class CaseError(Exception):
 class KafkaCluster:
     """The nodes and the clients of a case."""
 
-    def __init__(self, case: Case, logs: Path, first_port: int) -> None:
+    def __init__(self, case: Case, logs: Path) -> None:
+        self.kafka = Kafka(jvm=JVM_OPTIONS)
         self.case = case
         self.logs = logs
-        # A node's controller listens on the next port.
-        self.ports = {node: first_port + 2 * index for index, node in enumerate(case.nodes)}
+        self.ports = {node: free_port() for node in case.nodes}
         self.bootstrap = ",".join(f"127.0.0.1:{self.ports[broker]}" for broker in case.racks)
-        self.processes: dict[int | str, subprocess.Popen[bytes]] = {}
+        self.processes: dict[int | str, Process] = {}
         self.faulty: set[int] = set()
         self.events: list[Event] = []
         self.bytes_read = 0
@@ -68,61 +80,37 @@ class KafkaCluster:
             finally:
                 for process in self.processes.values():
                     process.kill()
-                    process.wait()
 
     def start(self, data: Path) -> None:
         if CANCELLED.is_set():
             raise CaseError("cancelled")
-        if not all(is_free(port) and is_free(port + 1) for port in self.ports.values()):
-            raise CaseError("its ports are in use")
 
         plan = self.logs / "case.json"
         plan.write_text(json.dumps(asdict(self.case)))
-        files = [self.write_properties(node, data) for node in self.case.nodes]
-        self.launch("clients", "Workload", plan, self.bootstrap, *files)
+        files = [self.write_config(node, data) for node in self.case.nodes]
+        archive = archive_option(BUILD / "clients.jsa")
+        clients = self.kafka.java(archive, "Workload", plan, self.bootstrap, *files, classes=WORKLOAD)
+        with (self.logs / "clients.out").open("wb") as events:
+            self.launch("clients", clients, stdout=events)
         self.require(lambda: bool(self.events), "the nodes were not formatted")
         self.start_nodes(self.case.nodes)
         self.require(lambda: self.is_served(0), "the clients did not start")
 
-    def write_properties(self, node: int, data: Path) -> Path:
-        properties = {**SMALL_NODE, **self.case.config, "node.id": node, "log.dirs": data / str(node)}
-        listeners = {}
+    def write_config(self, node: int, data: Path) -> Path:
+        properties = {**SMALL_NODE, **self.case.config, "log.dirs": data / str(node)}
+        properties |= node_properties(node, self.ports, self.case.racks, self.case.voters)
         if node in self.case.racks:
-            listeners["broker"] = f"PLAINTEXT://127.0.0.1:{self.ports[node]}"
             properties["broker.rack"] = self.case.racks[node]
-        if node in self.case.voters:
-            listeners["controller"] = f"CONTROLLER://127.0.0.1:{self.ports[node] + 1}"
-        properties["process.roles"] = ",".join(listeners)
-        properties["listeners"] = ",".join(listeners.values())
-        properties["controller.listener.names"] = "CONTROLLER"
-        voters = [f"{voter}@127.0.0.1:{self.ports[voter] + 1}" for voter in self.case.voters]
-        properties["controller.quorum.voters"] = ",".join(voters)
+        return write_properties(self.logs / f"{node}.properties", properties)
 
-        file = self.logs / f"{node}.properties"
-        file.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
-        return file
-
-    def launch(self, name: int | str, main_class: str, *arguments: str | Path) -> None:
-        archive = BUILD / f"{main_class}.jsa"
-        command = [
-            "java",
-            *JVM_OPTIONS,
-            # The JVM's own warnings would go to standard output, among the events.
-            "-Xlog:disable",
-            f"-XX:{'SharedArchiveFile' if archive.exists() else 'ArchiveClassesAtExit'}={archive}",
-            f"-Dlog4j2.configurationFile={KAFKA}/log4j2.properties",
-            *["-cp", f"{BUILD}/workload.jar:{KAFKA}/libs/*", main_class, *map(str, arguments)],
-        ]
-        with (self.logs / f"{name}.out").open("wb") as output, (self.logs / f"{name}.log").open("ab") as errors:
-            # Linux shares CPU time between process sessions, so a starting JVM does not starve the others.
-            self.processes[name] = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=output, stderr=errors, start_new_session=True
-            )
+    def launch(self, name: int | str, command: Command, **options: Any) -> None:
+        # Linux shares CPU time between process sessions, so a starting JVM does not starve the others.
+        self.processes[name] = Process(command, self.logs / f"{name}.log", start_new_session=True, **options)
 
     def start_nodes(self, nodes: list[int]) -> dict[int, int]:
         """Returns when each node began to accept connections."""
         for node in nodes:
-            self.launch(node, "kafka.Kafka", self.logs / f"{node}.properties")
+            self.launch(node, self.kafka.node(self.logs / f"{node}.properties", archive_option(NODE_ARCHIVE)))
         self.faulty.clear()
 
         # A lost quorum returns with its controllers. Their brokers listen only after the old broker sessions have
@@ -132,10 +120,8 @@ class KafkaCluster:
 
         def all_listen() -> bool:
             for node in set(nodes) - set(listening_ns):
-                with socket.socket() as probe:
-                    port = self.ports[node] + 1 if node in controllers else self.ports[node]
-                    if probe.connect_ex(("127.0.0.1", port)) == 0:
-                        listening_ns[node] = time.time_ns()
+                if is_listening(self.ports[node] + (CONTROLLER_OFFSET if node in controllers else 0)):
+                    listening_ns[node] = time.time_ns()
             return len(listening_ns) == len(nodes)
 
         self.require(all_listen, "a node did not start")
@@ -156,7 +142,7 @@ class KafkaCluster:
             if CANCELLED.wait(0.1):
                 raise CaseError("cancelled")
             for name, process in self.processes.items():
-                if name not in self.faulty and process.poll() is not None:
+                if name not in self.faulty and not process.is_alive():
                     raise CaseError(f"a process exited; see {name}.log")
             self.read_events()
         return until()
@@ -172,25 +158,21 @@ class KafkaCluster:
         partitions = sum(len(self.case.topics[topic].assignment) for topic in self.case.producers)
         return len(served) == partitions + len(self.case.groups)
 
-    def terminate(self, name: int | str) -> None:
-        self.processes[name].terminate()
-        self.processes[name].wait(START_SECONDS_MAX)
-
     def inject(self, fault: Fault) -> dict[str, Any]:
         """Returns when each host came back, when the observation ended, and the outcome."""
         self.faulty.update(fault.nodes)
         fault_ns = time.time_ns()
         for node in fault.nodes:
-            self.processes[node].send_signal(SIGNALS[fault.kind])
+            self.processes[node].child.send_signal(SIGNALS[fault.kind])
         self.wait(fault.seconds)
 
         if fault.kind == "pause":
             for node in fault.nodes:
-                self.processes[node].send_signal(signal.SIGCONT)
+                self.processes[node].child.send_signal(signal.SIGCONT)
             back_ns = dict.fromkeys(fault.nodes, time.time_ns())
         else:
             stopping = [self.processes[node] for node in fault.nodes]
-            self.require(lambda: all(process.poll() is not None for process in stopping), "a node did not stop")
+            self.require(lambda: not any(process.is_alive() for process in stopping), "a node did not stop")
             back_ns = self.start_nodes(fault.nodes)
 
         # What does not recover has an outage until the end.
@@ -198,7 +180,7 @@ class KafkaCluster:
         first_event = len(self.events)
         self.wait(RECOVERY_SECONDS_MAX, lambda: self.is_served(first_event))
         end = round((time.time_ns() - fault_ns) / 1e9, 2)
-        self.terminate("clients")
+        self.processes["clients"].stop()
         self.read_events()
 
         back = {host_name(node): round((back_ns[node] - fault_ns) / 1e9, 2) for node in fault.nodes}
@@ -206,27 +188,26 @@ class KafkaCluster:
         return {"fault_ns": fault_ns, "back": back, "end": end, "outcome": asdict(outcome)}
 
 
-def prepare(first_port: int) -> None:
+def prepare() -> None:
     """Compiles the workload, and runs a single node once to record the archives that speed up a JVM's startup."""
-    subprocess.run([ROOT / "scripts/tools/apache-kafka", "install"], check=True)
+    kafka = Kafka()
     source = Path(__file__).with_name("Workload.java")
-    last_product = BUILD / "kafka.Kafka.jsa"
-    if last_product.exists() and last_product.stat().st_mtime > source.stat().st_mtime:
+    if NODE_ARCHIVE.exists() and NODE_ARCHIVE.stat().st_mtime > source.stat().st_mtime:
         return
 
     for archive in BUILD.glob("*.jsa"):
         archive.unlink()
-    subprocess.run(["javac", "-proc:none", "-cp", f"{KAFKA}/libs/*", "-d", BUILD / "classes", source], check=True)
-    subprocess.run(["jar", "cf", BUILD / "workload.jar", "-C", BUILD / "classes", "."], check=True)
+    kafka.compile(BUILD / "classes", source)
+    subprocess.run(["jar", "cf", WORKLOAD, "-C", BUILD / "classes", "."], check=True)
 
     topics = dict.fromkeys(["orders", OFFSETS_TOPIC], Topic([[1]], {}))
     groups = {name: Group("orders", 1, {"group.protocol": name}) for name in ["classic", "consumer"]}
     config = {"offsets.topic.num.partitions": 1}
     case = Case({1: "east"}, [1], [], config, topics, {"orders": {}}, groups, Fault("stop", [1], 0))
-    cluster = KafkaCluster(case, BUILD, first_port)
+    cluster = KafkaCluster(case, BUILD)
     with cluster.running():
-        cluster.terminate("clients")
-        cluster.terminate(1)
+        cluster.processes["clients"].stop()
+        cluster.processes[1].stop()
 
 
 def observe(cluster: KafkaCluster, simctl: Path, scenario: Path) -> dict[str, Any]:

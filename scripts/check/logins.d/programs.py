@@ -1,24 +1,19 @@
 """Runs Wavetank or Apache Kafka with the files of a node, on loopback, and gives it the rows."""
 
 import os
-import random
 import shutil
-import socket
 import subprocess
-import time
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from cluster import START_SECONDS_MAX, Command, Kafka, Process, free_port, wait_for
 from servers import Server
 from table import HERE, SCRAM_USERS, Listener, Node, Row, with_plain
 from wire import ADMIN, NO_START, REFUSED, Connection, Refused
 
-ROOT = Path(__file__).resolve().parents[3]
-CLUSTER = "bG9naW5zIG9mIG5vZGVzIQ"
 OF_NODES = with_plain('username="node" password="right" user_node="right" user_admin="right" user_ann="right"')
 ADD_SCRAM = [word for user in SCRAM_USERS for word in ["--add-scram", f"SCRAM-SHA-256=[name={user},password=right]"]]
 SCENARIO = """
@@ -36,7 +31,7 @@ expect = {}
 @dataclass
 class Answer:
     outcome: str
-    # All that the program has printed.
+    # What the program has logged.
     log: str
 
 
@@ -47,24 +42,13 @@ def properties_text(properties: dict[str, str]) -> str:
     return "".join(f"{name}={''.join(map(escaped, value))}\n" for name, value in properties.items())
 
 
-def free_ports() -> Iterator[int]:
-    """Below those that the system gives to outgoing connections."""
-    for port in random.sample(range(10_000, 14_000), 4_000):
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        yield port
-
-
 def write_files(node: Node, folder: Path) -> list[tuple[int, Listener]]:
     """Returns the listeners with their ports. The first is that between brokers."""
     controller = node.controller or Listener("SASL_PLAINTEXT", {}, [])
     named = {"INSIDE": Listener("SASL_PLAINTEXT", OF_NODES, [])}
     named |= {f"L{number}": listener for number, listener in enumerate(node.listeners)}
     named["CONTROLLER"] = Listener(controller.protocol, controller.properties or OF_NODES, controller.rows)
-    ports = dict(zip(named, free_ports(), strict=False))
+    ports = {name: free_port() for name in named}
     properties = {
         "node.id": "1",
         "process.roles": "broker,controller",
@@ -102,30 +86,17 @@ def attempt(port: int, row: Row) -> str:
         connection.socket.close()
 
 
-def has_started(process: subprocess.Popen[bytes], port: int) -> bool:
+def has_started(process: Process, port: int) -> bool:
     """Waits until the node knows its users of SCRAM, which come with the metadata, or has ended."""
-    deadline = time.monotonic() + 120
-    while process.poll() is None:
+
+    def lets_itself_in() -> bool:
         with suppress(ConnectionError):
-            if attempt(port, Row("the node's own login", lambda it: it.plain("node", "right"))) == ADMIN:
-                return True
-        if time.monotonic() > deadline:
-            raise TimeoutError("a node has neither started nor ended")
-        time.sleep(0.05)
-    return False
+            return attempt(port, Row("the node's own login", lambda it: it.plain("node", "right"))) == ADMIN
+        return False
 
-
-@contextmanager
-def running(command: list[str], log: Path, **environment: str) -> Iterator[subprocess.Popen[bytes]]:
-    with log.open("wb") as output:
-        process = subprocess.Popen(
-            command, cwd=log.parent, env=os.environ | environment, stdin=subprocess.PIPE, stdout=output, stderr=output
-        )
-    try:
-        yield process
-    finally:
-        process.kill()
-        process.communicate()
+    if not wait_for(lambda: not process.is_alive() or lets_itself_in(), START_SECONDS_MAX, pause=0.05):
+        raise TimeoutError("a node has neither started nor ended")
+    return process.is_alive()
 
 
 class Program(ABC):
@@ -133,7 +104,7 @@ class Program(ABC):
         self.work = work
 
     @abstractmethod
-    def node_command(self, folder: Path, java_options: str) -> list[str]:
+    def node_command(self, folder: Path, java_options: str) -> Command:
         """Prepares the data of a node in the folder."""
 
     @abstractmethod
@@ -145,7 +116,8 @@ class Program(ABC):
         listeners = write_files(node, folder)
         options = node.java_options.replace(HERE, str(folder))
         outcomes = [NO_START] * len(node.rows())
-        with running(self.node_command(folder, options), folder / "log", KAFKA_OPTS=options) as process:
+        environment = os.environ | {"KAFKA_OPTS": options}
+        with Process(self.node_command(folder, options), folder / "log", cwd=folder, env=environment) as process:
             if has_started(process, listeners[0][0]):
                 with ThreadPoolExecutor(6) as pool:
                     begun = [pool.submit(attempt, port, row) for port, listener in listeners for row in listener.rows]
@@ -164,7 +136,7 @@ class Wavetank(Program):
         super().__init__(work)
         self.simctl = str(simctl.resolve())
 
-    def node_command(self, folder: Path, java_options: str) -> list[str]:
+    def node_command(self, folder: Path, java_options: str) -> Command:
         return [self.simctl, "serve", "--config", "server.properties", "--log", "debug", *ADD_SCRAM]
 
     def try_servers(self, servers: list[Server]) -> list[Answer]:
@@ -183,26 +155,22 @@ class Wavetank(Program):
         return Answer(outcome, clients[0].communicate(timeout=60)[0].decode())
 
 
-class Kafka(Program):
+class ApacheKafka(Program):
     def __init__(self, work: Path) -> None:
         super().__init__(work)
-        subprocess.run([ROOT / "scripts/tools/apache-kafka", "install"], check=True, cwd=ROOT)
-        home = Path(os.environ.get("APACHE_KAFKA_DIR", ROOT / "target/apache-kafka")).resolve()
-        self.java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{home}/libs/*"]
-        self.java.append(f"-Dlog4j2.configurationFile={home}/log4j2.properties")
+        self.kafka = Kafka()
         self.formatted = work / "formatted"
         write_files(Node("formatted", []), self.formatted)
-        tool = ["kafka.tools.StorageTool", "format", "-t", CLUSTER, "-c", "server.properties", *ADD_SCRAM]
-        environment = os.environ | {"LC_ALL": "C.UTF-8"}
-        subprocess.run(self.java + tool, check=True, cwd=self.formatted, env=environment, stdout=subprocess.DEVNULL)
+        self.kafka.format(self.formatted / "server.properties", *ADD_SCRAM)
 
-    def node_command(self, folder: Path, java_options: str) -> list[str]:
+    def node_command(self, folder: Path, java_options: str) -> Command:
         shutil.copytree(self.formatted / "data", folder / "data")
-        return [*self.java, *java_options.split(), "kafka.Kafka", "server.properties"]
+        return self.kafka.node(folder / "server.properties", *java_options.split())
 
     def try_servers(self, servers: list[Server]) -> list[Answer]:
-        with running([*self.java, str(Path(__file__).with_name("Connect.java"))], self.work / "clients.log") as client:
-            return [Answer(self.try_server(server, client), "") for server in servers]
+        command = self.kafka.java(Path(__file__).with_name("Connect.java"))
+        with Process(command, self.work / "clients.log", cwd=self.work, stdin=subprocess.PIPE) as client:
+            return [Answer(self.try_server(server, client.child), "") for server in servers]
 
     def try_server(self, server: Server, client: subprocess.Popen[bytes]) -> str:
         def connect(address: str) -> None:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import StartError
+from cluster import StartError, wait_for
 from mistakes import VICTIM, Row
 from plain_client import (
     BATCH_RECORDS,
@@ -20,7 +20,7 @@ from plain_client import (
     has_batch,
     produce,
 )
-from three_nodes import NODES, SESSION_SECONDS, Nodes, Setup, wait_for
+from three_nodes import NODES, SESSION_SECONDS, Nodes, Setup
 
 REPLICAS = {"replicated": [VICTIM, 2, 1], "single": [VICTIM]}
 PARTITION_COUNT = 6

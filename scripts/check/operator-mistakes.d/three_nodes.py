@@ -1,15 +1,22 @@
 """Runs three combined nodes of Wavetank or Apache Kafka. Node N has its mount points at `live/N/disk1` and so on."""
 
-import os
 import subprocess
-import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
-from cluster import READY, ROOT, Command, Process, StartError, is_free
+from cluster import (
+    Command,
+    Kafka,
+    Process,
+    archive_option,
+    free_ports,
+    node_properties,
+    wait_for,
+    write_properties,
+)
 from plain_client import RequestError, describe
 
 NODES = (1, 2, 3)
@@ -44,25 +51,14 @@ class Setup:
     is_broker: bool = True
 
 
-def wait_for(condition: Callable[[], bool], seconds: float) -> bool:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.25)
-    return True
-
-
 class Nodes(ABC):
     # A node that neither serves nor ends within this time counts as waiting.
     start_seconds: int
 
-    def __init__(self, work: Path, first_port: int) -> None:
-        if not all(is_free(first_port + it) for it in range(2 * len(NODES))):
-            raise StartError(f"one of the six ports from {first_port} is in use; choose others with --port")
+    def __init__(self, work: Path) -> None:
         self.work = work
         self.live = work / "live"
-        self.ports = dict(zip(NODES, range(first_port, first_port + len(NODES)), strict=True))
+        self.ports = dict(zip(NODES, free_ports(len(NODES)), strict=True))
         self.processes: dict[int, Process] = {}
 
     def __enter__(self) -> Self:
@@ -79,25 +75,18 @@ class Nodes(ABC):
     def has_started(self, node: int) -> bool: ...
 
     def write_config(self, node: int, setup: Setup) -> Path:
-        ids = {it: it for it in NODES} | {node: setup.node_id or node}
-        controllers = {it: f"127.0.0.1:{port + len(NODES)}" for it, port in self.ports.items()}
-        for_clients = f"PLAINTEXT://127.0.0.1:{self.ports[node]}," if setup.is_broker else ""
-        properties = {
-            "node.id": ids[node],
+        node_id = setup.node_id or node
+        ports = {node_id if it == node else it: port for it, port in self.ports.items()}
+        brokers = [it for it in ports if it != node_id or setup.is_broker]
+        properties = node_properties(node_id, ports, brokers) | {
             "cluster.id": setup.cluster_id,
-            "process.roles": "broker,controller" if setup.is_broker else "controller",
-            "listeners": f"{for_clients}CONTROLLER://{controllers[node]}",
-            "controller.listener.names": "CONTROLLER",
-            "controller.quorum.voters": ",".join(f"{ids[it]}@{controllers[it]}" for it in NODES),
             "log.dirs": ",".join(f"{self.live}/{node}/{disk}/kafka" for disk in setup.disks),
             "broker.session.timeout.ms": SESSION_SECONDS * 1000,
             "broker.heartbeat.interval.ms": 500,
             "replica.high.watermark.checkpoint.interval.ms": 1000,
             "log.cleaner.dedupe.buffer.size": 2 << 20,
         }
-        config = self.live / f"{node}.properties"
-        config.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
-        return config
+        return write_properties(self.live / f"{node}.properties", properties)
 
     def start(self, node: int, setup: Setup, step: str, has_new_disk: bool = False) -> None:
         for disk in setup.disks:
@@ -119,43 +108,34 @@ class Nodes(ABC):
 
     def kill(self, nodes: Iterable[int] = NODES) -> None:
         for node in self.processes.keys() & nodes:
-            process = self.processes.pop(node)
-            process.kill()
-            process.printed.close()
+            self.processes.pop(node).kill()
 
 
 class Wavetank(Nodes):
     start_seconds = 30
 
-    def __init__(self, work: Path, first_port: int, simctl: Path) -> None:
-        super().__init__(work, first_port)
+    def __init__(self, work: Path, simctl: Path) -> None:
+        super().__init__(work)
         self.simctl = simctl.resolve()
 
     def command(self, config: Path, setup: Setup, has_new_disk: bool) -> Command:
         return [self.simctl, "serve", "--config", config]
 
     def has_started(self, node: int) -> bool:
-        return READY in os.pread(self.processes[node].printed.fileno(), 1 << 16, 0)
+        return self.processes[node].is_ready()
 
 
-class Kafka(Nodes):
+class ApacheKafka(Nodes):
     start_seconds = 180
 
-    def __init__(self, work: Path, first_port: int) -> None:
-        super().__init__(work, first_port)
-        subprocess.run([ROOT / "scripts/tools/apache-kafka", "install"], check=True, cwd=ROOT)
-        home = Path(os.environ.get("APACHE_KAFKA_DIR", ROOT / "target/apache-kafka")).resolve()
-        self.java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{home}/libs/*"]
-        self.java.append(f"-Dlog4j2.configurationFile={home}/log4j2.properties")
+    def __init__(self, work: Path) -> None:
+        super().__init__(work)
+        self.kafka = Kafka()
 
     def command(self, config: Path, setup: Setup, has_new_disk: bool) -> Command:
-        # The first node that stops cleanly archives its classes, which makes all later starts cheaper.
-        archive = self.work / "classes.jsa"
-        sharing = [f"-XX:SharedArchiveFile={archive}"] if archive.exists() else []
         if has_new_disk:
-            tool = ["kafka.tools.StorageTool", "format", "--ignore-formatted", "-t", setup.cluster_id]
-            subprocess.run([*self.java, *sharing, *tool, "-c", config], check=True, stdout=subprocess.DEVNULL)
-        return [*self.java, *(sharing or [f"-XX:ArchiveClassesAtExit={archive}"]), "kafka.Kafka", config]
+            self.kafka.format(config, "--ignore-formatted", cluster_id=setup.cluster_id)
+        return self.kafka.node(config, archive_option(self.work / "classes.jsa"))
 
     def has_started(self, node: int) -> bool:
         """Kafka opens its port once it is unfenced."""
