@@ -17,6 +17,7 @@ use crate::data_loss::{find_loss_exemption, losses_between};
 use crate::judgement::{Judgement, Violation};
 use crate::producer_state::ProducerStateLosses;
 use crate::reason::Reason;
+use crate::rule::Tag;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -151,6 +152,7 @@ fn duplicate_violation(
                 send.outcome
             ),
         )
+        .tagged(Tag::Offsets)
         .with("offsets", format!("{partition} {} and {}", first.0, second.0));
     violation.partition = Some(partition.clone());
     violation.at_ns = Some(send.done_ns.min(run.ended_ns));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use protocol::{Offset, TopicPartition};
 
 use crate::clue::Clue;
-use crate::rule::Rule;
+use crate::rule::{Rule, Tag};
 
 /// The label of an evidence line that names another rule of the same check, which was violated later in the run.
 pub const LATER_RULE_LABEL: &str = "later";
@@ -59,7 +59,7 @@ pub struct Violation {
     pub is_critical: bool,
     /// Pairs of a label and a text, such as ("record", "orders/3 offset 18204, acked to writers-2 at 20.114s").
     pub evidence: Vec<(&'static str, String)>,
-    /// The times and offsets that the failure timeline should cover.
+    /// The times, offsets and names that the failure timeline should cover.
     pub clues: Vec<Clue>,
     /// How many items violated the guarantee. The evidence is about the first one.
     pub count: u64,
@@ -149,6 +149,42 @@ impl Violation {
     #[must_use]
     pub fn with(mut self, label: &'static str, text: impl Into<String>) -> Self {
         self.evidence.push((label, text.into()));
+        self
+    }
+
+    /// Adds a line of evidence that the check did not write itself. See [`Clue::Quote`].
+    #[must_use]
+    pub fn with_quote(mut self, label: &'static str, text: impl Into<String>) -> Self {
+        let text = text.into();
+        self.clues.push(Clue::Quote(text.clone()));
+        self.with(label, text)
+    }
+
+    /// Records that the violation concerns this partition.
+    #[must_use]
+    pub fn about_partition(mut self, partition: &TopicPartition) -> Self {
+        self.clues.push(Clue::Partition(partition.clone()));
+        self
+    }
+
+    /// Records that the violation concerns the group with this id.
+    #[must_use]
+    pub fn about_group(mut self, id: &str) -> Self {
+        self.clues.push(Clue::Group(id.to_owned()));
+        self.tagged(Tag::Group)
+    }
+
+    /// Records that the violation concerns this transactional id.
+    #[must_use]
+    pub fn about_transactional_id(mut self, id: &str) -> Self {
+        self.clues.push(Clue::TransactionalId(id.to_owned()));
+        self.tagged(Tag::Transaction)
+    }
+
+    /// Makes the failure timeline show what it would show if the violated rule had this tag.
+    #[must_use]
+    pub fn tagged(mut self, tag: Tag) -> Self {
+        self.clues.push(Clue::Tag(tag));
         self
     }
 

@@ -12,6 +12,7 @@ use crate::data_loss::{PermittedLoss, TRANSACTIONAL_ID_LOST_DATA, losses_between
 use crate::false_duplicates;
 use crate::judgement::{Judgement, Violation};
 use crate::reason::reasons;
+use crate::rule::Tag;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -148,6 +149,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             let mut violation = Violation::of(TWO_RECORDS)
                 .about_offsets([offset])
                 .about_times([first_sighting, sighting].into_iter().filter_map(Sighting::read_ns))
+                .tagged(Tag::Offsets)
                 .with("offset", format!("{partition} offset {}", offset.0))
                 .with("first", format!("{} by {}", run.show(first_value), first_sighting.describe()))
                 .with("then", format!("{} by {}", run.show(value), sighting.describe()));
@@ -232,6 +234,7 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             let mut violation = Violation::of(rule)
                 .about_gap(previous_offset.plus(1)..read.offset)
                 .with("reader", run.history.client(read.load, read.client))
+                .tagged(Tag::Offsets)
                 .with("offsets", format!("{partition}: {} after {}", read.offset.0, previous_offset.0));
             violation.partition = Some(partition.clone());
             violation.at_ns = Some(read.at_ns);

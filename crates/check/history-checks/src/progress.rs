@@ -190,11 +190,13 @@ fn recovery_violation(
 ) -> Violation {
     let healed = Seconds(recovery.healed_ns);
     let bound = Seconds(recovery.bound_ns);
-    let mut violation = Violation::of(NO_RECOVERY).with("stuck", format!("{partition} {problem}")).with(
+    let mut violation = Violation::of(NO_RECOVERY).with_quote("stuck", format!("{partition} {problem}")).with(
         "bound",
         format!("faults ended at {healed}, recovery limit {bound:.1}, run ended at {}", Seconds(run.ended_ns)),
     );
-    violation.evidence.extend(stuck.map(|stuck| ("class", format!("{}: {}", stuck.class, stuck.why))));
+    if let Some(stuck) = stuck {
+        violation = violation.with_quote("class", format!("{}: {}", stuck.class, stuck.why));
+    }
     violation.partition = Some(partition.clone());
     violation
 }
@@ -258,8 +260,8 @@ fn check_core(core: &CoreEnd, tally: &mut Tally, overload_exemption: OverloadExe
             stuck_exemption(stuck).or_else(|| overload_exemption(stuck.partition.as_ref()?)),
             || {
                 let mut violation = Violation::of(CORE_NOT_RECOVERED)
-                    .with("stuck", stuck.partition.as_ref().map_or("the cluster".to_owned(), ToString::to_string))
-                    .with("class", format!("{}: {}", stuck.class, stuck.why))
+                    .with_quote("stuck", stuck.partition.as_ref().map_or("the cluster".to_owned(), ToString::to_string))
+                    .with_quote("class", format!("{}: {}", stuck.class, stuck.why))
                     .with(
                         "bound",
                         format!(

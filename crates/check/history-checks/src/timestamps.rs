@@ -205,7 +205,7 @@ fn lookup_violation(partition: &TopicPartition, lookup: &Lookup, expected: (Offs
         lookup.asked.map_or_else(|| "the maximum timestamp".to_owned(), |time| format!("{} ms or later", time.0));
     let mut violation = Violation::of(WRONG_LOOKUP_RESULT)
         .about_offsets([lookup.offset, expected.0])
-        .with("request", format!("{partition}: {requested}"))
+        .with_quote("request", format!("{partition}: {requested}"))
         .with("returned", describe((lookup.offset, lookup.timestamp)))
         .with("right", describe(expected));
     violation.partition = Some(partition.clone());

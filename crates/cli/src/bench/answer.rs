@@ -7,7 +7,7 @@ use pages::plot;
 use real_cluster::local;
 use report::Usage;
 use report::chart::{describe_hardware, describe_setup};
-use report::document::{Block, Cell, Document, Table};
+use report::document::{Block, Cell, Document, Table, Tone};
 use report::measure::RampRow;
 use report::metrics::{self, Amount, Amounts, Kind, Ranking, Unit};
 use scenario::Scenario;
@@ -31,7 +31,7 @@ pub fn document(
     sides.retain(|(_, runs)| !runs.is_empty());
 
     let mut document = Document::new(format!("bench {}", scenario.name));
-    document.set_verdict("MEASURED", "good");
+    document.set_verdict("MEASURED", Tone::Good);
     document.add_all(sides.iter().map(|side| Block::sentence(describe_medians(side)).only_on_screen()));
     add_table(&mut document, &sides);
     if let Some(table) = expected(&Usage::of(scenario), &simulated) {
@@ -162,7 +162,13 @@ fn add_ramp(document: &mut Document, ramp: &RampRow, caption: &str) {
         let [p50, p99] = [step.latency.p50_us, step.latency.p99_us].map(|time| {
             Cell::amount(Some(Amount { value: time as f64, is_lower_bound: step.has_bounds() }), Unit::Micros)
         });
-        table.rows.push(vec![offered, acked, p50, p99, Cell::text(step.saturated.unwrap_or_default()).toned("bad")]);
+        table.rows.push(vec![
+            offered,
+            acked,
+            p50,
+            p99,
+            Cell::text(step.saturated.unwrap_or_default()).toned(Tone::Bad),
+        ]);
     }
     document.add(Block::table(table));
     for (name, svg) in ["throughput", "latency"].into_iter().zip(plot::of_ramp(ramp, caption)) {

@@ -15,7 +15,7 @@ use std::path::Path;
 use local_machine::folder::{self, marked};
 use real_cluster::local;
 use real_cluster::measure::{brokers, check_measurable};
-use report::document::{Block, Document, text};
+use report::document::{Block, Document, Tone, text};
 use report::{Style, Verdict};
 use runtime::Address;
 use scenario::Reading;
@@ -131,7 +131,7 @@ fn report_checks(
     folder::save(&file, report(Style::default()).as_bytes())?;
 
     if worst.verdict != Verdict::Pass {
-        document.set_verdict(worst.verdict.word(), "bad");
+        document.set_verdict(worst.verdict.word(), Tone::Bad);
         document.prepend([Block::sentence(format!("Real brokers, run {seed}: {}", worst.why))]);
         document.add(Block::command("checks", file.display()));
     }

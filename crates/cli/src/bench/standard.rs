@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use local_machine::folder::{self, marked};
-use report::document::{Block, Content, Document, Priority, Table};
+use report::document::{Block, Content, Document, Priority, Table, Tone};
 use scenario::Scenario;
 use scenario::hardware::machine_of;
 use seed_search::child::ChildRun;
@@ -164,7 +164,7 @@ impl StandardReport<'_> {
 
     fn publish(&self, plans: &[(Section, Plan)], terminal: &mut Terminal) -> Result<u8, CommandError> {
         let mut document = Document::new(format!("standard report of {}", self.scenario.name));
-        document.set_verdict("MEASURED", "good");
+        document.set_verdict("MEASURED", Tone::Good);
         let first = &plans[0].1.grid;
         document.add_sentences([format!("{}.", first.caption[0]), describe_baseline(&self.scenario)]);
         if self.setup.real.is_some() {

@@ -2,7 +2,7 @@
 
 use collections::{SortedSet, StableSort};
 use report::Verdict;
-use report::document::{Document, Table};
+use report::document::{Document, Table, Tone};
 use report::metrics::Kind;
 use scenario::metric::View;
 
@@ -36,11 +36,11 @@ impl Outcome {
     /// Sets the document's verdict, and returns the exit code for `--gate`.
     pub fn set_verdict(&self, document: &mut Document) -> u8 {
         let (word, tone, gate) = match self {
-            Self { is_worse: true, .. } => ("WORSE", "bad", Verdict::Slo),
-            Self { is_incomplete: true, .. } => ("INCOMPLETE", "warn", Verdict::Inconclusive),
-            Self { is_better: true, .. } => ("BETTER", "good", Verdict::Pass),
-            Self { has_equal_traces: true, .. } => ("EQUAL", "good", Verdict::Pass),
-            _ => ("SAME", "good", Verdict::Pass),
+            Self { is_worse: true, .. } => ("WORSE", Tone::Bad, Verdict::Slo),
+            Self { is_incomplete: true, .. } => ("INCOMPLETE", Tone::Warn, Verdict::Inconclusive),
+            Self { is_better: true, .. } => ("BETTER", Tone::Good, Verdict::Pass),
+            Self { has_equal_traces: true, .. } => ("EQUAL", Tone::Good, Verdict::Pass),
+            _ => ("SAME", Tone::Good, Verdict::Pass),
         };
         document.set_verdict(word, tone);
         gate.exit_code()

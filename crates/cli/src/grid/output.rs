@@ -2,7 +2,7 @@
 
 use collections::{SortedMap, StableSort};
 use local_machine::exit::{BUG, UNFIT};
-use report::document::{Block, Document, Table};
+use report::document::{Block, Document, Table, Tone};
 use report::metrics::{self, Kind, NotRecovered};
 use scenario::Metric;
 
@@ -21,7 +21,7 @@ const MAX_UNSORTED_ROWS: usize = 10;
 pub fn document(plan: &Plan, answer: &Answer<'_>, requested: &[Kind]) -> Document {
     let grid = &plan.grid;
     let mut document = Document::new(format!("{} over {}", grid.scenario, grid.keys()));
-    document.set_verdict(&answer.verdict, "warn");
+    document.set_verdict(&answer.verdict, Tone::Warn);
     document.add_caveats(answer.sentences.clone());
     document.add_sentences([describe_problems(grid), plan.caveats.clone()].concat());
     document.add_notes([plan.conditions.clone(), real_notes(grid)].concat());
@@ -90,7 +90,7 @@ pub fn report_failure(grids: &[&Grid], setup: &Setup, document: &mut Document) -
         return add_violation(document, all.len(), &first.why, &first.command);
     }
     if let [first, ..] = with(Status::NoResult)[..] {
-        document.set_verdict("INCOMPLETE", "bad");
+        document.set_verdict("INCOMPLETE", Tone::Bad);
         document.prepend([Block::command("repro", &first.command)]);
         document.add_report_sentences([format!("Repeat the first run without a result with {}", first.command)]);
         return if setup.real.is_some() { UNFIT } else { BUG };

@@ -1,7 +1,7 @@
 //! The tables of a grid, each of which is also a CSV file.
 
 use pages::figure::Spread;
-use report::document::{Cell, Table};
+use report::document::{Cell, Table, Tone};
 use report::metrics::{self, Kind, Ranking, Unit};
 use scenario::Metric;
 use scenario::metric::{Quantity, View};
@@ -92,10 +92,10 @@ pub fn points(grid: &Grid, answer: &Answer<'_>, requested: &[Kind]) -> Table {
     let winner = if grid.offered_rate_list().is_some() { "peak" } else { "best" };
     let meaning = "The best value, those tied with it, the knee, or a failure";
     builder.add("result", meaning, &|point| match (point.problem(), &answer.best) {
-        (Some(problem), _) => Cell::text(problem).toned("bad"),
-        _ if contains(&answer.knees, point) => Cell::text("knee").toned("warn"),
-        (_, Some(best)) if best.point.indexes == point.indexes => Cell::text(winner).toned("good"),
-        (_, Some(best)) if contains(&best.tied, point) => Cell::text("tied").toned("good"),
+        (Some(problem), _) => Cell::text(problem).toned(Tone::Bad),
+        _ if contains(&answer.knees, point) => Cell::text("knee").toned(Tone::Warn),
+        (_, Some(best)) if best.point.indexes == point.indexes => Cell::text(winner).toned(Tone::Good),
+        (_, Some(best)) if contains(&best.tied, point) => Cell::text("tied").toned(Tone::Good),
         _ => Cell::default(),
     });
     for kind in &kinds {
@@ -143,7 +143,7 @@ pub fn values(grid: &Grid, answer: &Answer<'_>, requested: &[Kind], points: &Tab
         Cell::text(point.runs.iter().filter(|run| run.status == Status::Passed).count())
     });
     builder.add("knee", "The last value before p99 doubles or the cluster is overloaded", &|point| {
-        Cell::text(if contains(&answer.knees, point) { "<- knee" } else { "" }).toned("bad")
+        Cell::text(if contains(&answer.knees, point) { "<- knee" } else { "" }).toned(Tone::Bad)
     });
     builder.hides = true;
     builder.add("command", "Reproduces the first seed", &|point| Cell::text(first_command(point).unwrap_or_default()));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use collections::StableSort;
 use report::csv_line;
-use report::document::{Block, Document, Table};
+use report::document::{Block, Document, Table, Tone};
 
 use super::tally::{FindSpeed, Miss, Rate, Tally};
 
@@ -88,7 +88,7 @@ pub fn document(tallies: &[Tally], failed_controls: &[String]) -> Document {
     let mut document = Document::default();
     if let Some(command) = failed_controls.first() {
         let seeds = wording::counted(failed_controls.len(), "seed");
-        document.set_verdict("FAIL", "bad");
+        document.set_verdict("FAIL", Tone::Bad);
         document.headline = Some(format!("{seeds} failed even without an injected bug, and did not count"));
         document.add(Block::command("repro", command));
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use collections::StableSort;
-use report::document::{Block, Document, Table};
+use report::document::{Block, Document, Table, Tone};
 use seed_search::nightly::past_sweeps::{NightlySweep, Status};
 use seed_search::nightly::show::nightly_verdict_line;
 use seed_search::shrink::Shrunk;
@@ -36,8 +36,10 @@ impl SweepResult<'_> {
     pub fn document(&self) -> Document {
         let mut document =
             Document { headline: Some(self.title()), has_failure: self.code != 0, ..Document::default() };
-        document
-            .set_verdict(&nightly_verdict_line(self.code, self.nightly), if self.code == 0 { "good" } else { "bad" });
+        document.set_verdict(
+            &nightly_verdict_line(self.code, self.nightly),
+            if self.code == 0 { Tone::Good } else { Tone::Bad },
+        );
         document.add(Block::paragraph("", &self.totals.short_verdicts()));
         document.add_all(self.ending.notes.iter().map(|note| Block::paragraph("  ", note)));
         document.add(Block::names("note", "incomplete", self.ending.absent.clone()));

@@ -6,7 +6,7 @@ use std::path::Path;
 use local_machine::{folder, lock, program};
 use pages::page;
 use report::Verdict;
-use report::document::{Block, Document, Priority, csv, json, text};
+use report::document::{Block, Document, Priority, Tone, csv, json, text};
 
 use crate::shared::terminal::Terminal;
 
@@ -47,7 +47,7 @@ pub fn store(document: &Document, out: &Path) -> io::Result<()> {
 /// those runs. Returns the exit code.
 pub fn add_violation(document: &mut Document, count: usize, why: &str, command: &str) -> u8 {
     let violation = format!("An invariant was violated in {count} of the runs. First violation: {why}");
-    document.set_verdict("FAIL", "bad");
+    document.set_verdict("FAIL", Tone::Bad);
     document.has_failure = true;
     document.prepend([
         Block::sentence(format!("{violation}. Reproduce it with {command}")).only_in_report(),

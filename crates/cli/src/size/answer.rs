@@ -3,7 +3,7 @@
 use std::io;
 
 use protocol::run_time::nanos;
-use report::document::{Block, Content, Document};
+use report::document::{Block, Content, Document, Tone};
 use report::{Verdict, duration};
 use scenario::Slo;
 use wording::counted;
@@ -36,7 +36,7 @@ pub fn add(
         && let Some(last) = trials.last()
     {
         let tried = if matches!(obstacle, Obstacle::Outage { .. }) { " that was tried" } else { "" };
-        document.set_verdict(&format!("no number of {}s{tried} is enough", subject.noun()).to_uppercase(), "bad");
+        document.set_verdict(&format!("no number of {}s{tried} is enough", subject.noun()).to_uppercase(), Tone::Bad);
         document.add_sentences([obstacle.sentence(), describe_trial(subject, slos, last)?]);
         if matches!(obstacle, Obstacle::Instant { .. }) {
             document.add_sentences(hint_at_other_consumers(subject));
@@ -53,9 +53,11 @@ pub fn add(
         _ => false,
     };
     let (verdict, tone, code) = match enough {
-        _ if is_open => ("inconclusive".to_owned(), "warn", Verdict::Inconclusive),
-        Some(it) => (subject.show(it.size), if it.size.adds_partitions { "warn" } else { "good" }, Verdict::Pass),
-        None => (format!("no number of {}s that was tried is enough", subject.noun()), "bad", Verdict::Slo),
+        _ if is_open => ("inconclusive".to_owned(), Tone::Warn, Verdict::Inconclusive),
+        Some(it) => {
+            (subject.show(it.size), if it.size.adds_partitions { Tone::Warn } else { Tone::Good }, Verdict::Pass)
+        }
+        None => (format!("no number of {}s that was tried is enough", subject.noun()), Tone::Bad, Verdict::Slo),
     };
     document.set_verdict(&verdict.to_uppercase(), tone);
 
@@ -194,7 +196,7 @@ pub fn add_other_readers(document: &mut Document, surge: &SurgeRun) -> io::Resul
         }
         _ => format!("It is unclear whether the other consumers keep up. See {command}"),
     };
-    document.tone = "warn";
+    document.tone = Tone::Warn;
     let first_sentence = document.blocks.iter().position(|block| matches!(block.content, Content::Sentence(_)));
     document.blocks.insert(first_sentence.map_or(0, |index| index + 1), Block::sentence(text));
     Ok(())

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use pages::plot::Axis;
-use report::document::{Block, Cell, Document, Table};
+use report::document::{Block, Cell, Document, Table, Tone};
 use report::metrics::Unit;
 use scenario::Slo;
 use seed_search::run_summary::SloResult;
@@ -69,12 +69,12 @@ pub fn add(document: &mut Document, subject: &Subject, slos: &[Slo], trials: &[T
 /// The cell of the column `result`.
 fn outcome_cell(outcome: Outcome) -> Cell {
     let (word, tone) = match outcome {
-        Outcome::Met => ("met", "good"),
-        Outcome::Undecided => ("undecided", "warn"),
-        Outcome::Inconclusive => ("inconclusive", "warn"),
-        Outcome::Behind => ("BEHIND", "bad"),
-        Outcome::Missed => ("MISSED", "bad"),
-        Outcome::Unsafe => ("UNSAFE", "bad"),
+        Outcome::Met => ("met", Tone::Good),
+        Outcome::Undecided => ("undecided", Tone::Warn),
+        Outcome::Inconclusive => ("inconclusive", Tone::Warn),
+        Outcome::Behind => ("BEHIND", Tone::Bad),
+        Outcome::Missed => ("MISSED", Tone::Bad),
+        Outcome::Unsafe => ("UNSAFE", Tone::Bad),
     };
     Cell::text(word).toned(tone)
 }
@@ -101,7 +101,7 @@ fn surge_table(head: &str, trials: &[Trial]) -> io::Result<Table> {
         let Some(surge) = slowest(&trial.surges) else { continue };
         let command = surge.finished.save_for_rerun()?;
         let word = if surge.outcome() == Outcome::Met {
-            Cell::text("keeps up").toned("good")
+            Cell::text("keeps up").toned(Tone::Good)
         } else {
             outcome_cell(surge.outcome())
         };
@@ -136,7 +136,7 @@ fn result_cells(runs: &[Run], surge: Option<&SurgeRun>, slos: &[Slo]) -> io::Res
             continue;
         };
         let it = worst.slo;
-        let mut cell = Cell::text(worst.shown()).toned(if it.is_missed { "bad" } else { "" });
+        let mut cell = Cell::text(worst.shown()).toned(if it.is_missed { Tone::Bad } else { Tone::Plain });
         cell.value = it.value.map(|value| Unit::of(slo.metric).convert_slo_value(value));
         if worst.is_lower_bound {
             bounds.push(it.text.as_str());

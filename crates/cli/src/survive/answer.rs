@@ -4,7 +4,7 @@ use std::io;
 
 use collections::StableSort;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use report::document::{Block, Cell, Document, Table};
+use report::document::{Block, Cell, Document, Table, Tone};
 use report::metrics::Unit;
 use scenario::Scenario;
 use wording::counted;
@@ -147,14 +147,14 @@ pub fn add(document: &mut Document, scenario: &Scenario, cases: &[Case<'_>]) -> 
         format!("ONE HOST CAN STOP {}", describe_coordinator_loss(scenario, kinds[0]).to_uppercase());
     // `survived` has one entry each for single hosts, pairs of hosts and racks, as far as they were tested.
     let (verdict, tone) = match survived[..] {
-        [true, _, false] => ("SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK", "warn"),
-        [true, true, ..] => ("SURVIVES THE LOSS OF ANY TWO HOSTS", "good"),
-        [true, ..] => ("SURVIVES THE LOSS OF ANY ONE HOST", "good"),
-        _ if kinds[0].iter().all(Case::writes_and_quorum_go_on) => (only_coordinators.as_str(), "bad"),
+        [true, _, false] => ("SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK", Tone::Warn),
+        [true, true, ..] => ("SURVIVES THE LOSS OF ANY TWO HOSTS", Tone::Good),
+        [true, ..] => ("SURVIVES THE LOSS OF ANY ONE HOST", Tone::Good),
+        _ if kinds[0].iter().all(Case::writes_and_quorum_go_on) => (only_coordinators.as_str(), Tone::Bad),
         _ if kinds[0].iter().all(|case| case.harm() < Harm::Writes) => {
-            ("ONE HOST CAN STOP THE CONTROLLER QUORUM", "bad")
+            ("ONE HOST CAN STOP THE CONTROLLER QUORUM", Tone::Bad)
         }
-        _ => ("ONE HOST CAN STOP IT", "bad"),
+        _ => ("ONE HOST CAN STOP IT", Tone::Bad),
     };
     let mut conditions = scenario.availability_conditions();
     let mut risks = cases.iter().flat_map(Case::runs).flat_map(|run| &run.line.kafka_risks);
@@ -166,13 +166,13 @@ pub fn add(document: &mut Document, scenario: &Scenario, cases: &[Case<'_>]) -> 
 }
 
 /// The verdict is conditional if the simulated cluster may differ from the user's in a way that could change it.
-fn set_verdict(document: &mut Document, verdict: &str, tone: &'static str, conditions: &[String]) {
+fn set_verdict(document: &mut Document, verdict: &str, tone: Tone, conditions: &[String]) {
     if conditions.is_empty() {
         document.set_verdict(verdict, tone);
         return;
     }
 
-    document.set_verdict(&format!("{verdict}, CONDITIONALLY"), if tone == "good" { "warn" } else { tone });
+    document.set_verdict(&format!("{verdict}, CONDITIONALLY"), if tone == Tone::Good { Tone::Warn } else { tone });
     let subjects = conditions.join("; ");
     document.headline = Some(format!("depends on {subjects}"));
     document.add_report_sentences([format!("The verdict depends on what is assumed or ignored: {subjects}.")]);
@@ -283,12 +283,12 @@ fn not_recovered<'a>(runs: impl Iterator<Item = &'a FinishedRun>) -> Cell {
 /// The cells of [`COLUMNS`] for one run of a case.
 fn first_cells(scenario: &Scenario, case: &Case<'_>, run: &FinishedRun, max_width: usize) -> io::Result<Vec<Cell>> {
     let writes = match Harm::of(run) {
-        Harm::None | Harm::Coordinators => Cell::text("go on").toned("good"),
-        Harm::Writes => Cell::text("STOP").toned("bad"),
-        Harm::Unsafe => Cell::text("UNSAFE").toned("bad"),
+        Harm::None | Harm::Coordinators => Cell::text("go on").toned(Tone::Good),
+        Harm::Writes => Cell::text("STOP").toned(Tone::Bad),
+        Harm::Unsafe => Cell::text("UNSAFE").toned(Tone::Bad),
     };
-    let quorum = if case.has_quorum { Cell::text("holds") } else { Cell::text("LOST").toned("bad") };
-    let stopped = Cell::text(describe_stopped(scenario, &run.line.unserved, max_width).join(", ")).toned("bad");
+    let quorum = if case.has_quorum { Cell::text("holds") } else { Cell::text("LOST").toned(Tone::Bad) };
+    let stopped = Cell::text(describe_stopped(scenario, &run.line.unserved, max_width).join(", ")).toned(Tone::Bad);
     Ok(vec![Cell::text(case.name), writes.of_run(&run.save_for_rerun()?), quorum, stopped])
 }
 

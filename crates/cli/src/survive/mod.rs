@@ -98,7 +98,8 @@ fn failures(scenario: &Scenario) -> Vec<Failure> {
 /// every partition. The hosts stay down for longer than any failover takes.
 fn plan(scenario: &Scenario, failure: &Failure, kind: FaultKind) -> Result<Scenario, CommandError> {
     let effective = Effective::of(scenario);
-    let probes = scenario.topics.iter().zip(1..).map(|(topic, number): (_, u32)| {
+    let probe_names = Vec::from_iter((1..=scenario.topics.len()).map(|number| format!("probe{number}")));
+    let probes = scenario.topics.iter().zip(&probe_names).map(|(topic, name)| {
         let acks = scenario.loads.iter().filter_map(|load| match &load.work {
             Work::Produce(produce) if produce.topic.value == topic.name.value => Some(produce.acks),
             _ => None,
@@ -108,7 +109,7 @@ fn plan(scenario: &Scenario, failure: &Failure, kind: FaultKind) -> Result<Scena
         let is_compacted = effective.has_policy(topic, "compact");
         let (keys, rate) = if is_compacted { ("seq", 2 * topic.partitions) } else { ("none", topic.partitions) };
         let topic = quoted(&topic.name.value);
-        format!(r#"load.probe{number}={{ produce = {topic}, rate = "{rate}/s", keys = "{keys}", acks = {acks}, record = "100B", timeout = "10min", partitioner = "round-robin" }}"#)
+        format!(r#"load.{name}={{ produce = {topic}, rate = "{rate}/s", keys = "{keys}", acks = {acks}, record = "100B", timeout = "10min", partitioner = "round-robin" }}"#)
     });
 
     // Kafka loses unsynced records if all replicas lose power. This command asks about availability, so it keeps them.
@@ -129,7 +130,7 @@ fn plan(scenario: &Scenario, failure: &Failure, kind: FaultKind) -> Result<Scena
         with_timeline(&plain, length_ms, &faults, &Vec::from_iter(probes.chain(coordinator_sets(scenario))))?;
 
     for probe in &mut plan.loads {
-        if probe.name.value.starts_with("probe") {
+        if probe_names.contains(&probe.name.value) {
             copy_timeouts(probe, scenario);
         }
     }

@@ -10,7 +10,7 @@ use history::Keep;
 use local_machine::folder::marked;
 use local_machine::pool;
 use pages::plot::Axis;
-use report::document::{Block, Cell, Document};
+use report::document::{Block, Cell, Document, Tone};
 use report::metrics::{self, Amounts, Kind};
 use scenario::metric::View;
 use scenario::{FaultKind, Metric, RateSource, Scenario, Work, timers};
@@ -511,10 +511,10 @@ fn conclude(document: &mut Document, all: &[ComparedCase], differing: &[&str]) {
     let open =
         overview::has_verdict(all, MetricVerdict::Inconclusive) || overview::has_verdict(all, MetricVerdict::Unknown);
     let (verdict, tone) = match (better, worse) {
-        (true, true) => ("BETTER AND WORSE", "warn"),
-        (true, false) => ("BETTER", "good"),
-        (false, true) => ("WORSE", "bad"),
-        (false, false) => ("NO CLEAR DIFFERENCE", "warn"),
+        (true, true) => ("BETTER AND WORSE", Tone::Warn),
+        (true, false) => ("BETTER", Tone::Good),
+        (false, true) => ("WORSE", Tone::Bad),
+        (false, false) => ("NO CLEAR DIFFERENCE", Tone::Warn),
     };
     document.set_verdict(verdict, tone);
 

@@ -65,8 +65,8 @@ pub use result::programs::{
 pub use result::real_target::RealTarget;
 pub use result::reduction::{Reduction, Source, WindowRow};
 pub use result::rows::{
-    Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, CrashKind, EventCount, LossRow, ReachRow, SkippedRow, SloRow,
-    SloVerdict, StoryRow, StuckRow, ViolationRow,
+    Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, CrashKind, EventCount, LossRow, ReachRow, RecoveryPhase,
+    SkippedRow, SloRow, SloVerdict, StoryRow, StuckRow, ViolationRow,
 };
 pub use result::simulation_mode::{SimulationMode, TracedBroker};
 pub use result::step_rank::StepRank;

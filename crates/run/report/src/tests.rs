@@ -98,9 +98,9 @@ pub(crate) fn result() -> RunResult {
         hardware: "ideal".into(),
         build: Build { version: "0.1.0".into(), commit: "a1b2c3d".into(), profile: "release".into() },
         trace_hash: "9c3f81d2000000000000000000000000".into(),
-        keep: "committed".into(),
+        keep: history::Keep::Committed,
         conditions: Conditions {
-            timers: Some("fast".into()),
+            timers: Some(scenario::Timers::Fast),
             session_ns: 1_500_000_000,
             session_of_kafka_ns: 9 * S,
             link_latency_ns: 200_000,

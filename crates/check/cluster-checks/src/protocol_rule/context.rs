@@ -16,6 +16,7 @@ use crate::model::Model;
 use crate::model::clock::{AdjustedClock, Deadline, Restart, TIMER_STEP};
 use crate::model::node::Node;
 use crate::model::replica::Replica;
+use crate::protocol_rule::name::Name;
 
 pub use crate::model::clock::SLACK;
 
@@ -146,8 +147,8 @@ pub struct RuleContext<'a> {
     /// The request, if the step is a response.
     request: Option<&'a WireMessage>,
     partition: Option<&'a TopicPartition>,
-    /// Labelled names for the evidence, such as the group and the member.
-    names: [Option<(&'static str, &'a str)>; 2],
+    /// The names for the evidence, such as the group and the member.
+    names: [Option<Name<'a>>; 2],
     /// The latest event that restarts the deadline of this step only, such as the end of quota throttling.
     restart: Option<Restart>,
     /// An earlier time that the failure timeline should show.
@@ -184,9 +185,9 @@ impl<'a> RuleContext<'a> {
     }
 
     /// Adds a name to the evidence. The first name is the group or transactional id, and the second is the member.
-    pub fn with_name(mut self, label: &'static str, name: &'a str) -> Self {
+    pub fn with_name(mut self, name: Name<'a>) -> Self {
         let slot = if self.names[0].is_none() { &mut self.names[0] } else { &mut self.names[1] };
-        *slot = Some((label, name));
+        *slot = Some(name);
         self
     }
 
@@ -313,8 +314,9 @@ impl<'a> RuleContext<'a> {
         let mut violation = Violation::of(rule.declaration);
         violation.partition = self.partition.cloned();
         violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));
-        let names = self.names.iter().flatten().filter(|(_, name)| !name.is_empty());
-        violation.evidence.extend(names.map(|(label, name)| (*label, (*name).to_owned())));
+        for name in self.names.into_iter().flatten() {
+            violation = name.add_to(violation);
+        }
 
         // If the node read the request earlier, the failure timeline shows that step too.
         if let Some(request) = self.request

@@ -14,6 +14,7 @@ use crate::model::partition::versions::{KeyStates, Versions};
 use crate::model::partition::written::WrittenLog;
 use crate::model::replica::{Replica, Role};
 use crate::protocol_rule::context::{Guarantee, RuleContext, rules};
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::partitions::{PartitionKey, Partitioned};
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 use crate::reasons::TOO_LARGE;
@@ -88,8 +89,8 @@ impl<'a> Exchange<'a> {
         Self { context: self.context.with_partition(partition), ..self }
     }
 
-    pub fn with_name(self, label: &'static str, name: &'a str) -> Self {
-        Self { context: self.context.with_name(label, name), ..self }
+    pub fn with_name(self, name: Name<'a>) -> Self {
+        Self { context: self.context.with_name(name), ..self }
     }
 
     /// Converts an error code of a partition API, and checks that such an API may return the error.

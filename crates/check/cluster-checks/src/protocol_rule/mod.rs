@@ -16,5 +16,6 @@
 pub(crate) mod context;
 pub(crate) mod coordinator_write;
 pub(crate) mod exchange;
+pub(crate) mod name;
 pub(crate) mod partitions;
 pub(crate) mod skip;

@@ -11,6 +11,7 @@ use crate::groups::expiry::group_expiry_times;
 use crate::groups::steps::{facts_of, steps_by_group};
 use crate::judgement::{Judgement, Violation};
 use crate::reason::{Reason, reasons};
+use crate::rule::Tag;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -163,7 +164,9 @@ impl Commit<'_> {
         let other = history.host(newer.client_id());
         let mut violation = Violation::of(OLD_GENERATION)
             .about_times([self.sent_at.0, newer.at_ns])
+            .about_group(group)
             .with("group", group)
+            .tagged(Tag::Offsets)
             .with(
                 "commit",
                 format!("by {committer} in generation {}, sent at {}", self.step.epoch, Seconds(self.sent_at.0)),

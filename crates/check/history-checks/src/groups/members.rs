@@ -8,6 +8,7 @@ use crate::groups::refusals;
 use crate::groups::steps::{find_group_obstacle, why_no_final_state};
 use crate::judgement::{Judgement, Violation};
 use crate::reason::reasons;
+use crate::rule::Tag;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -58,6 +59,7 @@ pub fn check_members_rejoined(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         tally.count_violation(left_exemption.or_else(|| find_group_obstacle(run, &group.name)), || {
             let mut violation = Violation::of(NOT_REJOINED)
                 .about_times([step.heard_ns])
+                .tagged(Tag::Member)
                 .with("member", history.host(client))
                 .with("last", problem);
             violation.at_ns = Some(step.heard_ns);

@@ -18,6 +18,7 @@ use crate::groups::steps::{
 };
 use crate::judgement::{Judgement, Violation};
 use crate::reason::{Reason, reasons};
+use crate::rule::Tag;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -322,6 +323,7 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                         format!("{} with {}", counted(members, "member"), counted(owned_at_end.len(), "partition"));
                     let mut violation = Violation::of(NO_OWNER)
                         .with("partition", format!("{partition} of group {group}"))
+                        .tagged(Tag::Group)
                         .with("group", summary);
                     violation.partition = Some(partition.clone());
                     violation

@@ -14,6 +14,7 @@ use crate::groups::steps::{NO_GROUP, steps_by_group};
 use crate::judgement::{Judgement, Violation};
 use crate::reason::reasons;
 use crate::record_outcome::TOPIC_DELETED;
+use crate::rule::Tag;
 use crate::rule::rules;
 use crate::tally::Tally;
 
@@ -168,6 +169,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     let mut violation = Violation::of(RECORD_SKIPPED)
                         .about_offsets([*offset, progress.position])
                         .with("record", format!("{partition} offset {}, group {group}", offset.0))
+                        .tagged(Tag::Group)
                         .with("group", format!("the group is at offset {end}, and no member received the record"));
                     violation.partition = Some(partition.clone());
                     violation
@@ -197,6 +199,7 @@ fn check_commits_within_log(run: &Run<'_>, group: &str, steps: &[&GroupStep], ta
             let violation = Violation::of(COMMIT_BEYOND_END)
                 .about_times([sent_at.0])
                 .with_place("committed", (partition, offset))
+                .about_group(group)
                 .with("group", format!("{group}, at {}", Seconds(sent_at.0)))
                 .with("end", log.end.0.to_string());
             Violation { at_ns: Some(sent_at.0), ..violation }

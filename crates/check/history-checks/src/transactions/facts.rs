@@ -10,6 +10,7 @@ use crate::compaction_model::CompactionModel;
 use crate::data_loss::disruption_exemption;
 use crate::judgement::Violation;
 use crate::obstacle::{find_obstacle, may_store_state};
+use crate::rule::Tag;
 use crate::tally::Tally;
 
 /// The transaction checks.
@@ -228,6 +229,7 @@ fn with_transaction_evidence(transaction: &Transaction, mut violation: Violation
     violation
         .about_times([transaction.began_ns])
         .about_times(transaction.committed_ns.or(transaction.asked_ns))
+        .tagged(Tag::Transaction)
         .with("transaction", format!("of {}, begun at {}", transaction.id, Seconds(transaction.began_ns)))
         .with("producer", producer)
 }

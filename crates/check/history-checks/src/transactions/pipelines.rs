@@ -239,7 +239,7 @@ impl Pipeline<'_> {
                     tallies,
                     Check::ExactlyOnce,
                     responsible,
-                    violation.with("group", &group_text).about_offsets([final_offset]),
+                    violation.about_group(self.group).with("group", &group_text).about_offsets([final_offset]),
                 );
             }
         }
@@ -258,6 +258,7 @@ impl Pipeline<'_> {
             tallies.of(Check::ExactlyOnce).count_violation(exemption, || {
                 Violation::of(OFFSET_WITHOUT_COPY)
                     .with_place("record", (partition, *offset))
+                    .about_group(self.group)
                     .with("group", &group_text)
                     .about_offsets([final_offset])
             });

@@ -1,7 +1,7 @@
 //! The overview that `whatif` and `compare` show: one table of all cases or scenarios, and the sentences above it.
 
 use collections::StableSort;
-use report::document::{Block, Cell, Document, Table};
+use report::document::{Block, Cell, Document, Table, Tone};
 use report::metrics::{Amount, Kind, NotRecovered, Unit};
 use scenario::Metric;
 
@@ -190,7 +190,7 @@ fn row(name: &str, difference: &Difference, command: Option<String>) -> Vec<Cell
     let verdict = Cell { command: command.clone(), ..call.cell() };
     let mut row = metric_row(name, kind, *means, *interval, format!("{agreeing} of {seeds}"), verdict);
     if difference.is_loss_of_records() {
-        row[1].tone = "bad";
+        row[1].tone = Tone::Bad;
     }
     row.push(Cell::text(command.unwrap_or_default()));
     row

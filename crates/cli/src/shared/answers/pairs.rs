@@ -9,7 +9,7 @@
 //! - A value that is only a lower bound decides a comparison only if every larger value would decide it the same way.
 
 use pages::odds;
-use report::document::{Cell, Table};
+use report::document::{Cell, Table, Tone};
 use report::metrics::{Amount, Amounts, Kind, LOSSES};
 use scenario::Statistic::Quantile;
 use scenario::metric::{Metric, View};
@@ -48,11 +48,11 @@ impl MetricVerdict {
 
     pub fn cell(self) -> Cell {
         let (word, tone) = match self {
-            Self::Same => ("same", "dim"),
-            Self::Better => ("better", "good"),
-            Self::Worse => ("WORSE", "bad"),
-            Self::Inconclusive => ("inconclusive", "dim"),
-            Self::Unknown => ("unknown", "warn"),
+            Self::Same => ("same", Tone::Dim),
+            Self::Better => ("better", Tone::Good),
+            Self::Worse => ("WORSE", Tone::Bad),
+            Self::Inconclusive => ("inconclusive", Tone::Dim),
+            Self::Unknown => ("unknown", Tone::Warn),
         };
         Cell::text(word).toned(tone)
     }

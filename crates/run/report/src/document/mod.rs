@@ -22,8 +22,10 @@ mod table_builder;
 #[cfg(test)]
 mod tests;
 pub mod text;
+mod tone;
 
 pub use block::{Block, Content, Paragraph, Priority};
 pub use model::Document;
 pub use table::{Cell, Table};
 pub(crate) use table_builder::TableBuilder;
+pub use tone::Tone;

@@ -2,6 +2,7 @@
 
 use crate::document::block::{Block, Content, Priority};
 use crate::document::table::Table;
+use crate::document::tone::Tone;
 use crate::metrics::kind::Kind;
 use crate::render::svg;
 use crate::text::style::Style;
@@ -10,8 +11,8 @@ use crate::text::style::Style;
 pub struct Document {
     /// The answer in a few words, such as `PASS` or `BEST 64KiB`.
     pub verdict: String,
-    /// The colour of the verdict: `good`, `warn` or `bad`.
-    pub tone: &'static str,
+    /// The colour of the verdict.
+    pub tone: Tone,
     /// The question that the command answers. If the title is empty, the full report has no heading.
     pub title: String,
     /// What the screen shows after the verdict, in place of the title.
@@ -39,7 +40,7 @@ impl Document {
         Self { title, ..Self::default() }
     }
 
-    pub fn set_verdict(&mut self, verdict: &str, tone: &'static str) {
+    pub fn set_verdict(&mut self, verdict: &str, tone: Tone) {
         self.verdict = verdict.to_owned();
         self.tone = tone;
     }

@@ -7,6 +7,7 @@ use wording::counted;
 use crate::document::block::{Block, Content, Priority};
 use crate::document::model::Document;
 use crate::document::table::Table;
+use crate::document::tone::Tone;
 use crate::text::columns;
 use crate::text::format::words_of;
 use crate::text::layout::{WIDTH, clip, first_lines, first_names, paragraph, phrases};
@@ -121,12 +122,12 @@ fn lay_out(document: &Document) -> Vec<Candidate> {
 }
 
 /// For example `FAIL   1 SLO missed (exit 3)`.
-pub(crate) fn verdict_paragraph(verdict: &str, tone: &str, reason: &str, exit_code: u8, style: Style) -> String {
+pub(crate) fn verdict_paragraph(verdict: &str, tone: Tone, reason: &str, exit_code: u8, style: Style) -> String {
     let mut words = words_of(reason);
     if exit_code != 0 {
         words.push(format!("(exit {exit_code})"));
     }
-    let painted = if tone == "good" { style.good(verdict) } else { style.bad(verdict) };
+    let painted = if tone == Tone::Good { style.good(verdict) } else { style.bad(verdict) };
     phrases(&format!("{verdict}   "), &words, " ").replacen(verdict, &painted, 1)
 }
 

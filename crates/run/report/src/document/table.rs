@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
+use crate::document::tone::Tone;
 use crate::metrics::amount::Amount;
 use crate::metrics::unit::Unit;
 
@@ -16,9 +17,8 @@ pub struct Cell {
     /// Whether `value` is only a lower bound.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_lower_bound: bool,
-    /// The colour of the cell: `good`, `warn`, `bad`, `dim`, or empty for none.
-    #[serde(skip_serializing_if = "str::is_empty")]
-    pub tone: &'static str,
+    #[serde(skip_serializing_if = "Tone::is_plain")]
+    pub tone: Tone,
     /// The command that repeats the run from which the value comes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -59,7 +59,7 @@ impl Cell {
     }
 
     /// Sets the colour of the cell.
-    pub fn toned(self, tone: &'static str) -> Self {
+    pub fn toned(self, tone: Tone) -> Self {
         Self { tone, ..self }
     }
 

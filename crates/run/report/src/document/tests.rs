@@ -2,7 +2,7 @@
 
 use unicode_width::UnicodeWidthStr;
 
-use crate::document::{Block, Cell, Document, Priority, Table, csv, screen, text};
+use crate::document::{Block, Cell, Document, Priority, Table, Tone, csv, screen, text};
 use crate::metrics::{Amount, Unit};
 use crate::text::style::Style;
 
@@ -22,7 +22,7 @@ fn a_lower_bound_in_a_table_is_marked_in_csv_text_and_json() {
 fn an_oversized_document_is_shortened_to_one_screen_that_counts_what_was_left_out() {
     let wide_name = "注文".repeat(80);
     let mut document = Document::new(wide_name.clone());
-    document.set_verdict("PASS", "good");
+    document.set_verdict("PASS", Tone::Good);
     let table = Table::of_texts(&[wide_name.as_str(); 40], 1, vec![vec![wide_name.clone(); 40]; 200]);
     document.add(Block::table(table).everywhere());
     document.add(Block::names("worse", "topics", vec![wide_name; 40]));
@@ -48,7 +48,7 @@ fn an_omitted_decisive_block_without_its_own_noun_is_counted_as_an_important_not
 #[test]
 fn the_screen_and_the_full_text_each_show_only_their_own_blocks() {
     let mut document = Document::new("a question".to_owned());
-    document.set_verdict("YES", "good");
+    document.set_verdict("YES", Tone::Good);
     document.add(Block::note("a condition"));
     document.add(Block::sentence("The answer."));
     document.add(Block::labelled("model", "in short"));

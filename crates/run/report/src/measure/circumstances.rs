@@ -3,7 +3,7 @@
 
 use config::Numbers;
 use scenario::hardware::world_config;
-use scenario::{Scenario, timers};
+use scenario::{Scenario, Timers, timers};
 use serde::{Deserialize, Serialize};
 
 use crate::measure::usage::{ResourceRow, Usage};
@@ -12,8 +12,8 @@ use crate::text::format::{duration, rate};
 /// The timeouts and the hardware of a run. The metrics of runs under different conditions cannot be compared.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Conditions {
-    /// `fast` or `kafka`, as in `[cluster]`; `None` without a cluster.
-    pub timers: Option<String>,
+    /// `None` without a cluster.
+    pub timers: Option<Timers>,
     /// How long a broker may be silent before it is fenced.
     pub session_ns: u64,
     /// Kafka's default for `broker.session.timeout.ms`.
@@ -38,7 +38,7 @@ impl Conditions {
         let world = world_config(scenario);
         let kafka_default = u64::try_from(Numbers::default().get(SESSION).unwrap_or(0)).unwrap_or(0) * 1_000_000;
         Self {
-            timers: scenario.needs_cluster().then(|| scenario.cluster.timers.word().to_owned()),
+            timers: if scenario.needs_cluster() { Some(scenario.cluster.timers) } else { None },
             session_ns: timers::ms(scenario, SESSION),
             session_of_kafka_ns: kafka_default,
             link_latency_ns: timers::nanos(world.link.latency),
@@ -55,9 +55,9 @@ impl Conditions {
     pub(crate) fn timeouts(&self) -> Option<String> {
         let session = duration(self.session_ns);
         let kafka_default = duration(self.session_of_kafka_ns);
-        Some(match self.timers.as_deref()? {
-            "fast" => format!("fast: a dead broker is fenced after {session} (Kafka's default: {kafka_default})"),
-            _ => format!("Kafka's: a dead broker is fenced after {session}"),
+        Some(match self.timers? {
+            Timers::Fast => format!("fast: a dead broker is fenced after {session} (Kafka's default: {kafka_default})"),
+            Timers::Kafka => format!("Kafka's: a dead broker is fenced after {session}"),
         })
     }
 

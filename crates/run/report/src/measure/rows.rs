@@ -18,6 +18,20 @@ pub struct Window {
     pub measured: bool,
 }
 
+impl Window {
+    /// The stored name of the window before the scenario's first phase.
+    const SETUP: &str = "setup";
+
+    /// The window in which the cluster forms and the topics are created.
+    pub fn setup(end_ns: u64) -> Self {
+        Self { name: Self::SETUP.to_owned(), start_ns: 0, end_ns, measured: false }
+    }
+
+    pub(crate) fn is_setup(&self) -> bool {
+        self.name == Self::SETUP
+    }
+}
+
 /// The state of the cluster from one moment on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Gauge {

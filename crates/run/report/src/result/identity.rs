@@ -1,5 +1,6 @@
 //! Identifies a run: its scenario, seed, build and target.
 
+use history::Keep;
 use scenario::Scenario;
 
 use crate::measure::circumstances::Conditions;
@@ -33,7 +34,7 @@ pub struct RunIdentity {
     /// 32 hexadecimal digits; empty for a run on real brokers.
     pub trace_hash: String,
     /// The scenario's `keep`, which limits random faults by naming what the cluster must preserve, such as `committed`.
-    pub keep: String,
+    pub keep: Keep,
     /// What the scenario's `allow` permits to fail.
     pub allowed: Vec<String>,
     /// Timeouts and hardware.
@@ -66,7 +67,7 @@ impl RunIdentity {
             target: "sim".to_owned(),
             hardware: scenario.hardware.costs.title().to_owned(),
             build: build.clone(),
-            keep: scenario.expect.keep.to_string(),
+            keep: scenario.expect.keep,
             allowed: scenario.allowed(),
             conditions: Conditions::of(scenario),
             ..Self::default()

@@ -187,8 +187,8 @@ pub struct CoreRow {
 /// A partition, or the cluster, that did not recover in time.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct StuckRow {
-    /// Which recovery failed: `core` for the recovery of the core, or `end` for the recovery at the end of the run.
-    pub phase: String,
+    /// Which recovery failed.
+    pub phase: RecoveryPhase,
     /// `None` means the cluster.
     pub partition: Option<String>,
     /// The kind of cause: `no quorum`, `no eligible leader`, `rotten data`, `overload` or `bug`. See
@@ -198,6 +198,15 @@ pub struct StuckRow {
     pub allowed: bool,
     /// The reason in a sentence.
     pub why: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RecoveryPhase {
+    /// Only the hosts of the core are healed.
+    Core,
+    /// All hosts are healed at the end of the run.
+    End,
 }
 
 impl StuckRow {
@@ -212,7 +221,7 @@ impl StuckRow {
 impl From<&Stuck> for StuckRow {
     fn from(stuck: &Stuck) -> Self {
         Self {
-            phase: if stuck.in_core { "core" } else { "end" }.to_owned(),
+            phase: if stuck.in_core { RecoveryPhase::Core } else { RecoveryPhase::End },
             partition: stuck.partition.as_ref().map(ToString::to_string),
             class: stuck.class.to_string(),
             allowed: stuck.allowed,

@@ -179,7 +179,7 @@ impl From<&RunResult> for StoredResult {
             events: counters.events,
             produce_requests: counters.produce_requests,
             requests: counters.requests,
-            keep: identity.keep.clone(),
+            keep: identity.keep.to_string(),
             allowed: identity.allowed.clone(),
             windows: measurements.windows.clone(),
             measured: StoredMeasured::from(&measurements.measured),

@@ -4,6 +4,7 @@
 use cluster_checks::event::{Stamped, partition_of};
 use history::hosts::{original_of, partition_of_file};
 use history::topics::{name_of, named};
+use history_checks::clue::Clue;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
@@ -32,12 +33,16 @@ impl<'a> Subject<'a> {
         if let Some(partition) = &violation.partition {
             subject.add_partition(partition);
         }
-        for (label, text) in &violation.evidence {
-            let name = text.split([' ', ',']).next().unwrap_or_default();
-            match label.as_str() {
-                "partition" => subject.add_partition(name),
-                "group" | "transaction" | "transactional id" => subject.names.push(name),
-                _ => {}
+        for clue in &violation.clues {
+            match clue {
+                Clue::Partition(partition) => subject.partitions.push(named(partition).to_string()),
+                Clue::Group(name) | Clue::TransactionalId(name) => subject.names.push(name),
+                Clue::Time(_)
+                | Clue::Record { .. }
+                | Clue::Gap(_)
+                | Clue::FoundAtEnd
+                | Clue::Tag(_)
+                | Clue::Quote(_) => {}
             }
         }
 
@@ -125,8 +130,8 @@ mod tests {
         ViolationRow {
             claim: String::new(),
             rule: None,
-            evidence: vec![("group".to_owned(), "billing".to_owned())],
-            clues: Vec::new(),
+            evidence: Vec::new(),
+            clues: vec![Clue::Group("billing".to_owned())],
             count: 1,
             first_wrong: Some(1),
             allowed: false,

@@ -120,12 +120,17 @@ impl Keys<'_> {
 
 /// Collects keys in the syntax of a scenario: `latency = "2ms"`.
 #[derive(Default)]
-pub(super) struct KeyWriter(pub Vec<String>);
+pub(super) struct KeyWriter(pub Vec<(String, String)>);
 
 impl KeyWriter {
+    /// Each key with its value, as in `latency = "2ms"`.
+    pub fn assignments(&self) -> Vec<String> {
+        self.0.iter().map(|(key, value)| format!("{key} = {value}")).collect()
+    }
+
     /// Writes a value without quotes, such as a number.
     pub fn plain(&mut self, key: &str, value: impl Display) {
-        self.0.push(format!("{key} = {value}"));
+        self.0.push((key.to_owned(), value.to_string()));
     }
 
     /// Writes a value in quotes.

@@ -90,15 +90,17 @@ impl FaultLine {
             At::Phase(name, 0) => out.text("at", name),
             At::Phase(name, offset) => out.text("at", format!("{name}+{}", show_duration(*offset))),
         }
-        out.0.extend(self.on.iter().flat_map(Trigger::arguments));
+        if let Some(trigger) = &self.on {
+            trigger.write(&mut out);
+        }
         out.plain(self.action.word(), self.action.target_to_toml());
 
         // Digests are taken of this text, so the order of the keys must not change.
         if let Action::ForceError(_) = self.action {
             self.details.write(&mut out);
-            out.0.extend(self.action.arguments());
+            out.0.extend(self.action.keys());
         } else {
-            out.0.extend(self.action.arguments());
+            out.0.extend(self.action.keys());
             self.details.write(&mut out);
         }
 
@@ -107,7 +109,7 @@ impl FaultLine {
         out.optional_plain("generated", (self.origin == FaultOrigin::DeclaredGenerated).then_some(true));
         out.optional_plain("within_budget", self.within_budget.then_some(true));
         out.text("label", &self.label);
-        table(&out.0)
+        table(&out.assignments())
     }
 }
 

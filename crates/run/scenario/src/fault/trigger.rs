@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::fault::keys::Keys;
+use crate::fault::keys::{KeyWriter, Keys};
 use crate::syntax::diagnostic::{Spanned, code};
 use crate::syntax::reach::{self, EventTerm};
 use crate::syntax::units::{self, ParseError, show_duration};
@@ -54,14 +54,16 @@ impl FromStr for TriggerEvent {
 }
 
 impl Trigger {
-    /// The keys in the form of a scenario.
-    pub fn arguments(&self) -> Vec<String> {
-        let delay = show_delay(self.delay);
-        let mut arguments = vec![format!("on = \"{}{delay}\"", self.event.value)];
-        arguments.extend((self.skip > 0).then(|| format!("skip = {}", self.skip)));
-        arguments.extend((self.times > 1).then(|| format!("times = {}", self.times)));
-        arguments.extend(self.wait.map(|wait| format!("wait = \"{}\"", show_duration(wait))));
-        arguments
+    /// Writes the keys in the form of a scenario.
+    pub(super) fn write(&self, out: &mut KeyWriter) {
+        out.plain("on", format!("\"{}{}\"", self.event.value, show_delay(self.delay)));
+        if self.skip > 0 {
+            out.plain("skip", self.skip);
+        }
+        if self.times > 1 {
+            out.plain("times", self.times);
+        }
+        out.optional_text("wait", self.wait.map(show_duration));
     }
 }
 

@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 
 use config::Conduct;
 use history::Keep;
+use serde::{Deserialize, Serialize};
 
 use self::security::Security;
 use crate::fault::FaultLine;
@@ -106,7 +107,8 @@ pub struct Scenario {
 }
 
 /// A set of timeouts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Timers {
     /// Kafka's timeouts, scaled down together in their order.
     #[default]

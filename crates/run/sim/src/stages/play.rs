@@ -66,12 +66,7 @@ impl Stage<'_> {
         self.world.sleep_until(Time(origin)).await;
         lock(&self.watch).goals.count_from(Time(origin));
         assert!(self.driver.timeline.windows.is_empty(), "the first window is that of the setup");
-        self.driver.timeline.windows.push(Window {
-            name: "setup".to_owned(),
-            start_ns: 0,
-            end_ns: origin,
-            measured: false,
-        });
+        self.driver.timeline.windows.push(Window::setup(origin));
         FormationOutcome { busy, origin, result }
     }
 

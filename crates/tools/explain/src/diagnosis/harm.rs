@@ -185,7 +185,7 @@ fn first_record(violation: &ViolationRow) -> Option<(TopicPartition, i64)> {
         let (partition, offset) = match clue {
             Clue::Record { partition, offset } => (partition.as_ref().map(named), offset),
             Clue::Gap(gap) => (None, &gap.start),
-            Clue::Time(_) | Clue::FoundAtEnd => return None,
+            _ => return None,
         };
         let partition = partition.or_else(|| parse_partition(violation.partition.as_deref()?))?;
         Some((partition, offset.0))

@@ -1,9 +1,9 @@
 //! Determines what a failure is about: its partition, records, group, transactional id, hosts and times.
 //!
-//! The sources are the tags of the violated rule, the "clues" (typed times and offsets that a rule attaches), the
-//! labels of the evidence, and the names in the evidence. A rule's own sentences are searched only for names, such as
-//! `b2`, `broker 2` or `orders/0`, so they can be reworded safely. Other text has no clues, and is also searched for
-//! keywords. Such text comes from panics, users' checkers, and quoted evidence.
+//! The sources are the tags of the violated rule, the "clues" (typed values that a rule attaches), and the names in the
+//! evidence. A rule's own sentences are searched only for names, such as `b2`, `broker 2` or `orders/0`, so they can be
+//! reworded safely. Other text has no clues, and is also searched for keywords. Such text comes from panics, users'
+//! checkers, and quoted evidence.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -27,10 +27,6 @@ use crate::focus::{GROUP, TRANSACTION, log_of, metadata_log, names, parse_partit
 
 /// The precision of the times in evidence texts.
 pub const EVIDENCE_TIME_PRECISION: Duration = Duration::from_millis(1);
-
-/// The labels of evidence that a rule did not write itself, but quotes from the protocol fuzzer or the analysis of a
-/// stall.
-const QUOTED_EVIDENCE_LABELS: &[&str] = &["request", "expected", "response", "stuck", "class"];
 
 /// How much a check knows about its failure.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -73,15 +69,17 @@ impl Subject {
         // not.
         let rule = failure.rule_name().and_then(NamedRule::find);
         let mut text = if rule.is_some() { String::new() } else { format!("{} ; ", failure.claim) };
-        let mut quoted = String::new();
         for (label, evidence) in &failure.evidence {
             text += &format!("{label} {evidence} ; ");
-            if QUOTED_EVIDENCE_LABELS.contains(&label.as_str()) {
-                quoted += &format!("{evidence} ; ");
-            }
         }
         for line in lines.iter().filter(|line| rule.is_none() || line.text != failure.claim) {
             text += &format!("{} ; ", line.text);
+        }
+        let mut quoted = String::new();
+        for clue in &failure.clues {
+            if let Clue::Quote(quote) = clue {
+                quoted += &format!("{quote} ; ");
+            }
         }
         let free_words: Vec<&str> = words(if rule.is_some() { &quoted } else { &text }).collect();
         let words: Vec<&str> = words(&text).collect();
@@ -93,12 +91,10 @@ impl Subject {
         subject.read_clues(run, failure);
         subject.read_free_text(run, &free_words);
 
-        // Decide from the check's id, the rule's tags and keywords whether a transaction or a group is involved.
-        let labels = failure.evidence.iter().map(|(label, _)| label.as_str());
-        let keywords: Vec<&str> = labels.chain(free_words).collect();
-        let mentions_any = |any: &[&str]| keywords.iter().any(|word| any.contains(word));
-        let is_about =
-            |tag, in_evidence: &[&str]| rule.is_some_and(|rule| rule.has_tag(tag)) || mentions_any(in_evidence);
+        // Decide from the check's id, the tags and keywords whether a transaction or a group is involved.
+        let mentions_any = |any: &[&str]| free_words.iter().any(|word| any.contains(word));
+        let has_tag = |tag| rule.is_some_and(|rule| rule.has_tag(tag)) || failure.clues.contains(&Clue::Tag(tag));
+        let is_about = |tag, keywords: &[&str]| has_tag(tag) || mentions_any(keywords);
         subject.is_about_offsets = id == "C-EOS"
             || !subject.records_mentioned.is_empty()
             || is_about(Tag::Offsets, &["offset", "offsets", "commit"]);
@@ -110,7 +106,7 @@ impl Subject {
         let in_request = |label| if names_coordinator { request?.name(label).map(str::to_owned) } else { None };
         if id.contains("TXN")
             || id == "C-EOS"
-            || is_about(Tag::Transaction, &["transaction", "transactional id", "marker"])
+            || is_about(Tag::Transaction, &["transaction", "marker"])
             || subject.has_contradicting_marker(run)
             || crashed_in(&subject, TRANSACTIONS_TOPIC)
         {
@@ -202,7 +198,12 @@ impl Subject {
                         self.add_mentioned_record(None, offset);
                     }
                 }
-                Clue::FoundAtEnd => {}
+                Clue::FoundAtEnd
+                | Clue::Partition(_)
+                | Clue::Group(_)
+                | Clue::TransactionalId(_)
+                | Clue::Tag(_)
+                | Clue::Quote(_) => {}
             }
         }
     }

@@ -213,7 +213,7 @@ expect = {}"#;
             reasons: BTreeMap::new(),
             inconclusive_reasons: Vec::new(),
             windows: vec![
-                Window { name: "setup".to_owned(), start_ns: 0, end_ns: origin_ns, measured: false },
+                Window::setup(origin_ns),
                 Window { name: "work".to_owned(), start_ns: origin_ns, end_ns, measured: true },
             ],
             faults: Vec::new(),

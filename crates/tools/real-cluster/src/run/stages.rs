@@ -258,7 +258,7 @@ impl RealCluster<'_> {
         self.await_start().await?;
 
         let origin = self.now().0;
-        self.timeline.windows.push(Window { name: "setup".to_owned(), start_ns: 0, end_ns: origin, measured: false });
+        self.timeline.windows.push(Window::setup(origin));
         let stream = |name: &str| {
             if self.site.names.is_shard() {
                 world::stream(self.seed, name)

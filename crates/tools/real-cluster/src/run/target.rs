@@ -135,12 +135,7 @@ impl RealCluster<'_> {
     /// One step for each host of a fault, or for each host on the sending side of its link.
     fn steps(&self, fault: &Fault<'_>) -> Vec<Step> {
         let action = &fault.line.action;
-        let mut arguments = Vec::new();
-        for argument in action.arguments() {
-            if let Some((key, value)) = argument.split_once(" = ") {
-                arguments.push((key.to_owned(), value.replace('"', "")));
-            }
-        }
+        let arguments = Vec::from_iter(action.keys().into_iter().map(|(key, value)| (key, value.replace('"', ""))));
         let step = |host: &String, peers: &[String]| Step {
             kind: machine_kind(action),
             label: fault.line.label.clone(),

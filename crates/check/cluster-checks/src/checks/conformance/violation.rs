@@ -10,13 +10,20 @@ pub fn build_violation(client: &str, at_ns: u64, surprise: &Surprise) -> Violati
     violation.rule = Some(breach.rule);
     violation.site = breach.site;
     violation.at_ns = Some(at_ns);
-    let partitions = subject.partitions.iter().map(|partition| ("partition", partition.to_string()));
-    violation.evidence.extend(subject.group.iter().map(|group| ("group", group.to_string())));
-    violation.evidence.extend(subject.transactional_id.iter().map(|id| ("transaction", id.to_string())));
-    violation.evidence.extend(partitions);
+
+    if let Some(group) = &subject.group {
+        violation = violation.about_group(group).with("group", group.to_string());
+    }
+    if let Some(id) = &subject.transactional_id {
+        violation = violation.about_transactional_id(id).with("transaction", id.to_string());
+    }
+    for partition in &subject.partitions {
+        violation = violation.about_partition(partition).with("partition", partition.to_string());
+    }
+
     violation
-        .with("request", request)
-        .with("expected", &breach.expected)
-        .with("response", response)
+        .with_quote("request", request)
+        .with_quote("expected", &breach.expected)
+        .with_quote("response", response)
         .about_times([at_ns])
 }

@@ -19,6 +19,7 @@
 use collections::{SortedMap, SortedSet};
 use history::Seconds;
 use history::hosts::{HostOf, node_name};
+use history_checks::Tag;
 use history_checks::{Judgement, Tally, Violation};
 use protocol::run_time::Time;
 use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
@@ -160,6 +161,7 @@ impl IsrChecker {
         if leader != event.node {
             self.tally.record_violation(|| {
                 Violation::of(TWO_LEADERS)
+                    .about_partition(partition)
                     .with("partition", format!("{partition}, epoch {epoch}: nodes {leader} and {}", event.node))
                     .at(event)
             });
@@ -222,6 +224,7 @@ impl IsrChecker {
         if let Some(missing) = committed_state.isr.iter().find(|member| !reported.maximal.contains(member)) {
             self.tally.record_violation(|| {
                 Violation::of(MEMBER_NOT_COUNTED)
+                    .about_partition(partition)
                     .with("partition", format!("{partition}, epoch {}", committed_state.leader_epoch))
                     .with("controller's ISR", hosts(&committed_state.isr).to_string())
                     .with(
@@ -443,8 +446,10 @@ impl IsrChecker {
                         self.tally.record_violation(|| {
                             let mut violation = Violation::of(FORMER_PROCESS)
                                 .about_times([requested_at.0, started_at.0])
+                                .about_partition(partition)
                                 .with("partition", format!("{partition}, leader epoch {}", after.leader_epoch))
                                 .with("asked for", format!("at {}", Seconds(requested_at.0)))
+                                .tagged(Tag::Member)
                                 .with(
                                     "member",
                                     format!(

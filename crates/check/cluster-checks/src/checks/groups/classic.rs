@@ -18,6 +18,7 @@ use crate::model::node::limits::millis;
 use crate::model::partition::lineage::LogView;
 use crate::protocol_rule::context::{Guarantee, RuleContext, rules};
 use crate::protocol_rule::exchange::{Exchange, LeaderLog};
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown, stored_value};
 
 rules! {
@@ -179,7 +180,7 @@ impl ClassicGroups {
         };
         let was_stable = before.is_some_and(|(phase, _)| phase == Phase::Stable);
 
-        let context = context.with_partition(&group.state_partition).with_name("group", name);
+        let context = context.with_partition(&group.state_partition).with_name(Name::Group(name));
         context.count_if_unchecked(check_generation_step(&context, name, tracked, phase, reported));
         if was_stable && !tracked.members.is_empty() {
             check_rebalance_is_needed(&context, name, tracked);
@@ -546,7 +547,7 @@ impl ClassicGroups {
         for member in &record.members {
             let last_contact_at =
                 tracked.last_contact.get(&member.member_id).copied().unwrap_or(Time::ZERO).max(loaded_at).max(stamp.at);
-            context.with_name("member", &member.member_id).require_within(
+            context.with_name(Name::Member(&member.member_id)).require_within(
                 last_contact_at,
                 millis(member.session_timeout),
                 CLASSIC_SESSION,

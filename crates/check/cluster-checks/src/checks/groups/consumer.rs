@@ -11,6 +11,7 @@ use crate::display::ValueOr;
 use crate::model::node::limits::millis;
 use crate::protocol_rule::context::{Guarantee, RuleContext, rules};
 use crate::protocol_rule::exchange::Exchange;
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown, stored_value};
 
 rules! {
@@ -57,7 +58,7 @@ impl Groups {
 
     pub fn check_heartbeat(&mut self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<ConsumerGroupHeartbeatRequest>()?;
-        let error = exchange.with_name("group", &request.group_id).check_coordinator_error(response.error_code);
+        let error = exchange.with_name(Name::Group(&request.group_id)).check_coordinator_error(response.error_code);
         let epoch = request.member_epoch;
 
         if let Some(times) = self.record_heartbeat(exchange, request) {
@@ -158,7 +159,7 @@ impl Group {
                 continue;
             };
 
-            let context = context.with_name("member", id);
+            let context = context.with_name(Name::Member(id));
             let written_at = loaded_at.max(stamp.at);
             let last_contact_at = member
                 .heartbeat_times

@@ -6,6 +6,7 @@ use protocol::{ErrorCode, Str};
 
 use crate::protocol_rule::context::rules;
 use crate::protocol_rule::exchange::Exchange;
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::{RuleResult, Skip};
 
 rules! {
@@ -34,7 +35,7 @@ impl MemberIds {
         }
 
         let id = &response.member_id;
-        let exchange = exchange.with_name("group", &request.group_id).with_name("member", id);
+        let exchange = exchange.with_name(Name::Group(&request.group_id)).with_name(Name::Member(id));
         let key = |id: &Str| (request.group_id.detached(), id.detached());
         let instance = request.group_instance_id.as_ref().map(Str::detached);
         if instance.is_some() && error.is_ok() && exchange.request.version >= FIRST_VERSION_NAMING_STATIC_LEADER {

@@ -13,6 +13,7 @@ use crate::model::partition::versions::Versions;
 use crate::model::partition::written::TransactionEnd;
 use crate::protocol_rule::context::{Guarantee, rules};
 use crate::protocol_rule::exchange::{Exchange, LeaderLog};
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::partitions::PartitionKey;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 use crate::reasons::{COMPACTED_AND_LOST, TOPIC_DELETED};
@@ -107,7 +108,7 @@ fn check_commit(
 ) -> RuleResult {
     // The response has no error code for the group. Each partition without an error of its own carries the group's.
     let errors =
-        offsets.iter().map(|part| exchange.with_name("group", sender.group).check_coordinator_error(part.code));
+        offsets.iter().map(|part| exchange.with_name(Name::Group(sender.group)).check_coordinator_error(part.code));
     let is_partition_error = |error: &ErrorCode| {
         matches!(
             error,
@@ -262,7 +263,7 @@ fn check_fetched_group(
     offsets: &mut dyn Iterator<Item = PartitionOffset>,
 ) -> RuleResult {
     let FetchedGroup { name, member_id, member_epoch, error_code, require_stable } = *fetched;
-    let error = exchange.with_name("group", name).check_coordinator_error(error_code);
+    let error = exchange.with_name(Name::Group(name)).check_coordinator_error(error_code);
     let GroupExchange { exchange, group, leader_log } =
         groups.find(exchange, (name, member_id.map_or("", Str::as_str)), error.is_ok())?;
 

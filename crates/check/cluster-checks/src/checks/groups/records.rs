@@ -23,6 +23,7 @@ use crate::model::node::limits::millis;
 use crate::model::partition::lineage::LogView;
 use crate::protocol_rule::context::{Guarantee, RuleContext, rules};
 use crate::protocol_rule::coordinator_write::{CoordinatorWrite, RecordKey, read_string};
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown, stored_value};
 
 rules! {
@@ -118,7 +119,7 @@ impl Groups {
     ) -> RuleResult {
         let RecordKey { record_type: kind, name, rest: mut key } = write.key()?;
         let group = self.0.entry(name.clone()).or_insert_with(|| Group::new(write.partition.clone()));
-        let context = write.context.map(|context| context.with_name("group", &name));
+        let context = write.context.map(|context| context.with_name(Name::Group(&name)));
         let CoordinatorWrite { view, stamp, .. } = *write;
         let Some(record_type) = RecordType::from_id(kind) else { return Ok(()) };
 
@@ -169,7 +170,7 @@ impl Groups {
 
                 let id = read_string(&mut key).or_undecodable()?;
                 let context =
-                    if changes_protocol { None } else { context.map(|context| context.with_name("member", &id)) };
+                    if changes_protocol { None } else { context.map(|context| context.with_name(Name::Member(&id))) };
                 let write = &CoordinatorWrite { context, ..*write };
                 match record_type {
                     RecordType::Subscription => group.apply_subscription(write, &id),
@@ -265,7 +266,7 @@ impl Group {
             first_loss_reason = first_loss_reason.or(loss_reason);
             let is_explained_by_loss =
                 loss_reason.is_some() || partitions().all(|partition| partitions_of_loaded_members.insert(partition));
-            context.with_name("member", id).require_unless(
+            context.with_name(Name::Member(id)).require_unless(
                 duplicate.is_none(),
                 if is_explained_by_loss { first_loss_reason } else { None },
                 TARGET_TWO_OWNERS,

@@ -16,6 +16,7 @@ use crate::model::partition::lineage::{LogView, WriteStamp};
 use crate::model::partition::versions::Versions;
 use crate::protocol_rule::context::{Guarantee, RuleContext};
 use crate::protocol_rule::exchange::{Exchange, LeaderLog};
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::partitions::PartitionKey;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 
@@ -193,8 +194,10 @@ impl Groups {
                 Skip::NotApplicable
             });
         };
-        let exchange =
-            exchange.with_partition(&group.state_partition).with_name("group", name).with_name("member", member);
+        let exchange = exchange
+            .with_partition(&group.state_partition)
+            .with_name(Name::Group(name))
+            .with_name(Name::Member(member));
         Ok(GroupExchange {
             exchange,
             group,

@@ -287,7 +287,10 @@ impl Checker for CoordinatorState {
                 is_damaged && logs.get(partition).is_none_or(|log| !log.is_leader)
             });
             self.tally.count_violation(exemption.or(is_damaged.then_some(DAMAGED)), || {
-                Violation::of(RESPONSE_DIFFERS).with("group", final_group.name.as_str()).with("difference", difference)
+                Violation::of(RESPONSE_DIFFERS)
+                    .about_group(&final_group.name)
+                    .with("group", final_group.name.as_str())
+                    .with("difference", difference)
             });
         }
         vec![self.tally.take_judgement(NO_GROUP)]

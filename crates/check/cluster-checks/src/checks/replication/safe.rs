@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use history::hosts::HostOf;
+use history_checks::Tag;
 use history_checks::data_loss::election_exemption;
 use history_checks::{Reason, Violation};
 use protocol::{LeaderEpoch, NodeId, Offset};
@@ -79,6 +80,7 @@ impl ReplicationChecker {
             self.high_watermark_safe.violation_unless(exemption, || {
                 Violation::of(PASSED_MEMBER)
                     .with("advance", format!("{partition} to {} on {} in epoch {epoch}", to.0, event.host))
+                    .tagged(Tag::Member)
                     .with("member", format!("{}, whose log ends at {}", HostOf(node.0), end.0))
                     .at(event)
             });
@@ -148,6 +150,7 @@ impl ReplicationChecker {
             self.high_watermark_safe.checked += 1;
             self.high_watermark_safe.record_violation(|| {
                 Violation::of(COMMITTED_TRUNCATED)
+                    .tagged(Tag::Member)
                     .with("member", format!("{partition}: {} in epoch {}", event.host, replica.stored.leader_epoch))
                     .with("log", format!("truncated to {}; offsets below {} are committed", to.0, committed.0))
                     .at(event)
@@ -181,6 +184,7 @@ impl ReplicationChecker {
                     replica.stored.has_lost_up_to(committed).then_some(ISR_MEMBER_LOST_DISK),
                     || {
                         Violation::of(INCOMPLETE_MEMBER)
+                            .tagged(Tag::Member)
                             .with("member", format!("{partition}: {} in epoch {epoch}", HostOf(node.0)))
                             .with("log", format!("ends at {}, offsets below {} are committed", end.0, committed.0))
                             .at(event)
@@ -205,6 +209,7 @@ impl ReplicationChecker {
         if newest.last >= leader_start && !self.starts.has_reached(&partition.name, start, newest.at) {
             self.high_watermark_safe.record_violation(|| {
                 Violation::of(SKIPPED_RECORDS)
+                    .tagged(Tag::Member)
                     .with("member", format!("{partition}: {}", HostOf(node.0)))
                     .with("log", format!("starts at {start}, but that of the leader starts at {leader_start}"))
                     .at(event)

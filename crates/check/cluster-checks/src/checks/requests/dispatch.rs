@@ -41,6 +41,7 @@ use crate::model::partition::written;
 use crate::protocol_rule::context::{GUARANTEE_COUNT, Guarantee, Overdue, RuleContext, Tallies};
 use crate::protocol_rule::coordinator_write::CoordinatorWrite;
 use crate::protocol_rule::exchange::Exchange;
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 use crate::run_end::RunEnd;
 
@@ -438,7 +439,7 @@ impl RuleState {
         context.count_if_unchecked(self.brokers.check_expired_sessions(context, &self.controller));
         self.transactions.check_timeouts(context);
         for (name, group) in &self.groups.0 {
-            let context = context.with_partition(&group.state_partition).with_name("group", name);
+            let context = context.with_partition(&group.state_partition).with_name(Name::Group(name));
             context.count_if_unchecked(group.check_member_deadlines(&context));
             context.count_if_unchecked(self.classic.check_session_deadlines(&context, name, group));
         }

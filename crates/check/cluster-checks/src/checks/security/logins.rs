@@ -18,6 +18,7 @@ use crate::display::BracedList;
 use crate::event::MessageTimes;
 use crate::protocol_rule::context::{SLACK, rules};
 use crate::protocol_rule::exchange::Exchange;
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::{OrSkip, RuleResult};
 
 rules! {
@@ -119,7 +120,7 @@ impl SaslState {
             (_, None) => {
                 exchange.require(false, WITHOUT_LOGIN, format_args!("the connection has no principal"));
             }
-            (_, Some((user, since))) => exchange.with_name("user", user).require(
+            (_, Some((user, since))) => exchange.with_name(Name::User(user)).require(
                 client.limits.reauthentication_interval.is_zero()
                     || exchange.monotonic_time_at(exchange.read_at)
                         <= exchange.monotonic_time_at(*since) + client.limits.reauthentication_interval + SLACK,
@@ -142,7 +143,7 @@ impl SaslState {
         let user = request.auth_bytes.strip_prefix(b"n,,").and_then(scram_user).or_not_applicable()?;
         let salt = scram_attribute(&response.auth_bytes, "s=").and_then(|salt| STANDARD.decode(salt).ok());
         let mut known = client.versions.clone().map(|version| client.committed.salt(version, &user, mechanism));
-        exchange.with_name("user", &user).require(
+        exchange.with_name(Name::User(&user)).require(
             known.any(|known| known.map(|it| &it[..]) == salt.as_deref()),
             CREDENTIAL,
             format_args!(

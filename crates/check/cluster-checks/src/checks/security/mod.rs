@@ -37,6 +37,7 @@ use crate::model::clock::Restart;
 use crate::model::track::TrackedValue;
 use crate::protocol_rule::context::{Guarantee, RuleContext, rules};
 use crate::protocol_rule::exchange::Exchange;
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::partitions::Partitioned;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 
@@ -329,7 +330,7 @@ impl Access {
                     .unauthorized_batches
                     .remove(&batch.header.crc)
                     .or_not_applicable()?;
-                context.with_partition(partition).with_name("user", &self.user(&request)).require(
+                context.with_partition(partition).with_name(Name::User(&self.user(&request))).require(
                     self.may_write(context, &request, Resource::Topic(name_of(&partition.topic)))?,
                     FORBIDDEN_APPEND,
                     format_args!("the batch was sent with acks=0 by {}", request.route.from),

@@ -8,6 +8,7 @@ use crate::checks::security::committed::{Resource, Version};
 use crate::checks::security::needs::Permission;
 use crate::display::BracedList;
 use crate::protocol_rule::context::{RuleContext, rules};
+use crate::protocol_rule::name::Name;
 use crate::reasons::REFUSED_FIRST;
 
 rules! {
@@ -72,7 +73,7 @@ impl Sender<'_> {
         permissions: &[Permission<'_>],
         code: i16,
     ) {
-        let context = context.with_name("user", &self.user);
+        let context = context.with_name(Name::User(&self.user));
         let code = ErrorCode::from_code(code);
         if is_denial(code.code()) {
             // The client must lack a permission on the kind of resource that the error names.

@@ -19,6 +19,7 @@ use crate::model::clock::TIMER_STEP;
 use crate::model::node::limits::millis;
 use crate::protocol_rule::context::{Guarantee, rules};
 use crate::protocol_rule::exchange::Exchange;
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::partitions::Partitioned;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 
@@ -148,7 +149,7 @@ impl QuotaUsage {
             return Err(Skip::NotApplicable);
         }
 
-        let exchange = &exchange.with_name("user", &client.user);
+        let exchange = &exchange.with_name(Name::User(&client.user));
         let client_id = &exchange.request.client_id.clone().unwrap_or_default();
         let quotas =
             |key| client.versions.clone().map(move |it| client.committed.quota(it, key, &client.user, client_id));

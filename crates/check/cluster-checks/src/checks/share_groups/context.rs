@@ -20,6 +20,7 @@ use crate::model::Model;
 use crate::model::clock::TIMER_STEP;
 use crate::model::replica::Replica;
 use crate::protocol_rule::context::{Guarantee, ProtocolRule, RuleContext};
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::Unknown;
 use crate::reasons::TOPIC_DELETED;
 
@@ -60,7 +61,7 @@ impl<'a> PartitionContext<'a> {
     }
 
     pub fn rule_context(&self) -> Option<RuleContext<'_>> {
-        let rule_context = self.event.rule_context?.with_name("group", &self.key.group);
+        let rule_context = self.event.rule_context?.with_name(Name::Group(&self.key.group));
         Some(self.partition.as_ref().map_or(rule_context, |partition| rule_context.with_partition(partition)))
     }
 

@@ -90,7 +90,9 @@ fn has_no_lag(drain: &QueueDrain, partition: &TopicPartition) -> bool {
 }
 
 fn violation(drain: &QueueDrain, rule: &Rule) -> Violation {
-    Violation { at_ns: Some(drain.ended_ns), ..Violation::of(rule) }.with("group", drain.group.as_str())
+    Violation { at_ns: Some(drain.ended_ns), ..Violation::of(rule) }
+        .about_group(&drain.group)
+        .with("group", drain.group.as_str())
 }
 
 /// Reports a group that did not drain. Each partition that still has a lag needs its own exemption.
@@ -141,7 +143,9 @@ fn check_lags(
             if is_reported { find_obstacle(&run, |it| it == partition) } else { lag_request_exemption };
         let exemption = coordinator_exemption.or(leader_exemption).or(is_lost.then_some(GROUP_LOST_DATA));
         let exemption = exemption.or_else(|| damaged_log_exemption(end, |it| it == partition));
-        tally.count_violation(exemption, || not_drained().with("partition", partition.to_string()));
+        tally.count_violation(exemption, || {
+            not_drained().about_partition(partition).with("partition", partition.to_string())
+        });
     }
 }
 

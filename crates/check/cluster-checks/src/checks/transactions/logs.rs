@@ -10,6 +10,7 @@ use std::time::Duration;
 use collections::SortedMap;
 use history::Value;
 use history::topics::named;
+use history_checks::Tag;
 use history_checks::data_loss::TRANSACTIONAL_ID_LOST_DATA;
 use history_checks::obstacle::find_obstacle;
 use history_checks::transactions::{Check, Facts, Tallies};
@@ -267,7 +268,10 @@ impl LogOnDisk<'_> {
                 tallies,
                 check,
                 index,
-                self.add_location(violation, base).with("marker", marker_text).about_offsets([marker_offset]),
+                self.add_location(violation, base)
+                    .tagged(Tag::Transaction)
+                    .with("marker", marker_text)
+                    .about_offsets([marker_offset]),
             );
         } else {
             tallies.of(Check::Compaction).checked += u64::from(self.log.compacted);

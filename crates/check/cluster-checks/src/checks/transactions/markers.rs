@@ -20,6 +20,7 @@ use crate::model::partition::lineage::{LogView, WriteStamp};
 use crate::model::partition::written::{ProducerWrite, WriteKind, WrittenLog};
 use crate::protocol_rule::context::{Guarantee, RuleContext, SLACK, rules};
 use crate::protocol_rule::exchange::{Exchange, LeaderLog};
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::partitions::PartitionKey;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 use crate::reasons::TOPIC_DELETED;
@@ -167,7 +168,7 @@ fn check_sent_marker(context: &RuleContext<'_>, transactions: &Transactions, mar
         .get(&marker.producer_id)
         .or_unchecked(Guarantee::CommittedFirst, Unknown::UnwrittenState)?;
     let id = &transactions.ids[name];
-    let context = context.with_partition(&id.state_partition).with_name("transactional id", name);
+    let context = context.with_partition(&id.state_partition).with_name(Name::TransactionalId(name));
     let view = context
         .model
         .written_log(&id.state_partition)

@@ -16,6 +16,7 @@ use crate::model::clock::wall::LEADER_CLOCK_WRONG;
 use crate::model::partition::versions::Versions;
 use crate::protocol_rule::context::{Guarantee, RuleContext, SLACK, rules};
 use crate::protocol_rule::coordinator_write::CoordinatorWrite;
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown, stored_value};
 
 rules! {
@@ -85,7 +86,7 @@ impl Transactions {
                     new.previous_known_only_in = Some(write.stamp.epoch);
                 }
                 if let Some(context) = write.context {
-                    let context = context.with_name("transactional id", &name);
+                    let context = context.with_name(Name::TransactionalId(&name));
 
                     // A coordinator that has no record of the transactional id assigns a new producer id.
                     let is_new = new.phase == Phase::Empty && new.producer != old.producer;
@@ -109,7 +110,7 @@ impl Transactions {
     pub fn check_timeouts(&self, context: &RuleContext<'_>) {
         for (name, id) in &self.ids {
             context.count_if_unchecked(check_timeout(
-                &context.with_partition(&id.state_partition).with_name("transactional id", name),
+                &context.with_partition(&id.state_partition).with_name(Name::TransactionalId(name)),
                 id,
             ));
         }

@@ -14,6 +14,7 @@ use crate::display::{ValueOr, producer_with_epoch};
 use crate::model::partition::versions::KeyStates;
 use crate::protocol_rule::context::{Guarantee, rules};
 use crate::protocol_rule::exchange::Exchange;
+use crate::protocol_rule::name::Name;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 
 rules! {
@@ -97,7 +98,7 @@ impl Transactions {
         producer: (i64, i16),
         code: i16,
     ) -> RuleResult<Outcome<'a>> {
-        let exchange = exchange.with_name("transactional id", name);
+        let exchange = exchange.with_name(Name::TransactionalId(name));
         let error = exchange.check_coordinator_error(code);
         if error == ErrorCode::ConcurrentTransactions {
             exchange.count_if_unchecked(self.check_concurrent_transactions(&exchange, name));

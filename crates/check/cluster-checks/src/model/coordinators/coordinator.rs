@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use collections::{SortedMap, SortedSet};
 use history::Seconds;
+use history_checks::Tag;
 use history_checks::{StoryLine, Tally, Violation};
 use protocol::batch::Batch;
 use protocol::messages::{GroupMetadataValue, OffsetCommitValue, TransactionLogValue};
@@ -370,9 +371,11 @@ impl Coordinator {
 
     fn add_evidence(&self, violation: Violation, key: &CoordinatorKey, step: &StepContext<'_>) -> Violation {
         let violation = match &key.item {
-            KeyItem::Transaction => violation.with("transactional id", &*key.name),
-            KeyItem::Offset(partition) => violation.with("offset", format!("{partition} of group {}", key.name)),
-            _ => violation.with("group", &*key.name),
+            KeyItem::Transaction => violation.about_transactional_id(&key.name).with("transactional id", &*key.name),
+            KeyItem::Offset(partition) => {
+                violation.tagged(Tag::Offsets).with("offset", format!("{partition} of group {}", key.name))
+            }
+            _ => violation.about_group(&key.name).with("group", &*key.name),
         };
         let violation = violation
             .with("coordinator", format!("{} at {}", step.fact.host, Seconds(step.fact.at_ns)))

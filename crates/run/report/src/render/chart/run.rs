@@ -111,7 +111,7 @@ impl<'a> Run<'a> {
 
     /// When the scenario's first phase began, in seconds.
     pub fn start(&self) -> f64 {
-        let first = self.windows.iter().find(|window| window.name != "setup");
+        let first = self.windows.iter().find(|window| !window.is_setup());
         first.map_or(0.0, |window| Seconds(window.start_ns).as_f64())
     }
 

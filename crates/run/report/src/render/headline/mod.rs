@@ -28,6 +28,7 @@ use crate::result::parts::RunParts;
 use crate::result::rows::{CheckOutcome, SloVerdict};
 use crate::text::format::{count, duration, megabytes, rate};
 use crate::verdict::reason::Verdict;
+use crate::verdict::symptom::PROGRESS;
 
 pub use key_metric::KeyMetric;
 
@@ -234,7 +235,7 @@ fn lost_metric(result: &RunResult) -> Option<KeyMetric> {
 
     // The logs of a broken or stuck cluster may not have been read to their end. Reporting 0 would then be unproven.
     let is_checked = findings.checks.iter().any(|row| matches!(row.outcome, CheckOutcome::Held { .. }));
-    let is_refused = findings.not_checked.iter().any(|row| row.slug == "progress");
+    let is_refused = findings.not_checked.iter().any(|row| row.slug == PROGRESS);
     let has_unread = acks.iter().any(|row| row.unread > 0) || identity.real.as_ref().is_some_and(|it| it.has_unread);
     let is_read = findings.stuck.is_empty() && !is_refused && !has_unread && (is_checked || !identity.is_black_box());
     let is_known = measured.lost > 0 || result.verdict() != Verdict::Safety && is_read && !findings.was_interrupted;

@@ -1,12 +1,13 @@
 //! Reports the outcome of a run: violations, crashes, stuck partitions, SLOs, coverage goals, and the verdict.
 
+use history::Keep;
 use wording::grouped;
 
-use crate::document::Block;
 use crate::document::screen::verdict_paragraph;
+use crate::document::{Block, Tone};
 use crate::render::terminal::page::{printed, story_time};
 use crate::result::decided::RunResult;
-use crate::result::rows::{SloRow, SloVerdict, StoryRow, ViolationRow};
+use crate::result::rows::{RecoveryPhase, SloRow, SloVerdict, StoryRow, ViolationRow};
 use crate::text::format::{count, duration, words_of};
 use crate::text::layout::paragraph;
 use crate::text::style::Style;
@@ -90,7 +91,7 @@ pub(super) fn stuck(result: &RunResult) -> Vec<Block> {
     for row in result.findings.stuck.iter().take(STUCK_LINES) {
         let allowed = if row.allowed { " (allowed)" } else { "" };
         let subject = row.partition.as_deref().unwrap_or("the cluster");
-        let when = if row.phase == "core" { " while only the core hosts were healed" } else { "" };
+        let when = if row.phase == RecoveryPhase::Core { " while only the core hosts were healed" } else { "" };
         // Results of earlier releases can have the class `bug` although no check was violated.
         let class = row.class_given(result.findings.violation().is_some());
         let text = format!("{subject}{when} — {class}{allowed}: {}", row.why);
@@ -135,7 +136,7 @@ pub(super) fn slo(label: &str, row: &SloRow, style: Style) -> Block {
 pub(super) fn outage_bound(result: &RunResult) -> Vec<Block> {
     if let Some(bound) = &result.evaluation.bound
         && !result.evaluation.slo.is_empty()
-        && (result.identity.keep == "service" || result.evaluation.is_bound_used)
+        && (result.identity.keep == Keep::Service || result.evaluation.is_bound_used)
     {
         return vec![sum_of_terms(&format!("  bound    {} = ", duration(bound.total_ns)), &bound.terms)];
     }
@@ -179,8 +180,8 @@ pub(super) fn probes(result: &RunResult, lists_unreached: bool) -> Vec<Block> {
 }
 
 /// The name of the colour in which a verdict is shown.
-pub(super) fn tone_of(verdict: Verdict) -> &'static str {
-    if verdict == Verdict::Pass { "good" } else { "bad" }
+pub(super) fn tone_of(verdict: Verdict) -> Tone {
+    if verdict == Verdict::Pass { Tone::Good } else { Tone::Bad }
 }
 
 pub(super) fn verdict(verdict: Verdict, reason: &str, style: Style) -> Block {

@@ -210,7 +210,7 @@ fn identity(result: &RunResult, style: Style) -> Vec<Block> {
         format!("simctl {}{commit}{name}target {}", build.version, result.identity.target),
         format!("seed {}", result.identity.seed),
     ];
-    words.extend(result.identity.conditions.timers.as_ref().map(|timers| format!("timeouts {timers}")));
+    words.extend(result.identity.conditions.timers.map(|timers| format!("timeouts {}", timers.word())));
     words.push(format!("hardware {}", result.identity.hardware));
     words.extend(result.identity.plant.as_ref().map(|plant| format!("injected bug {plant}")));
 

@@ -1,5 +1,6 @@
 //! Reports records that the cluster lost, and records that a consumer will never receive.
 
+use history::Keep;
 use wording::{counted, grouped};
 
 use crate::document::Block;
@@ -48,7 +49,7 @@ pub(super) fn losses(result: &RunResult) -> Vec<Block> {
         return Vec::new();
     }
     let mut text = format!("{} of the acknowledged records", grouped(lost.cast_signed()));
-    if result.identity.keep == "nothing" && lost > 0 && result.verdict() != Verdict::Safety {
+    if result.identity.keep == Keep::Nothing && lost > 0 && result.verdict() != Verdict::Safety {
         text.push_str(" (allowed by keep = \"nothing\")");
     }
     if !result.findings.losses.is_empty() {

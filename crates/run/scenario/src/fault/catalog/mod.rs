@@ -104,6 +104,11 @@ impl FaultKind {
 impl Action {
     /// The fault's own keys in the syntax of a scenario: `latency = "2ms"`.
     pub fn arguments(&self) -> Vec<String> {
+        KeyWriter(self.keys()).assignments()
+    }
+
+    /// The fault's own keys, each with its value in the syntax of TOML.
+    pub fn keys(&self) -> Vec<(String, String)> {
         let (family, _) = self.kind().find();
         let mut out = KeyWriter::default();
         (family.write)(self, &mut out);

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use report::RecoveryPhase;
 use report::{CheckOutcome, RunResult, Verdict};
 
 use super::support::{core_first, of_core_first, play};
 
 /// What prevented progress, as the report says: (phase, class, allowed).
-fn stuck(result: &RunResult) -> BTreeSet<(&str, &str, bool)> {
-    result.findings.stuck.iter().map(|row| (row.phase.as_str(), row.class.as_str(), row.allowed)).collect()
+fn stuck(result: &RunResult) -> BTreeSet<(RecoveryPhase, &str, bool)> {
+    result.findings.stuck.iter().map(|row| (row.phase, row.class.as_str(), row.allowed)).collect()
 }
 
 fn progress(result: &RunResult) -> &CheckOutcome {
@@ -71,7 +72,11 @@ fn a_core_with_fenced_brokers_is_a_bug() {
             assert_eq!(core.took_ns, None, "seed {seed}: {core:?}");
             assert_eq!(run.0.verdict(), Verdict::Safety, "seed {seed}");
             assert!(matches!(progress(&run.0), CheckOutcome::Violated(_)), "seed {seed}: {:?}", progress(&run.0));
-            assert!(stuck(&run.0).contains(&("core", "bug", false)), "seed {seed}: {:?}", run.0.findings.stuck);
+            assert!(
+                stuck(&run.0).contains(&(RecoveryPhase::Core, "bug", false)),
+                "seed {seed}: {:?}",
+                run.0.findings.stuck
+            );
         } else {
             assert!(core.took_ns.is_some(), "seed {seed}: without b3 it is well: {:?}", run.0.findings.stuck);
         }
@@ -105,11 +110,19 @@ fn a_corrupt_only_voter_may_stay_stuck() {
         assert!(core.took_ns.is_none(), "seed {seed}: {core:?} {:?}", run.0.findings.stops);
         caught += 1;
         assert!(core.replaced.is_empty(), "seed {seed}: with an empty disk it would lead what it has forgotten");
-        assert!(stuck(&run.0).contains(&("core", "rotten data", true)), "seed {seed}: {:?}", run.0.findings.stuck);
+        assert!(
+            stuck(&run.0).contains(&(RecoveryPhase::Core, "rotten data", true)),
+            "seed {seed}: {:?}",
+            run.0.findings.stuck
+        );
         assert!(run.0.findings.stuck.iter().all(|row| row.allowed), "seed {seed}: {:?}", run.0.findings.stuck);
         // If the budget keeps anything, the same is not allowed.
         let run = core_first("controllers = 1", 2, allow, &[rot, kill], seed);
-        assert!(stuck(&run.0).contains(&("core", "rotten data", false)), "seed {seed}: {:?}", run.0.findings.stuck);
+        assert!(
+            stuck(&run.0).contains(&(RecoveryPhase::Core, "rotten data", false)),
+            "seed {seed}: {:?}",
+            run.0.findings.stuck
+        );
         assert!(matches!(progress(&run.0), CheckOutcome::Violated(_)), "seed {seed}: {:?}", progress(&run.0));
     }
     assert!(caught > 0, "no seed made the vote unreadable");

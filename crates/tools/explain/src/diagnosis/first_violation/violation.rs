@@ -2,6 +2,7 @@
 //! id.
 
 use report::{CheckOutcome, ViolationRow};
+use sim::catalog::Clue;
 use transcript::Moment;
 
 use super::step::FirstViolation;
@@ -29,9 +30,9 @@ pub fn find_rule_violations(run: &RunIndex<'_>, subject: &Subject) -> Vec<FirstV
 }
 
 fn is_about(violation: &ViolationRow, subject: &Subject) -> bool {
-    violation.evidence.iter().any(|(label, name)| match label.as_str() {
-        "group" => subject.group.as_ref() == Some(name),
-        "transactional id" => subject.transaction.as_ref() == Some(name),
+    violation.clues.iter().any(|clue| match clue {
+        Clue::Group(id) => subject.group.as_ref() == Some(id),
+        Clue::TransactionalId(id) => subject.transaction.as_ref() == Some(id),
         _ => false,
     })
 }

@@ -21,6 +21,7 @@ mod tests;
 use collections::SortedMap;
 use history::Setup;
 use history::topics::named;
+use history_checks::Tag;
 use history_checks::compaction::{CompactedLog, CompactionChecks, NO_KEY, NO_TOMBSTONE};
 use history_checks::{Judgement, Tally, Violation};
 use protocol::{NodeId, Offset, TopicPartition};
@@ -204,6 +205,7 @@ impl Compaction {
                     partition: Some(log.partition.clone()),
                     ..Violation::of(MARKER_EXPIRES)
                         .about_offsets([offset])
+                        .tagged(Tag::Transaction)
                         .with("marker", format!("{} offset {offset} on the disk of {}", log.partition, disk.host))
                 });
             }

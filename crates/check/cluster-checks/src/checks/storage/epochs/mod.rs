@@ -223,7 +223,7 @@ impl Epochs {
         if expected != reported && !is_below_log_start {
             self.tally.record_violation(|| {
                 Violation::of(END_OF_EPOCH)
-                    .with("request", format!("{partition} on {}: the end of epoch {asked}", event.host))
+                    .with_quote("request", format!("{partition} on {}: the end of epoch {asked}", event.host))
                     .with("returned", format!("epoch {} ends at {}", reported.0, reported.1))
                     .with("log", format!("epoch {} ends at {}", expected.0, expected.1))
                     .at(event)

@@ -205,7 +205,7 @@ fn add_faults(document: &mut Document, result: &RunResult) {
     for FaultRow { span, recover_ns, recover_after_ns, .. } in &result.measurements.measured.faults {
         let outcome = match (recover_ns, recover_after_ns) {
             _ if span.hits == 0 => ", no effect".to_owned(),
-            _ if span.kind == FaultKind::Roll.word() => {
+            _ if span.is(FaultKind::Roll) => {
                 format!(", took {}", marked(span.end_ns.saturating_sub(span.start_ns), span.end_ns >= end_ns))
             }
             (Some(nanos @ 1..), _) => format!(", recovered after {}", duration(*nanos)),
@@ -218,7 +218,7 @@ fn add_faults(document: &mut Document, result: &RunResult) {
         let outcome = reassignment.map_or(outcome, |row| format!(", {}", operations::describe_outcome(row)));
 
         // The target of a config change does not say what was changed, but the user's label may.
-        let is_labelled = span.kind == FaultKind::AlterConfig.word() && span.label != span.kind;
+        let is_labelled = span.is(FaultKind::AlterConfig) && span.label != span.kind;
         let label = if is_labelled { format!(" ({})", span.label) } else { String::new() };
         phrases.push(format!("{} {}{label}{outcome}", seconds(span.start_ns), span.describe()));
     }

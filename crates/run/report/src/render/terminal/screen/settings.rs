@@ -1,8 +1,9 @@
 //! The settings that can decide a verdict, and the limits of the model.
 
 use collections::SortedSet;
+use history::Keep;
 use scenario::setup::unclean_topics;
-use scenario::{Effective, Scenario, Work};
+use scenario::{Effective, Scenario, Timers, Work};
 
 use crate::document::{Block, Document, Priority};
 use crate::result::decided::RunResult;
@@ -87,7 +88,7 @@ fn describe_settings(result: &RunResult, plan: &Scenario) -> Vec<String> {
         }
     }
 
-    if result.identity.keep == "nothing" {
+    if result.identity.keep == Keep::Nothing {
         phrases.push("data loss allowed (keep = \"nothing\")".to_owned());
     }
     phrases.extend(result.identity.allowed.iter().map(|what| format!("allow {what}")));
@@ -111,10 +112,10 @@ fn describe_model(result: &RunResult, plan: &Scenario) -> Vec<String> {
     phrases.push(format!("{} hardware", result.identity.hardware));
 
     let conditions = &result.identity.conditions;
-    phrases.extend(conditions.timers.as_deref().map(|timers| match timers {
-        "fast" => "timeouts shorter than Kafka's".to_owned(),
-        _ if conditions.session_ns == conditions.session_of_kafka_ns => "Kafka's timeouts".to_owned(),
-        _ => format!("broker session timeout {}", duration(conditions.session_ns)),
+    phrases.extend(conditions.timers.map(|timers| match timers {
+        Timers::Fast => "timeouts shorter than Kafka's".to_owned(),
+        Timers::Kafka if conditions.session_ns == conditions.session_of_kafka_ns => "Kafka's timeouts".to_owned(),
+        Timers::Kafka => format!("broker session timeout {}", duration(conditions.session_ns)),
     }));
     phrases
 }
