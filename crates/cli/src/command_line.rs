@@ -132,7 +132,7 @@ Taplo and Even Better TOML use it for a file that begins with: #:schema ./scenar
 
 impl Command {
     /// Turns `--config`, `--brokers`, `--profile` and `--driver` into `--set` options, placed before the user's own.
-    pub fn expand_options(&mut self) {
+    pub(crate) fn expand_options(&mut self) {
         // Real brokers get these two options as they are.
         let real = match self {
             Self::Run(RunArguments { cluster, real, .. }) => {
@@ -171,7 +171,7 @@ impl Command {
 
     /// Replaces a pattern like `scenarios/*.toml` with the matching built-in scenarios. The shell passes such a pattern
     /// on unchanged if there is no such folder. Returns whether there was such a pattern.
-    pub fn expand_patterns(&mut self) -> bool {
+    pub(crate) fn expand_patterns(&mut self) -> bool {
         let (Self::Run(RunArguments { files, .. })
         | Self::Sweep(SweepArguments { files, .. })
         | Self::Check(CheckArguments { files, .. })) = self
@@ -192,7 +192,7 @@ impl Command {
     }
 
     /// Removes the known-failures files that a pattern like `scenarios/*.toml` matched along with the scenarios.
-    pub fn drop_known_files(&mut self) {
+    pub(crate) fn drop_known_files(&mut self) {
         if let Self::Run(RunArguments { files, .. }) | Self::Sweep(SweepArguments { files, .. }) = self
             && !files.iter().all(|file| is_known_path(file))
         {

@@ -73,7 +73,11 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
 }
 
 /// Shrinks a run, writes the smallest scenario to a file, and verifies that the file fails in the same way.
-pub fn shrink_run(arguments: &ShrinkArguments, terminal: &mut Terminal, print: Print) -> Result<Shrunk, CommandError> {
+pub(crate) fn shrink_run(
+    arguments: &ShrinkArguments,
+    terminal: &mut Terminal,
+    print: Print,
+) -> Result<Shrunk, CommandError> {
     let cpu_before = cpu_with_children();
     let subject = Subject::find(&arguments.subject).map_err(CommandError::usage)?;
     let out = reports_folder(&subject);

@@ -47,7 +47,7 @@ pub fn is_needed(property: &Property) -> bool {
 }
 
 /// Checks one of the properties that were `given`.
-pub fn check_property(
+pub(crate) fn check_property(
     property: &Property,
     given: &SortedMap<String, Property>,
     problems: &mut Problems,

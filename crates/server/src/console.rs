@@ -7,12 +7,12 @@ use std::io::Write as _;
 pub const USAGE: u8 = 2;
 
 /// Prints a line to standard output, which may be closed.
-pub fn print_line(line: &str) {
+pub(crate) fn print_line(line: &str) {
     let mut out = std::io::stdout().lock();
     drop(writeln!(out, "{line}").and_then(|()| out.flush()));
 }
 
-pub fn print_error(line: &(impl Display + ?Sized)) {
+pub(crate) fn print_error(line: &(impl Display + ?Sized)) {
     drop(writeln!(std::io::stderr(), "error: {line}"));
 }
 

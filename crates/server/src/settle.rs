@@ -25,9 +25,9 @@ use crate::secrets;
 use user_files::input;
 
 /// The distance between the port for clients and the port of the controller, if the latter is not configured.
-pub const CONTROLLER_PORTS: u16 = 10_000;
+pub(crate) const CONTROLLER_PORTS: u16 = 10_000;
 /// The default address for clients.
-pub const LISTEN: (&str, u16) = ("127.0.0.1", 9092);
+pub(crate) const LISTEN: (&str, u16) = ("127.0.0.1", 9092);
 /// The default name of the controller listener.
 const CONTROLLER: &str = "CONTROLLER";
 /// The default directory for data.

@@ -22,11 +22,13 @@ pub const FIND_COORDINATOR: Translation<FindCoordinatorRequest> =
 pub const OFFSET_FETCH: Translation<OffsetFetchRequest> =
     Translation { request: downgrade_offset_fetch, response: upgrade_offset_fetch_response };
 /// Supports only requests with one member.
-pub const LEAVE_GROUP: Translation<LeaveGroupRequest> = Translation::of_request(downgrade_leave_group);
+pub(crate) const LEAVE_GROUP: Translation<LeaveGroupRequest> = Translation::of_request(downgrade_leave_group);
 pub const FETCH: Translation<FetchRequest> = Translation::of_request(downgrade_fetch);
-pub const DELETE_TOPICS: Translation<DeleteTopicsRequest> = Translation::of_request(downgrade_delete_topics);
-pub const INIT_PRODUCER_ID: Translation<InitProducerIdRequest> = Translation::of_request(downgrade_init_producer_id);
-pub const TXN_OFFSET_COMMIT: Translation<TxnOffsetCommitRequest> = Translation::of_request(downgrade_txn_offset_commit);
+pub(crate) const DELETE_TOPICS: Translation<DeleteTopicsRequest> = Translation::of_request(downgrade_delete_topics);
+pub(crate) const INIT_PRODUCER_ID: Translation<InitProducerIdRequest> =
+    Translation::of_request(downgrade_init_producer_id);
+pub(crate) const TXN_OFFSET_COMMIT: Translation<TxnOffsetCommitRequest> =
+    Translation::of_request(downgrade_txn_offset_commit);
 
 /// The first version of FindCoordinator with several keys (KIP-699).
 const BATCHED_KEYS_MIN_VERSION: i16 = 4;
@@ -36,7 +38,7 @@ const BATCHED_GROUPS_MIN_VERSION: i16 = 8;
 /// The first version of LeaveGroup with several members (KIP-345).
 const BATCHED_MEMBERS_MIN_VERSION: i16 = 3;
 /// The first version of Fetch with the epoch of the last batch that was read (KIP-595).
-pub const FETCH_LAST_EPOCH_MIN_VERSION: i16 = 12;
+pub(crate) const FETCH_LAST_EPOCH_MIN_VERSION: i16 = 12;
 /// The first version of DeleteTopics with the ids of topics (KIP-516).
 const TOPIC_IDS_MIN_VERSION: i16 = 6;
 /// The first version of InitProducerId with the producer's current id and epoch (KIP-360).

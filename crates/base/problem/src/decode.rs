@@ -113,7 +113,7 @@ pub fn toml_error(text: &str, at: usize, message: &str) -> (String, Option<Strin
 }
 
 /// Says why the line of a TOML file around this byte may not be what it looks like.
-pub fn toml_hint(text: &str, at: usize) -> Option<String> {
+pub(crate) fn toml_hint(text: &str, at: usize) -> Option<String> {
     let at = text.floor_char_boundary(at);
     let start = text[..at].rfind('\n').map_or(0, |end| end + 1);
     let line = text[start..].lines().next().unwrap_or_default();

@@ -14,7 +14,7 @@ pub enum Encoding<'a> {
 }
 
 /// Whether the key at this `point` has signed the message.
-pub fn has_signed(point: &[u8], hash: &'static Algorithm, message: &[u8], signature: Encoding<'_>) -> bool {
+pub(crate) fn has_signed(point: &[u8], hash: &'static Algorithm, message: &[u8], signature: Encoding<'_>) -> bool {
     let signature = match signature {
         Encoding::Fixed(bytes) => Signature::from_slice(bytes),
         Encoding::Der(bytes) => Signature::from_der(bytes),

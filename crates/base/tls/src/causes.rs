@@ -9,7 +9,7 @@ use x509_parser::prelude::X509Certificate;
 use crate::certificate::subject;
 
 pub const KEYS: &str = "issue it again for RSA with 2048 to 4096 bits, P-256, P-384, P-521 or Ed25519";
-pub const SIGNATURES: &str = "sign it with Ed25519, or with RSA or ECDSA and SHA-256, SHA-384 or SHA-512";
+pub(crate) const SIGNATURES: &str = "sign it with Ed25519, or with RSA or ECDSA and SHA-256, SHA-384 or SHA-512";
 
 /// The cause and the fix of a refusal for which rustls has no name.
 #[derive(Debug)]

@@ -18,7 +18,7 @@ pub fn parse(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
     }
 }
 
-pub fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
+pub(crate) fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
     Name::of(certificate.subject()) == Name::of(certificate.issuer())
 }
 
@@ -27,11 +27,11 @@ pub fn subject(certificate: &X509Certificate<'_>) -> String {
     Name::of(certificate.subject()).to_string()
 }
 
-pub fn find_extension<'a>(certificate: &'a X509Certificate<'_>, id: &str) -> Option<&'a X509Extension<'a>> {
+pub(crate) fn find_extension<'a>(certificate: &'a X509Certificate<'_>, id: &str) -> Option<&'a X509Extension<'a>> {
     certificate.extensions().iter().find(|extension| extension.oid.to_id_string() == id)
 }
 
-pub fn alternative_names(certificate: &X509Certificate<'_>) -> Vec<GeneralName> {
+pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> Vec<GeneralName> {
     let names = find_extension(certificate, SUBJECT_ALT_NAME).and_then(|it| Value::parse(it.value)?.elements(SEQUENCE));
     names.into_iter().flatten().map(GeneralName::parse).collect()
 }

@@ -3,12 +3,12 @@
 
 use x509_parser::num_bigint::BigUint;
 
-pub const BOOLEAN: u8 = 0x01;
-pub const INTEGER: u8 = 0x02;
-pub const BIT_STRING: u8 = 0x03;
-pub const OCTET_STRING: u8 = 0x04;
+pub(crate) const BOOLEAN: u8 = 0x01;
+pub(crate) const INTEGER: u8 = 0x02;
+pub(crate) const BIT_STRING: u8 = 0x03;
+pub(crate) const OCTET_STRING: u8 = 0x04;
 pub const NULL: u8 = 0x05;
-pub const OID: u8 = 0x06;
+pub(crate) const OID: u8 = 0x06;
 pub const SEQUENCE: u8 = 0x30;
 pub const SET: u8 = 0x31;
 
@@ -51,7 +51,7 @@ fn to_number(digits: &[u8]) -> usize {
     digits.iter().fold(0, |number, digit| (number << 8) | usize::from(*digit))
 }
 
-pub fn strip_zeros(digits: &[u8]) -> &[u8] {
+pub(crate) fn strip_zeros(digits: &[u8]) -> &[u8] {
     &digits[digits.iter().take_while(|digit| **digit == 0).count()..]
 }
 
@@ -71,7 +71,7 @@ impl<'a> Value<'a> {
     }
 
     /// Gives an implicitly tagged field the tag of its type.
-    pub const fn retag(self, tag: u8) -> Self {
+    pub(crate) const fn retag(self, tag: u8) -> Self {
         Self { tag, body: self.body }
     }
 
@@ -86,7 +86,7 @@ impl<'a> Value<'a> {
     }
 
     /// An object identifier in dotted form.
-    pub fn oid(self) -> Option<String> {
+    pub(crate) fn oid(self) -> Option<String> {
         let mut arcs = self.body.split_inclusive(|byte| *byte < 0x80);
         let is_padded = arcs.any(|arc| arc[0] == 0x80);
         if self.tag != OID || *self.body.last()? >= 0x80 || is_padded || self.body.len() > OID_BYTES_MAX {
@@ -117,7 +117,7 @@ impl<'a> Value<'a> {
     }
 
     /// A bit string of whole bytes.
-    pub fn bit_string(self) -> Option<&'a [u8]> {
+    pub(crate) fn bit_string(self) -> Option<&'a [u8]> {
         if self.tag == BIT_STRING { self.body.strip_prefix(&[0]) } else { None }
     }
 }

@@ -12,7 +12,7 @@ use pkcs12::pbe_params::{EncryptedPrivateKeyInfo, Pkcs12PbeParams};
 use crate::content::Unreadable;
 
 /// Kafka on Java 17 cannot read what OpenSSL makes by default, or with `-v2`.
-pub const OTHER_CIPHER: Unreadable = Unreadable::Unsupported(
+pub(crate) const OTHER_CIPHER: Unreadable = Unreadable::Unsupported(
     "a key that is encrypted in an old or unusual way",
     "convert it, also for Kafka: openssl pkcs8 -topk8 -v1 PBE-SHA1-3DES -in OLD -out NEW; then add the certificates",
 );
@@ -30,7 +30,7 @@ enum OldCipher {
 }
 
 /// `None` for a wrong password.
-pub fn decrypted(der: &[u8], password: &str) -> Result<Option<Vec<u8>>, Unreadable> {
+pub(crate) fn decrypted(der: &[u8], password: &str) -> Result<Option<Vec<u8>>, Unreadable> {
     let info = EncryptedPrivateKeyInfo::from_der(der).map_err(|_| Unreadable::Damaged)?;
     let cipher = match &*info.encryption_algorithm.oid.to_string() {
         "1.2.840.113549.1.5.3" => OldCipher::Md5Des,

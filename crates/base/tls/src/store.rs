@@ -107,7 +107,7 @@ fn chain_of(key: &dyn SigningKey, content: &Content) -> Vec<CertificateDer<'stat
 }
 
 /// What a listener trusts. Kafka does not see the certificates that are not marked.
-pub fn trusted_by_listener(scope: &Scope<'_>) -> Result<Vec<CertificateDer<'static>>, Mistake> {
+pub(crate) fn trusted_by_listener(scope: &Scope<'_>) -> Result<Vec<CertificateDer<'static>>, Mistake> {
     let Some((content, property)) = open_trust_store(scope)? else { return Ok(Vec::new()) };
     if content.certificates.is_empty() && !content.unmarked.is_empty() {
         let cause = "none of its certificates is marked as trusted, so Kafka would refuse each client";
@@ -117,12 +117,12 @@ pub fn trusted_by_listener(scope: &Scope<'_>) -> Result<Vec<CertificateDer<'stat
 }
 
 /// What a client trusts, if it has a trust store.
-pub fn trusted_by_client(scope: &Scope<'_>) -> Result<Option<Vec<CertificateDer<'static>>>, Mistake> {
+pub(crate) fn trusted_by_client(scope: &Scope<'_>) -> Result<Option<Vec<CertificateDer<'static>>>, Mistake> {
     let Some((content, _)) = open_trust_store(scope)? else { return Ok(None) };
     Ok(Some(if content.certificates.is_empty() { content.unmarked } else { content.certificates }))
 }
 
-pub fn open_trust_store(scope: &Scope<'_>) -> Result<Option<(Content, String)>, Mistake> {
+pub(crate) fn open_trust_store(scope: &Scope<'_>) -> Result<Option<(Content, String)>, Mistake> {
     open(scope, "ssl.truststore", &["ssl.truststore.certificates"], None)
 }
 

@@ -18,7 +18,7 @@ use crate::causes::explained;
 const RECORD_TEXT: usize = 16_000;
 
 /// The same with its header.
-pub const FRAGMENT: usize = RECORD_TEXT + 5;
+pub(crate) const FRAGMENT: usize = RECORD_TEXT + 5;
 
 /// So much is encrypted at a time. It stays in the processor's cache until it is written.
 const STEP: usize = 8 * RECORD_TEXT;

@@ -11,10 +11,10 @@ use security::acl::{CLUSTER, Identity, Operation, Resource};
 use transport::server::RequestContext;
 
 /// The `AuthorizedOperations` value that allows every operation on a topic. It has one bit for each `AclOperation`.
-pub const TOPIC_OPERATIONS: i32 = 3576;
+pub(crate) const TOPIC_OPERATIONS: i32 = 3576;
 
 /// The `AuthorizedOperations` value that allows every operation on the cluster.
-pub const CLUSTER_OPERATIONS: i32 = 8096;
+pub(crate) const CLUSTER_OPERATIONS: i32 = 8096;
 
 /// The value of an `AuthorizedOperations` field that the client did not ask for.
 const OPERATIONS_NOT_REQUESTED: i32 = i32::MIN;
@@ -70,7 +70,7 @@ impl Permissions {
     }
 
     /// Whether ACLs apply to the sender. If not, every check succeeds.
-    pub const fn are_restricted(&self) -> bool {
+    pub(crate) const fn are_restricted(&self) -> bool {
         self.0.is_some()
     }
 
@@ -82,18 +82,18 @@ impl Permissions {
         })
     }
 
-    pub fn allows_on_cluster(&self, operation: Operation) -> bool {
+    pub(crate) fn allows_on_cluster(&self, operation: Operation) -> bool {
         self.allows(operation, Resource::Cluster, CLUSTER)
     }
 
     /// Whether the ACLs allow an operation on at least one resource of a type.
-    pub fn allows_on_any(&self, operation: Operation, resource: Resource) -> bool {
+    pub(crate) fn allows_on_any(&self, operation: Operation, resource: Resource) -> bool {
         self.0.as_ref().is_none_or(|it| {
             it.image.access().acls.decide_any(it.identity(), operation, resource).unwrap_or(it.allows_unlisted)
         })
     }
 
-    pub fn may_describe_topic(&self, name: &str) -> bool {
+    pub(crate) fn may_describe_topic(&self, name: &str) -> bool {
         self.allows(Operation::Describe, Resource::Topic, name)
     }
 
@@ -117,7 +117,7 @@ impl Permissions {
         Err(resource.refusal())
     }
 
-    pub fn authorize_on_cluster(&self, operation: Operation) -> Decision {
+    pub(crate) fn authorize_on_cluster(&self, operation: Operation) -> Decision {
         self.authorize(operation, Resource::Cluster, CLUSTER)
     }
 
@@ -125,7 +125,7 @@ impl Permissions {
     ///
     /// An ID that is missing from this metadata image is refused. Otherwise the handler could find the topic in a newer
     /// image a moment later, and serve it without any check.
-    pub fn authorize_on_topic(&self, operation: Operation, name: &str, id: Uuid) -> Decision {
+    pub(crate) fn authorize_on_topic(&self, operation: Operation, name: &str, id: Uuid) -> Decision {
         if self.are_restricted() && !id.is_zero() {
             self.authorize(operation, Resource::Topic, self.topic_name(id).ok_or(ErrorCode::UnknownTopicId)?)
         } else {
@@ -151,7 +151,7 @@ impl Permissions {
 
     /// Replaces an `AuthorizedOperations` field by the operations that the sender may perform, if the client asked for
     /// the field. Operations on the cluster are only shown to a sender that may describe the cluster.
-    pub fn filter_authorized_operations(&self, operations: &mut i32, resource: Resource, name: &str) {
+    pub(crate) fn filter_authorized_operations(&self, operations: &mut i32, resource: Resource, name: &str) {
         if *operations != OPERATIONS_NOT_REQUESTED {
             let is_shown = resource != Resource::Cluster || self.allows_on_cluster(Operation::Describe);
             let allowed = resource.operations().iter().filter(|it| is_shown && self.allows(**it, resource, name));

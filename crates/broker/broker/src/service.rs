@@ -42,7 +42,7 @@ pub struct SharedServiceState {
 
 impl SharedServiceState {
     /// Whether this node is the only voter of the quorum.
-    pub fn votes_alone(&self) -> bool {
+    pub(crate) fn votes_alone(&self) -> bool {
         self.config.is_controller && matches!(&self.quorum.voters()[..], [only] if only.id == self.config.node_id)
     }
 

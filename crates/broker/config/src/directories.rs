@@ -12,7 +12,7 @@ use crate::texts::words;
 pub const LOG_DIRS: &str = "log.dirs";
 pub const METADATA_DIR: &str = "metadata.log.dir";
 pub const CORDONED: &str = "cordoned.log.dirs";
-pub const FAILURE_TIMEOUT: &str = "log.dir.failure.timeout.ms";
+pub(crate) const FAILURE_TIMEOUT: &str = "log.dir.failure.timeout.ms";
 /// As in Kafka, it can only be set while the broker runs.
 pub const MOVE_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 

@@ -5,7 +5,7 @@ use runtime::Address;
 
 use crate::endpoints::Voter;
 
-pub const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
+pub(crate) const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 
 /// How a controller formats a new directory. The variants are the three options of `kafka-storage format`.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -115,7 +115,7 @@ pub struct Config {
 
 impl Config {
     /// The properties that are not in [`Numbers`].
-    pub const OTHER_NAMES: &'static [&'static str] = &[
+    pub(crate) const OTHER_NAMES: &'static [&'static str] = &[
         "node.id",
         "cluster.id",
         "process.roles",

@@ -20,7 +20,7 @@ pub enum RecordValidation {
 }
 
 /// Former names of properties, each with the present one. They remain valid.
-pub const FORMER_NAMES: &[(&str, &str)] = &[("record.validation", "wavetank.record.validation")];
+pub(crate) const FORMER_NAMES: &[(&str, &str)] = &[("record.validation", "wavetank.record.validation")];
 
 /// The words of a list. There is at least one, which may be empty.
 pub fn words(list: &str) -> impl Iterator<Item = &str> {

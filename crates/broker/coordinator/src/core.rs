@@ -85,7 +85,7 @@ impl Core {
     }
 
     /// Adds the record to the operation, which belongs to the transaction of a producer.
-    pub fn write_in_transaction(&mut self, (id, epoch): (i64, i16), record: Record) {
+    pub(crate) fn write_in_transaction(&mut self, (id, epoch): (i64, i16), record: Record) {
         self.journal.in_transaction(id, epoch);
         self.write_for(id, record);
     }
@@ -97,14 +97,14 @@ impl Core {
     }
 
     /// [`write`](Self::write) for a share group.
-    pub fn write_share(&mut self, record: ShareRecord) {
+    pub(crate) fn write_share(&mut self, record: ShareRecord) {
         let (key, value) = record.encode().expect("the state has only what fits into a record");
         let at = self.journal.write(key, value);
         self.share.replay(at, record);
     }
 
     /// [`reply`](Self::reply) for a share group.
-    pub fn reply_to_share(&mut self, token: Token, response: ShareResponse) {
+    pub(crate) fn reply_to_share(&mut self, token: Token, response: ShareResponse) {
         self.journal.reply(token, GroupResponse::Share(response));
     }
 
@@ -123,12 +123,12 @@ impl Core {
     }
 
     /// Sends a response that depends on nothing uncommitted.
-    pub fn reply_now(&mut self, token: Token, response: Response) {
+    pub(crate) fn reply_now(&mut self, token: Token, response: Response) {
         self.journal.reply_now(token, GroupResponse::Common(response));
     }
 
     /// Sends the response to a heartbeat that depends on nothing uncommitted.
-    pub fn reply_to_heartbeat(&mut self, token: Token, response: Response) {
+    pub(crate) fn reply_to_heartbeat(&mut self, token: Token, response: Response) {
         if self.heartbeats_wait { self.reply(token, response) } else { self.reply_now(token, response) }
     }
 
@@ -143,7 +143,7 @@ impl Core {
 
     /// Ends the operation: its records join the batch. If they are too large, the state is again what it was before,
     /// and the responses say UNKNOWN_SERVER_ERROR.
-    pub fn end_operation(&mut self) -> Result<(), TooLarge> {
+    pub(crate) fn end_operation(&mut self) -> Result<(), TooLarge> {
         let ended = self.journal.end_operation(self.now);
         if ended.is_err() {
             self.state.revert(self.journal.next().plus(-1));
@@ -179,14 +179,14 @@ impl Core {
     }
 
     /// The log refused the records from `from` on: the state goes back, and nothing that waited has happened.
-    pub fn append_failed(&mut self, from: Offset) {
+    pub(crate) fn append_failed(&mut self, from: Offset) {
         self.journal.append_failed(from);
         self.state.revert(from.plus(-1));
         self.share.revert(from.plus(-1));
     }
 
     /// Responds to all requests that wait.
-    pub fn refuse_all(&mut self, error: ErrorCode) {
+    pub(crate) fn refuse_all(&mut self, error: ErrorCode) {
         self.journal.refuse_all(error);
     }
 

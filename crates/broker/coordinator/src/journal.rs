@@ -153,7 +153,7 @@ impl<O: Output> Journal<O> {
     }
 
     /// Sends a response that depends on nothing uncommitted.
-    pub fn reply_now(&mut self, token: Token, response: O::Response) {
+    pub(crate) fn reply_now(&mut self, token: Token, response: O::Response) {
         self.out.push(O::reply(token, response));
     }
 
@@ -169,7 +169,7 @@ impl<O: Output> Journal<O> {
 
     /// Ends the operation: its records join the batch. If they are too large, they are dropped, and the responses say
     /// UNKNOWN_SERVER_ERROR. The caller then takes back the state behind [`next`](Self::next).
-    pub fn end_operation(&mut self, now: Now) -> Result<(), TooLarge> {
+    pub(crate) fn end_operation(&mut self, now: Now) -> Result<(), TooLarge> {
         let too_large = self.is_too_large();
         let Operation { producer, records, size, replies } = std::mem::take(&mut self.operation);
         if too_large {
@@ -248,7 +248,7 @@ impl<O: Output> Journal<O> {
 
     /// The log refused the records from `from` on, and those in the batch at hand are dropped. The responses that need
     /// them say COORDINATOR_NOT_AVAILABLE. The caller takes back the state behind `from`.
-    pub fn append_failed(&mut self, from: Offset) {
+    pub(crate) fn append_failed(&mut self, from: Offset) {
         assert!(from >= self.high_watermark, "committed records from {from} on were refused");
         let kept = self.waiting.partition_point(|waiting| waiting.needs <= from);
         for Waiting { token, response, .. } in self.waiting.split_off(kept) {
@@ -259,7 +259,7 @@ impl<O: Output> Journal<O> {
     }
 
     /// Responds to all requests that wait.
-    pub fn refuse_all(&mut self, error: ErrorCode) {
+    pub(crate) fn refuse_all(&mut self, error: ErrorCode) {
         for Waiting { token, response, .. } in std::mem::take(&mut self.waiting) {
             self.reply_now(token, O::failed(response, error));
         }

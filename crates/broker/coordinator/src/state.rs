@@ -168,7 +168,7 @@ impl State {
     }
 
     /// The same as of what is committed.
-    pub fn is_consumer_committed(&self, group: &Str) -> bool {
+    pub(crate) fn is_consumer_committed(&self, group: &Str) -> bool {
         let member = || self.members.range_committed(MemberKey::first(group.clone())..).next();
         self.epochs.get_committed(group).is_some() || member().is_some_and(|(key, _)| key.group == *group)
     }

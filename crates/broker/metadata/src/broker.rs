@@ -146,7 +146,7 @@ impl BrokerRegistration {
 
     /// This registration, fenced or unfenced by one of the records that were used before metadata.version 3.3.
     #[must_use]
-    pub fn with_fenced(&self, fenced: bool) -> Self {
+    pub(crate) fn with_fenced(&self, fenced: bool) -> Self {
         Self { fenced, ..self.clone() }
     }
 

@@ -35,7 +35,7 @@ pub fn is_missing(directory: Uuid) -> bool {
 
 impl PartitionRegistration {
     /// Whether the log of a broker's replica is marked as missing.
-    pub fn is_missing_on(&self, node: NodeId) -> bool {
+    pub(crate) fn is_missing_on(&self, node: NodeId) -> bool {
         self.directory_of(node).is_some_and(is_missing)
     }
 
@@ -65,7 +65,7 @@ impl BrokerRegistration {
     }
 
     /// Whether this broker's replica of a partition is in an offline directory.
-    pub fn has_offline(&self, partition: &PartitionRegistration) -> bool {
+    pub(crate) fn has_offline(&self, partition: &PartitionRegistration) -> bool {
         partition
             .directory_of(self.id)
             .is_some_and(|it| it == LOST || is_missing(it) || self.reports_directories() && self.lacks(it))

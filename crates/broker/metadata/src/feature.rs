@@ -8,10 +8,10 @@ use crate::level::MetadataVersion;
 pub const METADATA_VERSION: &str = "metadata.version";
 
 /// The newest level of `metadata.version`, 4.3-IV0.
-pub const METADATA_VERSION_LEVEL: i16 = MetadataVersion::NEWEST.level();
+pub(crate) const METADATA_VERSION_LEVEL: i16 = MetadataVersion::NEWEST.level();
 
 /// The feature for eligible leader replicas (KIP-966), which are on from level 1.
-pub const ELR_VERSION: &str = "eligible.leader.replicas.version";
+pub(crate) const ELR_VERSION: &str = "eligible.leader.replicas.version";
 
 /// The feature for groups whose coordinator assigns the partitions (KIP-848), which are on from level 1.
 pub const GROUP_VERSION: &str = "group.version";

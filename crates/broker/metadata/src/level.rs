@@ -66,7 +66,7 @@ impl MetadataVersion {
     }
 
     /// Whether records that may exist at this level are unknown at the `lower` one.
-    pub fn has_more_records_than(self, lower: Self) -> bool {
+    pub(crate) fn has_more_records_than(self, lower: Self) -> bool {
         (lower.0 + 1..=self.0).any(|level| Self(level).entry().1)
     }
 
@@ -87,7 +87,7 @@ impl MetadataVersion {
     }
 
     /// Whether controllers register (KIP-919).
-    pub const fn has_controller_registrations(self) -> bool {
+    pub(crate) const fn has_controller_registrations(self) -> bool {
         self.0 >= 15
     }
 
@@ -102,7 +102,7 @@ impl MetadataVersion {
     }
 
     /// Whether coordinators can assign the partitions of groups (KIP-848), if the feature `group.version` is on.
-    pub const fn has_consumer_groups(self) -> bool {
+    pub(crate) const fn has_consumer_groups(self) -> bool {
         self.0 >= 22
     }
 
@@ -135,7 +135,7 @@ impl MetadataVersion {
     }
 
     /// The version in which a record is written.
-    pub fn record_version(self, record: &Record) -> i16 {
+    pub(crate) fn record_version(self, record: &Record) -> i16 {
         match record {
             Record::RegisterBroker(_) => match self.0 {
                 _ if self.has_cordoned_directories() => 4,
@@ -155,7 +155,7 @@ impl MetadataVersion {
 
     /// The record without the fields that this level does not have.
     #[must_use]
-    pub fn fitted(self, mut record: Record) -> Record {
+    pub(crate) fn fitted(self, mut record: Record) -> Record {
         let directories = self.has_directories();
         let elr = self.has_elr();
         match &mut record {

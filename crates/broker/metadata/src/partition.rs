@@ -159,7 +159,7 @@ impl PartitionRegistration {
 
     /// The state after a `ClearElrRecord`, which removes the replicas that the former `min.insync.replicas` made
     /// eligible. `None` if there are none; then not even the partition epoch rises.
-    pub fn without_elr(&self) -> Option<Self> {
+    pub(crate) fn without_elr(&self) -> Option<Self> {
         let none = || Some(Vec::new());
         let change =
             PartitionChangeRecord { eligible_leader_replicas: none(), last_known_elr: none(), ..Default::default() };
@@ -167,7 +167,7 @@ impl PartitionRegistration {
     }
 
     /// The replica that leads if it can.
-    pub fn preferred_leader(&self) -> NodeId {
+    pub(crate) fn preferred_leader(&self) -> NodeId {
         self.replicas.first().copied().unwrap_or(NodeId::NONE)
     }
 }

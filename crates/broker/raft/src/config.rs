@@ -118,7 +118,7 @@ impl Config {
 
     /// How long a leader stays without fetches from a majority before it resigns: 1.5 fetch timeouts, in whole
     /// milliseconds.
-    pub fn check_quorum_timeout(&self) -> Duration {
+    pub(crate) fn check_quorum_timeout(&self) -> Duration {
         Duration::from_millis(u64::try_from(self.fetch_timeout.as_millis() * 3 / 2).unwrap_or(u64::MAX))
     }
 }

@@ -25,9 +25,10 @@ mod repair;
 mod session;
 
 pub use fetcher::{FetchOrder, FetchOutcome, FetchPart, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
+pub(crate) use gather::share_out;
 pub use gather::{
     DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState, DelayedProduce, FetchEnd, PartRead, ProduceOutcome,
-    ResponseBudget, share_out,
+    ResponseBudget,
 };
 pub use partition::{
     AlterPartition, AlterResponse, BatchFacts, BrokerState, Brokers, Completion, Diverging, Effect, Effects, Event,

@@ -52,7 +52,7 @@ impl<V> ByPartition<V> {
     }
 
     /// Returns the value of a partition, after inserting the default value if the partition is new.
-    pub fn get_or_default(&mut self, key: &TopicPartition) -> &mut V
+    pub(crate) fn get_or_default(&mut self, key: &TopicPartition) -> &mut V
     where
         V: Default,
     {

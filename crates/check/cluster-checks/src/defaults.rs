@@ -5,7 +5,7 @@ use protocol::Offset;
 
 /// Returns the value of `key`, after inserting the default value if the key is new. The key is always cloned: its text
 /// is reference-counted, so a clone costs less than a second search.
-pub fn get_or_default<'m, K: Clone + Ord, V: Default>(map: &'m mut SortedMap<K, V>, key: &K) -> &'m mut V {
+pub(crate) fn get_or_default<'m, K: Clone + Ord, V: Default>(map: &'m mut SortedMap<K, V>, key: &K) -> &'m mut V {
     map.entry(key.clone()).or_default()
 }
 

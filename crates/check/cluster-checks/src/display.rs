@@ -43,7 +43,7 @@ impl<A: Display, B: Display> Display for LabelledPair<A, B> {
 }
 
 /// Displays a producer id and epoch: `producer 7 and epoch 2`.
-pub const fn producer_with_epoch(producer: (i64, i16)) -> LabelledPair<i64, i16> {
+pub(crate) const fn producer_with_epoch(producer: (i64, i16)) -> LabelledPair<i64, i16> {
     LabelledPair(["producer", "epoch"], producer)
 }
 

@@ -124,7 +124,7 @@ pub fn partition_of(what: &Observation) -> Option<&TopicPartition> {
 }
 
 /// Like [`partition_of`], to rename the partition.
-pub fn partition_of_mut(what: &mut Observation) -> Option<&mut TopicPartition> {
+pub(crate) fn partition_of_mut(what: &mut Observation) -> Option<&mut TopicPartition> {
     partition_in!(what)
 }
 
@@ -139,7 +139,7 @@ pub fn is_kraft_upgrade(what: &Observation) -> bool {
 }
 
 /// Whether this kind of event occurs for every record batch, and is therefore frequent.
-pub const fn is_of_records(what: &Observation) -> bool {
+pub(crate) const fn is_of_records(what: &Observation) -> bool {
     use Observation::{Acknowledged, Appended, HighWatermark, Served};
     matches!(what, Appended { .. } | HighWatermark { .. } | Acknowledged { .. } | Served { .. })
 }

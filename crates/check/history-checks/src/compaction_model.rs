@@ -98,7 +98,7 @@ impl<'a> CompactionModel<'a> {
     }
 
     /// For each key of a partition, the acknowledged record with the highest offset.
-    pub fn latest_per_key(&self, partition: &TopicPartition) -> SortedMap<u64, (Offset, SendRef<'a>)> {
+    pub(crate) fn latest_per_key(&self, partition: &TopicPartition) -> SortedMap<u64, (Offset, SendRef<'a>)> {
         let mut latest = SortedMap::new();
         for (offset, index) in self.acknowledged.get(partition).into_iter().flatten() {
             let send = self.run.history.sends.at(*index);

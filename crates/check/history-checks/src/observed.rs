@@ -102,7 +102,7 @@ fn visit_sightings<'a>(run: &'a Run<'_>, mut visit: impl FnMut(&'a TopicPartitio
 ///
 /// Acknowledgements with acks=1 are ignored, because they do not prove a commit: after a leader change another record
 /// may get the same offset. The check `acks-one` verifies when that is allowed.
-pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     // Sightings that match the final log also match each other. To save memory, the first pass only collects the
     // offsets at which some sighting differs from the log.
     let mut disputed: SortedMap<(Offset, &TopicPartition), Option<(Value, Sighting)>> = SortedMap::new();
@@ -162,7 +162,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 
 /// Checks that a consumer receives every offset in order, unless it seeks. In a compacted topic the consumer may skip a
 /// record if a later record with the same key may have replaced it by then.
-pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let compaction_model = CompactionModel::new(run);
     let mut positions: SortedMap<(ClientId, PartitionIndex), (Offset, Value)> = SortedMap::new();
     // A consumer has one position per topic name, even if the topic is deleted and recreated, and a broker with stale
@@ -275,7 +275,7 @@ fn check_read_back_offsets(
 }
 
 /// Checks that consumers read no record that was never sent, or whose send definitely failed.
-pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let mut check_record = |partition: &TopicPartition, offset: Offset, value: Value, read_at: Option<Time>| {
         tally.checked += 1;
         let problem = match run.history.send_of(value) {

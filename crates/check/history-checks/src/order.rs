@@ -44,7 +44,7 @@ fn producer_partition(send: SendRef<'_>) -> ProducerPartition<'_> {
 }
 
 /// Checks the order of the acknowledged offsets, and the order of the records in the logs.
-pub fn check_producer_order(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn check_producer_order(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let state_losses = ProducerStateLosses::new(run);
     check_acknowledged_offsets(run, &state_losses, tally);
     check_stored_records(run, &state_losses, tally);

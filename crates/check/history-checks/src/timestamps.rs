@@ -50,7 +50,7 @@ reasons! {
 }
 
 /// Checks the timestamps of the records in the read-back, and the lookups that followed it.
-pub fn check_timestamps(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn check_timestamps(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     for (partition, log) in &run.read_back.partitions {
         check_record_timestamps(run, partition, log, tally);
         if log.incomplete.is_none() {

@@ -199,7 +199,7 @@ impl Panic {
     }
 }
 
-pub fn own_frames(backtrace: &str) -> Vec<String> {
+pub(crate) fn own_frames(backtrace: &str) -> Vec<String> {
     let mut frames: Vec<String> = Vec::new();
     let mut is_own = false;
     for line in backtrace.lines().map(str::trim) {

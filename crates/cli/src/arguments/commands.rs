@@ -61,7 +61,7 @@ pub struct CommandArguments {
 }
 
 impl CommandArguments {
-    pub const fn are_given(&self) -> bool {
+    pub(crate) const fn are_given(&self) -> bool {
         !self.programs.is_empty() || self.verify.is_some() || !self.command.is_empty()
     }
 

@@ -36,7 +36,7 @@ const fn exit(code: u8, meaning: &'static str) -> ExitCode {
     ExitCode { code, meaning }
 }
 
-pub const EXIT_CODES: &[ExitCode] = &[
+pub(crate) const EXIT_CODES: &[ExitCode] = &[
     exit(Verdict::Pass.exit_code(), "success: every invariant held and every SLO was met"),
     exit(Verdict::Safety.exit_code(), "an invariant was violated, or a process crashed"),
     exit(USAGE, "invalid arguments or an invalid scenario; nothing was run"),
@@ -53,13 +53,14 @@ pub const EXIT_CODES: &[ExitCode] = &[
 ];
 
 /// Explains the exit code of a command that makes several runs.
-pub const SEVERAL_RUNS: &str = "With several runs, the most severe code is returned, in the order 70, 5, 1, 4, 3, 0.";
+pub(crate) const SEVERAL_RUNS: &str =
+    "With several runs, the most severe code is returned, in the order 70, 5, 1, 4, 3, 0.";
 
 const VERBOSE: &str =
     "WAVETANK_VERBOSE=1  Print the full tables instead of a one-screen summary, for example in scripts";
 
 /// Rearranges the help of the command line, without changing which arguments it accepts.
-pub fn arrange(program: Command) -> Command {
+pub(crate) fn arrange(program: Command) -> Command {
     let limits: Vec<Arg> = program.get_arguments().filter(|option| option.is_global_set()).cloned().collect();
     let template = template(&program);
     let mut end = format!("{}\n\nExit codes:", program.get_after_help().cloned().unwrap_or_default());

@@ -12,7 +12,7 @@ use seed_search::seeds::Shard;
 
 use super::values::{ValueError, size, time};
 
-pub const HEADING: &str = "Real brokers";
+pub(crate) const HEADING: &str = "Real brokers";
 
 /// The value of `--on`.
 #[derive(Clone, PartialEq, Eq, Debug)]

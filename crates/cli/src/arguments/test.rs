@@ -97,7 +97,7 @@ pub struct TestArguments {
 
 impl TestArguments {
     /// The number of parallel runs, if the options determine it.
-    pub const fn parallel_runs(&self) -> Option<usize> {
+    pub(crate) const fn parallel_runs(&self) -> Option<usize> {
         if self.listen.is_some() { Some(1) } else { self.jobs }
     }
 
@@ -106,13 +106,13 @@ impl TestArguments {
     }
 
     /// The options that a command must have to repeat a run, each after a space.
-    pub fn repeated_options(&self) -> String {
+    pub(crate) fn repeated_options(&self) -> String {
         let options = self.listen_option().into_iter().chain(self.commands.clock.word().map(str::to_owned));
         options.map(|option| format!(" {option}")).collect()
     }
 
     /// The final arguments of a child process that makes one of the runs.
-    pub fn child_words(&self) -> Vec<OsString> {
+    pub(crate) fn child_words(&self) -> Vec<OsString> {
         self.listen_option().map(OsString::from).into_iter().chain(self.commands.words()).collect()
     }
 }

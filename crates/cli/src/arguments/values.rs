@@ -108,7 +108,7 @@ pub fn window(text: &str) -> Result<std::ops::Range<u64>, ValueError> {
     Ok(from.parse()?..to.parse()?)
 }
 
-pub fn trace_prefix(text: &str) -> Result<String, ValueError> {
+pub(crate) fn trace_prefix(text: &str) -> Result<String, ValueError> {
     let digits = text.strip_prefix("trace:").unwrap_or(text).to_lowercase();
     if digits.len() < 8 || digits.len() > 32 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Err(ValueError::Trace);
@@ -126,7 +126,7 @@ pub fn set(text: &str) -> Result<String, ValueError> {
 }
 
 /// Splits a value at the commas outside of brackets and quotation marks.
-pub fn split_list(text: &str) -> Vec<&str> {
+pub(crate) fn split_list(text: &str) -> Vec<&str> {
     let mut depth = 0;
     let mut quote = None;
     let parts = text.split(|letter| {
@@ -141,7 +141,7 @@ pub fn split_list(text: &str) -> Vec<&str> {
     parts.map(str::trim).filter(|part| !part.is_empty()).collect()
 }
 
-pub fn at_least_one(text: &str) -> Result<usize, ValueError> {
+pub(crate) fn at_least_one(text: &str) -> Result<usize, ValueError> {
     text.parse::<usize>().ok().filter(|number| *number > 0).ok_or(ValueError::AtLeastOne)
 }
 
@@ -155,12 +155,12 @@ pub fn day(text: &str) -> Result<NaiveDate, ValueError> {
 }
 
 /// The keys of these `--set KEY=VALUE` options.
-pub fn keys_of_sets(sets: &[String]) -> impl Iterator<Item = &str> {
+pub(crate) fn keys_of_sets(sets: &[String]) -> impl Iterator<Item = &str> {
     sets.iter().filter_map(|set| Some(set.split_once('=')?.0.trim()))
 }
 
 /// A day that the clocks of programs can show. They count nanoseconds since 1970 in 64 bits.
-pub fn simulated_day(text: &str) -> Result<NaiveDate, ValueError> {
+pub(crate) fn simulated_day(text: &str) -> Result<NaiveDate, ValueError> {
     let day = day(text)?;
     if (2000..=2200).contains(&day.year()) { Ok(day) } else { Err(ValueError::Year) }
 }

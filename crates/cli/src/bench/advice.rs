@@ -31,7 +31,7 @@ pub fn summarize(section: Section, grid: &Grid, answer: &Answer<'_>) -> Vec<Cell
 }
 
 /// What the best value gains over Kafka's default, and what it costs.
-pub fn describe_trade(
+pub(crate) fn describe_trade(
     section: Section,
     grid: &Grid,
     answer: &Answer<'_>,

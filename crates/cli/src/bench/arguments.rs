@@ -62,9 +62,9 @@ pub struct BenchArguments {
 }
 
 impl BenchArguments {
-    pub const REPORT_SCENARIO: &str = "benchmark";
+    pub(crate) const REPORT_SCENARIO: &str = "benchmark";
 
-    pub fn is_real_report(&self) -> bool {
+    pub(crate) fn is_real_report(&self) -> bool {
         self.report && (self.on.is_real() || self.target == Target::Local)
     }
 }

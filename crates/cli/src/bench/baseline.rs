@@ -45,7 +45,7 @@ const WORKLOAD_KEYS: [&str; 20] = [
 ];
 
 /// The cluster, and the first producer workload with its topic.
-pub fn describe_baseline(scenario: &Scenario) -> String {
+pub(crate) fn describe_baseline(scenario: &Scenario) -> String {
     let mut parts = vec![counted(scenario.cluster.brokers, "broker")];
     if let Some(load) = scenario.loads.iter().find(|load| is_producer(load))
         && let Work::Produce(produce) = &load.work

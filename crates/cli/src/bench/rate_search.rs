@@ -52,7 +52,7 @@ pub struct RateSearch {
 
 impl RateSearch {
     /// Begins a search from the throughput and the outcome of a run at full speed.
-    pub fn after_full_speed(throughput: f64, outcome: Outcome) -> Self {
+    pub(crate) fn after_full_speed(throughput: f64, outcome: Outcome) -> Self {
         let (rate, full_speed) = match outcome {
             Outcome::KeptUp => (throughput * RISE, Some(throughput)),
             // Producers that run ahead slow the rest down, so the capacity lies between both throughputs.

@@ -30,7 +30,7 @@ pub enum Section {
 
 impl Section {
     /// The sections whose values are known in advance.
-    pub const FIXED: [Self; 5] = [Self::Batch, Self::Acks, Self::Partitions, Self::Record, Self::Codec];
+    pub(crate) const FIXED: [Self; 5] = [Self::Batch, Self::Acks, Self::Partitions, Self::Record, Self::Codec];
 
     /// The scenario key that the section varies, which is also the name of the section's folder.
     pub const fn key(self) -> &'static str {
@@ -76,7 +76,7 @@ impl Section {
         }
     }
 
-    pub fn extra_metrics(self, is_simulated: bool) -> Vec<Kind> {
+    pub(crate) fn extra_metrics(self, is_simulated: bool) -> Vec<Kind> {
         let of_codecs = [Metric::NetworkBytes, Metric::Cpu, Metric::ClientCpu];
         if self == Self::Codec && is_simulated { of_codecs.map(Kind::of).into() } else { Vec::new() }
     }
@@ -162,7 +162,7 @@ pub const fn is_producer(load: &Load) -> bool {
 }
 
 /// A rate that is rounded down to so many significant digits.
-pub fn show_digits(per_second: f64, digits: u32) -> String {
+pub(crate) fn show_digits(per_second: f64, digits: u32) -> String {
     let thousandths = ((per_second * 1e3) as u64).max(10_u64.pow(digits - 1));
     let step = 10_u64.pow(thousandths.ilog10() + 1 - digits);
     show_rate(thousandths / step * step)

@@ -74,7 +74,7 @@ fn find_doubt(point: &GridPoint, scenario: &Scenario) -> Option<String> {
 }
 
 /// Marks the points of a finished plan whose throughput is not shown to be sustainable.
-pub fn mark_doubts(plan: &mut Plan) -> Result<(), CommandError> {
+pub(crate) fn mark_doubts(plan: &mut Plan) -> Result<(), CommandError> {
     for (point, child) in plan.grid.points.iter_mut().zip(&plan.children) {
         if point.status() < Status::Invalid {
             point.doubt = find_doubt(point, &load(&child.file, &child.sets)?.scenario);
@@ -84,7 +84,7 @@ pub fn mark_doubts(plan: &mut Plan) -> Result<(), CommandError> {
 }
 
 /// The jobs that run a point at a fixed rate instead of at full speed.
-pub fn jobs_at_rate(
+pub(crate) fn jobs_at_rate(
     plan: &Plan,
     index: usize,
     rate: &str,

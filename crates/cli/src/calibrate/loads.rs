@@ -87,7 +87,7 @@ const RAMPS: &[RampRow] = &[
 
 /// The weight in the fit of a workload that sends bursts of single-record requests to one partition. Such requests are
 /// handled in a tight loop, which makes them far cheaper than usual requests.
-pub const TIGHT_LOOP_WEIGHT: f64 = 0.05;
+pub(crate) const TIGHT_LOOP_WEIGHT: f64 = 0.05;
 /// A steady workload lasts this many times as long as the other workloads.
 const STEADY_LENGTH_FACTOR: u32 = 12;
 /// The maximum length of a steady workload, which writes 800 MB in this time.

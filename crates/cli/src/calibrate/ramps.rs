@@ -53,7 +53,7 @@ impl MeasuredRamp {
     }
 
     /// Runs the workload once at half of its capacity.
-    pub fn add_half_rate_run(&mut self, real: &RealBrokers<'_>) -> Result<(), CommandError> {
+    pub(crate) fn add_half_rate_run(&mut self, real: &RealBrokers<'_>) -> Result<(), CommandError> {
         self.half_rate_runs.push(real.run(&self.half(), self.bytes_of(2.5))?);
         Ok(())
     }

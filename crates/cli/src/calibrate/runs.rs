@@ -43,17 +43,17 @@ impl Run {
 
     /// The CPU time of the nodes and of the clients per acknowledged record. Totals cannot be compared, because a real
     /// run may fall behind its workload or catch up with it.
-    pub fn cpu_per_record(&self) -> [f64; 2] {
+    pub(crate) fn cpu_per_record(&self) -> [f64; 2] {
         self.cpu_ns.map(|nanos| nanos as f64 / self.acked.max(1) as f64)
     }
 
     /// The work of the nodes (0), of the clients (1), or of both.
-    pub fn work_of(&self, sides: Range<usize>) -> &[WorkRow] {
+    pub(crate) fn work_of(&self, sides: Range<usize>) -> &[WorkRow] {
         &self.work[sides.start * Work::WORDS.len()..sides.end * Work::WORDS.len()]
     }
 
     /// The CPU time of the nodes, without the cost of waking and switching threads.
-    pub fn task_cpu_ns(&self) -> u64 {
+    pub(crate) fn task_cpu_ns(&self) -> u64 {
         let of_threads = [Work::Switch, Work::Wake, Work::Cold].map(|work| self.work[work as usize].cpu_ns);
         self.cpu_ns[0] - of_threads.iter().sum::<u64>()
     }

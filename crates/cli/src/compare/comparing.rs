@@ -13,7 +13,7 @@ use super::screen::Change;
 pub const ALLOWED: f64 = 0.01;
 pub const SIDES: [&str; 2] = ["A", "B"];
 /// How a sentence refers to the two sides.
-pub const WHEN: [&str; 2] = ["in A", "in B"];
+pub(crate) const WHEN: [&str; 2] = ["in A", "in B"];
 
 /// How side B differs from side A.
 #[derive(Default)]
@@ -48,12 +48,12 @@ impl Outcome {
 }
 
 /// Names the metrics of a scenario that only side A has, if there are any.
-pub fn describe_lacking(name: &str, keys: &[String]) -> Option<String> {
+pub(crate) fn describe_lacking(name: &str, keys: &[String]) -> Option<String> {
     (!keys.is_empty()).then(|| format!("In {name}, B lacks: {}; --allow METRIC=any ignores a metric.", keys.join(", ")))
 }
 
 /// Whether a metric is shown even if it did not change.
-pub fn is_main(kind: &Kind) -> bool {
+pub(crate) fn is_main(kind: &Kind) -> bool {
     let was_requested = !kind.metric.is_in(View::Compare);
     kind.is_of_slo() || kind.is_of_run() && (kind.metric.is_in(View::Key) || was_requested)
 }
@@ -66,7 +66,7 @@ pub fn requested(arguments: &CompareArguments) -> Vec<Kind> {
 
 /// Says that these metrics of a scenario cannot be compared, because they are only lower bounds. `None` if `--allow`
 /// accepts any change of all of them.
-pub fn describe_undecided<'a>(
+pub(crate) fn describe_undecided<'a>(
     name: &str,
     kinds: impl Iterator<Item = &'a Kind>,
     arguments: &CompareArguments,
@@ -103,7 +103,7 @@ fn lines_with_tables(plan: &str) -> SortedSet<(&str, &str)> {
 }
 
 /// A table of the first lines that only one of two scenario files has. `None` if the files have the same lines.
-pub fn changed_lines(plans: [&str; 2]) -> Option<Table> {
+pub(crate) fn changed_lines(plans: [&str; 2]) -> Option<Table> {
     let lines = plans.map(lines_with_tables);
     let mut below = Vec::new();
     for (side, word) in SIDES.iter().enumerate() {

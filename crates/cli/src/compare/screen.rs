@@ -47,7 +47,7 @@ impl Change {
 }
 
 /// Counts the changes in the headline, and adds a table of those that matter, the largest regression first.
-pub fn add_changes(document: &mut Document, mut changes: Vec<Change>) {
+pub(crate) fn add_changes(document: &mut Document, mut changes: Vec<Change>) {
     document.headline = Some(tally(&changes));
 
     changes.retain(|change| change.call != MetricVerdict::Same || change.has_harm());

@@ -293,7 +293,7 @@ fn find_limit(point: &GridPoint) -> Limit<'_> {
 }
 
 /// What limits the throughput of a point, in short for a table cell.
-pub fn limit_label(point: &GridPoint) -> String {
+pub(crate) fn limit_label(point: &GridPoint) -> String {
     match find_limit(point) {
         Limit::OfferedRate => "offered rate".to_owned(),
         Limit::Resource(bottleneck) if bottleneck.is_saturated => bottleneck.label(),

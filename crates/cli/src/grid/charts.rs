@@ -57,7 +57,7 @@ impl Charts<'_> {
     }
 
     /// Plots metrics of one unit over the values of the list. With several lists, only the first metric is plotted.
-    pub fn over_list(&self, kinds: &[Kind], mark: Option<(&str, &GridPoint)>) -> Vec<Panel> {
+    pub(crate) fn over_list(&self, kinds: &[Kind], mark: Option<(&str, &GridPoint)>) -> Vec<Panel> {
         let list = &self.grid.lists[self.x];
         let axis = XAxis::of(&list.values, list.positions());
         let position = |point: &GridPoint| axis.position(point.indexes[self.x]);
@@ -73,7 +73,7 @@ impl Charts<'_> {
     }
 
     /// Metrics against another metric, such as the achieved throughput.
-    pub fn over_metric(&self, x: &Kind, kinds: &[Kind]) -> Vec<Panel> {
+    pub(crate) fn over_metric(&self, x: &Kind, kinds: &[Kind]) -> Vec<Panel> {
         let axis = XAxis::Metric(x.unit);
         let ramps = self.ramps(x, &kinds[0]);
         if !ramps.is_empty() {

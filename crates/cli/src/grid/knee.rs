@@ -46,7 +46,7 @@ pub enum Knee {
 }
 
 /// The knee of points that are ordered from easy to hard.
-pub fn knee(points: &[MetricValues]) -> Knee {
+pub(crate) fn knee(points: &[MetricValues]) -> Knee {
     let mut lowest = f64::INFINITY;
     for (index, point) in points.iter().enumerate() {
         lowest = lowest.min(p99(point));
@@ -58,7 +58,7 @@ pub fn knee(points: &[MetricValues]) -> Knee {
 }
 
 /// Why a point lies beyond the knee.
-pub fn describe_cause(point: &MetricValues) -> String {
+pub(crate) fn describe_cause(point: &MetricValues) -> String {
     if is_overloaded(point) {
         let [offered, acked] =
             ["offered", "throughput"].map(|key| Unit::PerSecond.show(point.get(key).copied().unwrap_or(0.0)));

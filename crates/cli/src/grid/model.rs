@@ -9,7 +9,7 @@ use seed_search::run_details::RunDetails;
 use serde::{Deserialize, Serialize};
 
 /// The percentiles that a run measures, each with the name of its produce latency metric.
-pub const PERCENTILES: [(f64, &str); 6] =
+pub(crate) const PERCENTILES: [(f64, &str); 6] =
     [(50.0, "p50"), (90.0, "p90"), (95.0, "p95"), (99.0, "p99"), (99.9, "p99.9"), (99.99, "p99.99")];
 
 /// Rates or sizes that differ by less than this factor count as the same.
@@ -80,7 +80,7 @@ pub enum Status {
 }
 
 impl Status {
-    pub fn of_exit_code(code: u8) -> Self {
+    pub(crate) fn of_exit_code(code: u8) -> Self {
         let statuses = [
             (Verdict::Pass, Self::Passed),
             (Verdict::Slo, Self::MissedSlo),
@@ -129,7 +129,7 @@ impl List {
         if self.is_acks() { None } else { magnitudes(&self.values) }
     }
 
-    pub fn is_acks(&self) -> bool {
+    pub(crate) fn is_acks(&self) -> bool {
         self.short_key() == "acks"
     }
 
@@ -173,7 +173,7 @@ impl GridPoint {
     }
 
     /// The first run with the worst status.
-    pub fn worst_run(&self) -> Option<&Run> {
+    pub(crate) fn worst_run(&self) -> Option<&Run> {
         self.runs.iter().rev().max_by_key(|run| run.status)
     }
 
@@ -213,12 +213,12 @@ impl Grid {
     }
 
     /// A point's value of `acks`, if the grid varies it.
-    pub fn acks_of(&self, point: &GridPoint) -> Option<&str> {
+    pub(crate) fn acks_of(&self, point: &GridPoint) -> Option<&str> {
         Some(self.value(point, self.lists.iter().position(List::is_acks)?))
     }
 
     /// The key of a list without its table, unless that would be ambiguous.
-    pub fn short_key(&self, list: usize) -> &str {
+    pub(crate) fn short_key(&self, list: usize) -> &str {
         let short = self.lists[list].short_key();
         if self.lists.iter().filter(|other| other.short_key() == short).count() == 1 {
             short
@@ -256,12 +256,12 @@ impl Grid {
     }
 
     /// Whether the runs search for the highest throughput themselves, with a ramp or without a rate limit.
-    pub fn seeks_peak_throughput(&self) -> bool {
+    pub(crate) fn seeks_peak_throughput(&self) -> bool {
         self.is_searched || self.has("capacity") || self.points.iter().any(|point| point.is_unthrottled)
     }
 
     /// The index of the list whose values change the offered rate, if there is one.
-    pub fn offered_rate_list(&self) -> Option<usize> {
+    pub(crate) fn offered_rate_list(&self) -> Option<usize> {
         if self.seeks_peak_throughput() {
             return None;
         }
@@ -270,13 +270,13 @@ impl Grid {
             .find(|list| self.lists[*list].short_key() == "rate" || self.curves(*list).values().any(changes_load))
     }
 
-    pub fn record_sizes_differ(&self) -> bool {
+    pub(crate) fn record_sizes_differ(&self) -> bool {
         differ(self.points.iter().filter_map(|point| Some(point.median("mb")? / point.median("throughput")?)))
     }
 
     /// The default list for the x axis. In order of priority, it has several values, is numeric, changes the offered
     /// rate, is the longest, and comes first.
-    pub fn default_x(&self) -> usize {
+    pub(crate) fn default_x(&self) -> usize {
         let load = self.offered_rate_list();
         let rank = |index: &usize| {
             let list = &self.lists[*index];
@@ -293,7 +293,7 @@ fn differ(values: impl Iterator<Item = f64>) -> bool {
 }
 
 /// Appends a text, unless the list already has it.
-pub fn push_new(texts: &mut Vec<String>, text: String) {
+pub(crate) fn push_new(texts: &mut Vec<String>, text: String) {
     if !texts.contains(&text) {
         texts.push(text);
     }

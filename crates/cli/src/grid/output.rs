@@ -78,13 +78,13 @@ fn table_for_screen(grid: &Grid, answer: &Answer<'_>, mut table: Table) -> (Tabl
     (table, legend)
 }
 
-pub fn add_conditions(document: &mut Document, plan: &Plan) {
+pub(crate) fn add_conditions(document: &mut Document, plan: &Plan) {
     document.add_list("model", plan.models.iter().map(|model| Block::labelled("model", model)));
     document.add_list("note", real_notes(&plan.grid).iter().map(|note| Block::labelled("real", note)));
 }
 
 /// Returns the exit code. A violated invariant or a run without a result also replaces the verdict.
-pub fn report_failure(grids: &[&Grid], setup: &Setup, document: &mut Document) -> u8 {
+pub(crate) fn report_failure(grids: &[&Grid], setup: &Setup, document: &mut Document) -> u8 {
     let with = |status| Vec::from_iter(grids.iter().flat_map(|grid| grid.runs()).filter(|run| run.status == status));
     if let all @ [first, ..] = &with(Status::Violated)[..] {
         return add_violation(document, all.len(), &first.why, &first.command);
@@ -99,7 +99,7 @@ pub fn report_failure(grids: &[&Grid], setup: &Setup, document: &mut Document) -
 }
 
 /// A sentence for each status with which some points did not pass, the worst status first.
-pub fn describe_problems(grid: &Grid) -> Vec<String> {
+pub(crate) fn describe_problems(grid: &Grid) -> Vec<String> {
     let mut by_status: SortedMap<Status, Vec<&GridPoint>> = SortedMap::new();
     let mut unrecovered = Vec::new();
     for point in &grid.points {
@@ -149,7 +149,7 @@ fn real_notes(grid: &Grid) -> Vec<String> {
 
 /// The largest value of each harm metric, such as lost records, with the point that had it. The medians in the table
 /// would hide harm that only one seed shows.
-pub fn worst_harm(grid: &Grid) -> Vec<String> {
+pub(crate) fn worst_harm(grid: &Grid) -> Vec<String> {
     let mut harms = Vec::new();
     for kind in Metric::all().into_iter().map(Kind::of).filter(Kind::is_harm) {
         let mut amounts = Vec::new();

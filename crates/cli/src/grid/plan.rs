@@ -36,7 +36,7 @@ impl Setup {
     }
 
     /// Keeps the reports of different targets apart.
-    pub fn folder_suffix(&self) -> String {
+    pub(crate) fn folder_suffix(&self) -> String {
         if self.real.is_some() { format!("-{}", self.target()) } else { String::new() }
     }
 }
@@ -120,18 +120,18 @@ impl Plan {
         self.grid.scenario.clone_from(&scenario.name);
     }
 
-    pub fn print_warnings(&self, terminal: &mut Terminal) {
+    pub(crate) fn print_warnings(&self, terminal: &mut Terminal) {
         if let Some(reading) = &self.first {
             terminal.warn(&reading.problems, &reading.source);
         }
     }
 
-    pub fn valid_points(&self) -> usize {
+    pub(crate) fn valid_points(&self) -> usize {
         self.grid.points.iter().filter(|point| point.invalid.is_none()).count()
     }
 
     /// Fails if a value is invalid in every combination, because that is a mistake in the command rather than a result.
-    pub fn refuse_unusable_values(&mut self) -> Result<(), CommandError> {
+    pub(crate) fn refuse_unusable_values(&mut self) -> Result<(), CommandError> {
         let points = &self.grid.points;
         for (point, rejection) in self.rejections.drain(..) {
             for (list, value) in points[point].indexes.iter().enumerate() {
@@ -144,7 +144,7 @@ impl Plan {
     }
 }
 
-pub fn describe_seeds(seeds: &[u64]) -> String {
+pub(crate) fn describe_seeds(seeds: &[u64]) -> String {
     match seeds {
         [only] => format!("Seed {only}"),
         _ => format!("Medians of {} seeds; whiskers show the lowest and the highest result", seeds.len()),
@@ -163,7 +163,7 @@ fn combinations(lists: &[List]) -> Vec<Vec<usize>> {
 }
 
 /// Whether a measured phase has the rate `max` or `sustainable`. A phase may inherit its rate from an earlier phase.
-pub fn is_unthrottled(scenario: &Scenario) -> bool {
+pub(crate) fn is_unthrottled(scenario: &Scenario) -> bool {
     let mut follows_cluster = false;
     for phase in &scenario.phases {
         if phase.pacing.rate.is_some() {

@@ -53,7 +53,7 @@ pub fn run(plan: &mut Plan, setup: &Setup, step: &str, terminal: &mut Terminal) 
 }
 
 /// Adds to the caption where the metrics of reduced runs come from.
-pub fn add_sources_caption(grid: &mut Grid) {
+pub(crate) fn add_sources_caption(grid: &mut Grid) {
     let sources = grid.runs().find_map(|run| run.details.sources_caption.clone());
     if let Some(sources) = sources {
         push_new(&mut grid.caption, sources);
@@ -61,7 +61,7 @@ pub fn add_sources_caption(grid: &mut Grid) {
 }
 
 /// Returns a run for each job, which has the index of its point.
-pub fn run_jobs(
+pub(crate) fn run_jobs(
     jobs: &[(usize, ChildRun)],
     setup: &Setup,
     step: &str,

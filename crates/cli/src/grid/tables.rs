@@ -11,7 +11,7 @@ use super::charts::Latency;
 use super::model::{Grid, GridPoint, PERCENTILES, Status};
 
 /// The metrics that the runs measured. A per-workload metric is left out if it only repeats the total.
-pub fn measured_kinds(grid: &Grid, requested: &[Kind]) -> Vec<Kind> {
+pub(crate) fn measured_kinds(grid: &Grid, requested: &[Kind]) -> Vec<Kind> {
     metrics::distinct_or_requested(&Vec::from_iter(grid.runs().map(|run| &run.metrics)), requested)
 }
 
@@ -161,7 +161,7 @@ pub fn values(grid: &Grid, answer: &Answer<'_>, requested: &[Kind], points: &Tab
 }
 
 /// The key metrics without a column in [`values`], and those of workloads and SLOs.
-pub fn other_metrics(grid: &Grid) -> Table {
+pub(crate) fn other_metrics(grid: &Grid) -> Table {
     let columns = [
         ("figure", "A metric of the whole run, a workload, a group or an SLO"),
         ("value", "The value of the swept key"),
@@ -188,7 +188,7 @@ pub fn other_metrics(grid: &Grid) -> Table {
     table
 }
 
-pub fn is_other_metric(kind: &Kind) -> bool {
+pub(crate) fn is_other_metric(kind: &Kind) -> bool {
     if kind.metric.is_in(View::Column) { !kind.is_of_run() } else { kind.is_shown(View::Key, &[]) }
 }
 

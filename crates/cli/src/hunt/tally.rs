@@ -84,7 +84,7 @@ impl FindSpeed {
     }
 
     /// `None` if no time was measured.
-    pub fn per_core_minute(self) -> Option<f64> {
+    pub(crate) fn per_core_minute(self) -> Option<f64> {
         (!self.cpu.is_zero()).then(|| self.finds as f64 * 60.0 / self.cpu.as_secs_f64())
     }
 }
@@ -116,7 +116,7 @@ impl Tally {
         Rate { finds: self.finds.len(), seeds: self.seeds }
     }
 
-    pub fn find_speed(&self) -> FindSpeed {
+    pub(crate) fn find_speed(&self) -> FindSpeed {
         FindSpeed { finds: self.finds.len(), cpu: self.cpu }
     }
 
@@ -128,7 +128,7 @@ impl Tally {
     }
 
     /// Whether the bug was found, and each time an assertion or another crash came before any check.
-    pub fn is_found_by_crashes(&self) -> bool {
+    pub(crate) fn is_found_by_crashes(&self) -> bool {
         self.checks() == [CRASH]
     }
 

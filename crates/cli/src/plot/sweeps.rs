@@ -58,7 +58,7 @@ pub fn of_run(result: &StoredResult) -> Grid {
 }
 
 /// Reads a sweep over seeds.
-pub fn of_seeds(folder: &Path) -> Result<Grid, SideError> {
+pub(crate) fn of_seeds(folder: &Path) -> Result<Grid, SideError> {
     let side = Side::read(folder)?;
     let scenario = &side.runs[0].scenario;
     let seeds = Vec::from_iter(side.runs.iter().map(|run| run.child.seed));

@@ -26,7 +26,7 @@ impl Test<'_> {
     }
 
     /// Why `--listen` cannot work, if it cannot.
-    pub fn listen_problem(&self) -> Option<String> {
+    pub(crate) fn listen_problem(&self) -> Option<String> {
         if self.arguments.listen.is_some() && self.main_program()?.instances > 1 {
             return Some("--listen: instances cannot share an address; set `instances = 1`".to_owned());
         }

@@ -23,7 +23,7 @@ pub(super) fn chosen_clock(arguments: &TestArguments, scenario: &Scenario) -> Cl
 }
 
 /// Why the run must use the wall clock from the start. `None` if it can begin in simulated time.
-pub fn reason_for_wall_clock(arguments: &TestArguments, scenario: &Scenario) -> Option<String> {
+pub(crate) fn reason_for_wall_clock(arguments: &TestArguments, scenario: &Scenario) -> Option<String> {
     match chosen_clock(arguments, scenario) {
         ClockOption::Wall if arguments.one_of_many => Some("the command chose it for all its runs".to_owned()),
         ClockOption::Wall => Some("--clock wall".to_owned()),

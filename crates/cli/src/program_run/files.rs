@@ -47,14 +47,14 @@ impl RunFiles {
     }
 
     /// Creates an empty folder for a supporting program. Databases are large, so [`Self::keep`] leaves it out.
-    pub fn create_data_folder(&self, program: &str) -> io::Result<PathBuf> {
+    pub(crate) fn create_data_folder(&self, program: &str) -> io::Result<PathBuf> {
         let folder = self.root.path().join("data").join(program);
         std::fs::create_dir_all(&folder).map(|()| folder)
     }
 
     /// Gives a program the run's own folder for temporary files, unless its `env` names another. A seed repeats the
     /// random names of such files, so those of an earlier run would change this one.
-    pub fn export_temporary_folder(&self, env: &mut BTreeMap<String, String>) -> io::Result<()> {
+    pub(crate) fn export_temporary_folder(&self, env: &mut BTreeMap<String, String>) -> io::Result<()> {
         const JAVA_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
         let folder = self.root.path().join("tmp");
         std::fs::create_dir_all(&folder)?;

@@ -41,7 +41,7 @@ use crate::shared::run_report::{self, Printer};
 use crate::shared::terminal::Terminal;
 
 /// Lists each lost, duplicated or reordered input of a run.
-pub const INPUTS_FILE: &str = "inputs.txt";
+pub(crate) const INPUTS_FILE: &str = "inputs.txt";
 
 /// A scenario with the commands of its programs. A program without a command is not started, and only gets its ports.
 pub struct Test<'a> {

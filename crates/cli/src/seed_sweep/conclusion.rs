@@ -49,7 +49,7 @@ pub struct Conclusion<'a> {
 
 /// Creates the folders of a sweep, and locks its tables and its page against other commands. Each shard has its own
 /// files.
-pub fn claim_files(out: &Path, parts: &[Part]) -> io::Result<()> {
+pub(crate) fn claim_files(out: &Path, parts: &[Part]) -> io::Result<()> {
     for part in parts {
         folder::prepare(out, &part.head.scenario, None)?;
         lock::claim(&part.path(out, "sweep.jsonl"))?;

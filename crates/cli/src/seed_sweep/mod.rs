@@ -20,7 +20,7 @@ use crate::shared::estimate;
 use crate::shared::terminal::Terminal;
 
 /// Prints the expected cost of the runs that are still to be made.
-pub fn announce_cost(
+pub(crate) fn announce_cost(
     parts: &[Part],
     readings: &[Reading],
     jobs: usize,
@@ -47,7 +47,7 @@ pub fn announce_cost(
 
 /// Creates the empty results of each scenario. Warns if two scenarios have the same name, because their reports would
 /// share a folder.
-pub fn empty_parts(order: &Order, readings: &[Reading], terminal: &mut Terminal) -> Vec<Part> {
+pub(crate) fn empty_parts(order: &Order, readings: &[Reading], terminal: &mut Terminal) -> Vec<Part> {
     let names: Vec<&str> = readings.iter().map(|reading| reading.scenario.name.as_str()).collect();
     for (index, name) in names.iter().enumerate() {
         if let Some(before) = names[..index].iter().position(|known| known == name) {
@@ -62,6 +62,6 @@ pub fn empty_parts(order: &Order, readings: &[Reading], terminal: &mut Terminal)
 }
 
 /// An engine that makes every run, however many fail and however long they take.
-pub fn unlimited_engine(child: &(dyn Fn(usize, u64) -> ChildRun + Sync), room: JobLimit) -> Engine<'_> {
+pub(crate) fn unlimited_engine(child: &(dyn Fn(usize, u64) -> ChildRun + Sync), room: JobLimit) -> Engine<'_> {
     Engine { child, room, max_fail: None, policy: None, budget: None, no_cost: false }
 }

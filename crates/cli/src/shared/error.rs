@@ -55,7 +55,7 @@ impl CommandError {
         Self::Usage(why.to_string())
     }
 
-    pub fn unwritable(why: impl Display, cause: &io::Error) -> Self {
+    pub(crate) fn unwritable(why: impl Display, cause: &io::Error) -> Self {
         Self::Unwritable { why: why.to_string(), exit_code: exit::of_unwritable(cause) }
     }
 

@@ -24,13 +24,13 @@ pub fn load_any(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>>
 }
 
 /// Like [`load_any`], with the options of a token before those of the command line.
-pub fn load_of_token(path: &Path, token_sets: &[String], sets: &[String]) -> Result<Reading, Box<Rejection>> {
+pub(crate) fn load_of_token(path: &Path, token_sets: &[String], sets: &[String]) -> Result<Reading, Box<Rejection>> {
     let reading = load_with(scenario::read_with, path, &[token_sets, sets].concat())?;
     require_named(reading, sets).map(reduce).and_then(within_limits)
 }
 
 /// Reads the resolved scenario of a stored run. That file already says whether the run was reduced.
-pub fn load_stored(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+pub(crate) fn load_stored(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
     require_named(load_with(scenario::read_with, path, sets)?, sets).and_then(within_limits)
 }
 
@@ -43,7 +43,7 @@ fn without_programs(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
 }
 
 /// Like [`load`], for a child process whose parent has already validated the scenario.
-pub fn load_again(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+pub(crate) fn load_again(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
     load_with(scenario::read_again, path, sets).map(reduce)
 }
 
@@ -91,13 +91,13 @@ fn suggest_scenario(path: &Path) -> String {
 }
 
 /// The options of a simulated run of the scenario at `path`, without tracing.
-pub fn simulation_options(path: &str, sets: &[String], seed: u64) -> sim::Options {
+pub(crate) fn simulation_options(path: &str, sets: &[String], seed: u64) -> sim::Options {
     let build = local_machine::program::build();
     sim::Options { path: path.to_owned(), sets: sets.to_vec(), seed, trace: None, build, record: None }
 }
 
 /// Like [`load`], for a scenario that is given as text.
-pub fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+pub(crate) fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
     read_text(scenario::read_with, name, text, sets).map(reduce).and_then(within_limits).and_then(without_programs)
 }
 

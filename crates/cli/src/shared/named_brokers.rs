@@ -33,7 +33,7 @@ impl BrokerKey {
 
 /// Refuses a scenario whose broker does not come from `typed_sets`, the options of the command line. The scenario must
 /// have been read with these options last.
-pub fn require_named(mut reading: Reading, typed_sets: &[String]) -> Result<Reading, Box<Rejection>> {
+pub(crate) fn require_named(mut reading: Reading, typed_sets: &[String]) -> Result<Reading, Box<Rejection>> {
     for key in &KEYS {
         if let Some(program) = key.program_of(&reading.scenario)
             && !typed_sets.iter().any(|set| key.is_set_by(set))
@@ -49,13 +49,13 @@ pub fn require_named(mut reading: Reading, typed_sets: &[String]) -> Result<Read
 }
 
 /// The `--set` options with which a command may run this scenario's brokers.
-pub fn sets_of(scenario: &Scenario) -> Vec<String> {
+pub(crate) fn sets_of(scenario: &Scenario) -> Vec<String> {
     let set = |key: &BrokerKey| Some(format!("cluster.{}={}", key.name, quoted(&key.program_of(scenario)?)));
     KEYS.iter().filter_map(set).collect()
 }
 
 /// The options with which a suggested command may run them, each preceded by a space.
-pub fn options_of(scenario: &Scenario) -> String {
+pub(crate) fn options_of(scenario: &Scenario) -> String {
     let option = |key: &BrokerKey| Some(format!(" {} {}", key.option, shell_word(&key.program_of(scenario)?)));
     KEYS.iter().filter_map(option).collect()
 }

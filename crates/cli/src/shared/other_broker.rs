@@ -7,12 +7,12 @@ use crate::shared::load::simulation_options;
 use crate::shared::terminal::Terminal;
 
 /// Fails if a broker cannot run here.
-pub fn check_installed(readings: &[Reading]) -> Result<(), sim::RunError> {
+pub(crate) fn check_installed(readings: &[Reading]) -> Result<(), sim::RunError> {
     with_distinct_brokers(readings).into_iter().try_for_each(sim::check_brokers)
 }
 
 /// Warms up the brokers of all scenarios. This also fails at once if one cannot run here.
-pub fn warm_up_all(readings: &[Reading], terminal: &mut Terminal) -> Result<(), sim::RunError> {
+pub(crate) fn warm_up_all(readings: &[Reading], terminal: &mut Terminal) -> Result<(), sim::RunError> {
     with_distinct_brokers(readings).into_iter().try_for_each(|scenario| warm_up(scenario, terminal))
 }
 
@@ -30,7 +30,7 @@ fn with_distinct_brokers(readings: &[Reading]) -> Vec<&Scenario> {
 }
 
 /// For the commands that measure a capacity.
-pub fn refuse_for_capacity(scenario: &Scenario) -> Result<(), CommandError> {
+pub(crate) fn refuse_for_capacity(scenario: &Scenario) -> Result<(), CommandError> {
     if scenario.traced_broker().is_some() {
         return Err(CommandError::usage(
             "another broker has no capacity in the simulation, because computing takes no simulated time\n  \

@@ -58,13 +58,13 @@ pub fn add_violation(document: &mut Document, count: usize, why: &str, command: 
 }
 
 /// A screen block for each data-loss risk that Apache Kafka would have in the runs.
-pub fn kafka_risk_blocks(risks: &[String]) -> impl Iterator<Item = Block> {
+pub(crate) fn kafka_risk_blocks(risks: &[String]) -> impl Iterator<Item = Block> {
     risks.iter().map(|risk| Block::labelled("risk", risk).with_priority(Priority::Caveat).counted_as("risk"))
 }
 
 /// Creates a file, and locks it against other `simctl` commands until this command ends.
 #[expect(clippy::disallowed_types, reason = "the command line writes its own files")]
-pub fn create_file(path: &Path) -> io::Result<impl io::Write> {
+pub(crate) fn create_file(path: &Path) -> io::Result<impl io::Write> {
     lock::claim_file(path)?;
     std::fs::File::create(path).map(io::BufWriter::new).map_err(|error| folder::at(path, &error))
 }

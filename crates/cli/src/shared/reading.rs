@@ -82,13 +82,13 @@ impl Findings {
     }
 
     /// The number of warnings after `introduction`, as in ` and 2 warnings`. Empty if there are no warnings.
-    pub fn warning_clause(&self, introduction: &str) -> String {
+    pub(crate) fn warning_clause(&self, introduction: &str) -> String {
         let count = self.count(Severity::Warning);
         if count == 0 { String::new() } else { format!("{introduction} {}", counted(count, "warning")) }
     }
 
     /// Prints the problems that fit into `max_lines`, errors first, and at least one.
-    pub fn print_first(&self, max_lines: usize, terminal: &mut Terminal) {
+    pub(crate) fn print_first(&self, max_lines: usize, terminal: &mut Terminal) {
         let mut remaining = self.count(Severity::Error) + self.count(Severity::Warning);
         let mut lines = 0;
         for severity in [Severity::Error, Severity::Warning] {

@@ -52,7 +52,7 @@ pub struct Printer<'a> {
 
 impl Printer<'_> {
     /// `notes` are printed after the summary.
-    pub fn print_summary(&self, notes: &[String], terminal: &mut Terminal) {
+    pub(crate) fn print_summary(&self, notes: &[String], terminal: &mut Terminal) {
         let result = &self.played.result;
         let style = terminal.style(self.is_verbose);
         let text = match (self.is_quiet, terminal.is_brief(self.is_verbose)) {
@@ -80,7 +80,7 @@ impl Printer<'_> {
     }
 
     /// Prints where the report is, if a folder was written, and the command that repeats the run.
-    pub fn print_closing(&self, folder: Option<&Path>, cost: &Cost, terminal: &mut Terminal) {
+    pub(crate) fn print_closing(&self, folder: Option<&Path>, cost: &Cost, terminal: &mut Terminal) {
         let result = &self.played.result;
         let style = terminal.style(self.is_verbose);
         let is_brief = terminal.is_brief(self.is_verbose);

@@ -226,7 +226,7 @@ impl Side {
     }
 
     /// A sentence for each harm metric that is higher in `after`, and that the comparison does not check.
-    pub fn find_unchecked_harm(&self, after: &Self, requested: &[Kind]) -> Vec<String> {
+    pub(crate) fn find_unchecked_harm(&self, after: &Self, requested: &[Kind]) -> Vec<String> {
         let harms = Metric::all().into_iter().filter(|metric| metric.is_in(View::Harm)).map(Kind::of);
         let mut sentences = Vec::new();
         for Kind { key, unit, .. } in harms.filter(|kind| !kind.is_shown(View::Compare, requested)) {
@@ -249,7 +249,7 @@ impl Side {
     }
 
     /// The runs of each scenario that both sides have. If each side has one scenario, their names may differ.
-    pub fn scenarios_with<'a>(&'a self, other: &'a Self) -> Vec<[&'a [Run]; 2]> {
+    pub(crate) fn scenarios_with<'a>(&'a self, other: &'a Self) -> Vec<[&'a [Run]; 2]> {
         let is_only = self.has_one_scenario() && other.has_one_scenario();
         let scenarios = |side: &'a Self| side.runs.chunk_by(|one, other| one.scenario == other.scenario);
         let partner = |own: &[Run]| scenarios(other).find(|runs| is_only || runs[0].scenario == own[0].scenario);

@@ -92,7 +92,7 @@ pub struct Subject {
 }
 
 /// Whether a command-line argument names an existing run, by its token or its folder, rather than a scenario.
-pub fn is_run(name: &Path) -> bool {
+pub(crate) fn is_run(name: &Path) -> bool {
     name.to_string_lossy().starts_with(PREFIX) || name.join("result.json").is_file()
 }
 
@@ -194,7 +194,7 @@ impl Subject {
 
     /// Finds the run, and activates its injected bug in this process. Unless `force` is set, fails if the build or the
     /// scenario has changed since the original run.
-    pub fn find_for_rerun(arguments: &SubjectArguments, force: bool) -> Result<Self, SubjectError> {
+    pub(crate) fn find_for_rerun(arguments: &SubjectArguments, force: bool) -> Result<Self, SubjectError> {
         let subject = Self::find(arguments)?;
         if subject.folder.is_none() && !subject.plan.programs.is_empty() {
             return Err(SubjectError::NeedsFolder);
@@ -235,7 +235,7 @@ impl Subject {
     }
 
     /// Describes the mismatch if the repeated run has a different trace hash than the original run.
-    pub fn describe_trace_mismatch(&self, played: &RecordedRun) -> Option<String> {
+    pub(crate) fn describe_trace_mismatch(&self, played: &RecordedRun) -> Option<String> {
         let now = &played.result.identity.trace_hash[..8];
         let before = self.trace.as_ref().filter(|before| *before != now)?;
         Some(format!("the trace differs: expected {before}, got {now}; the original run was not reproduced"))
@@ -250,7 +250,7 @@ impl Subject {
     }
 
     /// The arguments of `simctl run` for the run.
-    pub fn scenario_words(&self) -> String {
+    pub(crate) fn scenario_words(&self) -> String {
         format!("{} --seed {}{}", shell_word(&self.path), self.seed, command_options(&self.sets, self.plant.as_deref()))
     }
 }

@@ -65,7 +65,7 @@ impl Terminal {
     }
 
     /// From now on standard output has only what [`Terminal::event`] prints.
-    pub fn use_json_lines(&mut self) {
+    pub(crate) fn use_json_lines(&mut self) {
         self.json_lines = true;
         self.colour_out = self.colour_err;
     }
@@ -87,7 +87,7 @@ impl Terminal {
     }
 
     /// Whether a command prints only its one-screen answer. `verbose` is the command's option `-v`.
-    pub fn is_brief(&self, verbose: bool) -> bool {
+    pub(crate) fn is_brief(&self, verbose: bool) -> bool {
         !verbose && !self.wants_full_output
     }
 
@@ -108,15 +108,15 @@ impl Terminal {
     }
 
     /// From now on [`Self::warn`] collects its warnings, so that the answer comes first.
-    pub fn defer_warnings(&mut self) {
+    pub(crate) fn defer_warnings(&mut self) {
         self.warnings = Some(DeferredWarnings::default());
     }
 
-    pub fn defers_warnings(&self) -> bool {
+    pub(crate) fn defers_warnings(&self) -> bool {
         self.warnings.is_some()
     }
 
-    pub fn deferred_lines(&self) -> Vec<String> {
+    pub(crate) fn deferred_lines(&self) -> Vec<String> {
         self.warnings.as_ref().map(DeferredWarnings::lines).unwrap_or_default()
     }
 
@@ -130,7 +130,7 @@ impl Terminal {
     }
 
     /// Whether problems are shown in colours.
-    pub fn colour_err(&self) -> bool {
+    pub(crate) fn colour_err(&self) -> bool {
         self.colour_err
     }
 
@@ -154,7 +154,7 @@ impl Terminal {
 
     /// Prints a result without failing. If standard output fails, the text goes to standard error instead. It is
     /// dropped if the reader, such as `head`, took an earlier result and then closed the pipe.
-    pub fn print_result(&mut self, text: &str) {
+    pub(crate) fn print_result(&mut self, text: &str) {
         match self.print(text) {
             Ok(()) => self.has_printed = true,
             Err(error) if self.has_printed && error.kind() == io::ErrorKind::BrokenPipe => {}
@@ -173,7 +173,7 @@ impl Terminal {
     }
 
     /// From now on [`Self::progress`] prints nothing.
-    pub fn hide_progress(&mut self) {
+    pub(crate) fn hide_progress(&mut self) {
         self.next_progress = None;
     }
 

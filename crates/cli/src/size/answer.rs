@@ -83,7 +83,7 @@ pub fn add(
 }
 
 /// Adds the number of real brokers, if each simulated broker represents `each` real ones.
-pub fn add_real_brokers(document: &mut Document, trials: &[Trial], each: u64) {
+pub(crate) fn add_real_brokers(document: &mut Document, trials: &[Trial], each: u64) {
     if each > 1
         && let Some(enough) = trials.iter().find(|trial| trial.outcome() == Outcome::Met)
     {
@@ -176,7 +176,7 @@ fn describe_surge(surge: &SurgeRun) -> io::Result<String> {
 
 /// Adds a warning if consumers other than the sized ones do not keep up. `surge` ran at the size of the answer, with
 /// the real processing times of all consumers.
-pub fn add_other_readers(document: &mut Document, surge: &SurgeRun) -> io::Result<()> {
+pub(crate) fn add_other_readers(document: &mut Document, surge: &SurgeRun) -> io::Result<()> {
     if surge.outcome() == Outcome::Met {
         return Ok(());
     }

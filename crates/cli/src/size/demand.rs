@@ -59,7 +59,7 @@ pub fn per_second(step: RateStep) -> f64 {
 }
 
 /// Estimates the required size from the scenario's rates alone. The search starts at this size.
-pub fn estimate_size(scenario: &Scenario, subject: &Subject) -> u32 {
+pub(crate) fn estimate_size(scenario: &Scenario, subject: &Subject) -> u32 {
     let loads = scenario.loads.iter();
     let consumers: Vec<&Load> = match subject {
         Subject::Brokers => return busy_brokers(scenario),
@@ -144,7 +144,7 @@ impl ProcessingTime {
 }
 
 /// Makes the consumers of a workload process each record in no time.
-pub fn remove_processing_time(load: &mut Load) {
+pub(crate) fn remove_processing_time(load: &mut Load) {
     load.options.shape.handling.time = None;
     load.options.shape.handling.later_times.clear();
     load.options.shape.handling.slow = None;

@@ -80,7 +80,7 @@ impl Obstacle {
 
     /// Finds an obstacle that follows from the scenario's rates and processing times alone. `missed` are the SLOs that
     /// the last trial missed.
-    pub fn of_arithmetic(scenario: &Scenario, subject: &Subject, missed: &[&Slo]) -> Option<Self> {
+    pub(crate) fn of_arithmetic(scenario: &Scenario, subject: &Subject, missed: &[&Slo]) -> Option<Self> {
         let mut readers = scenario.loads.iter().filter(|load| load.consumed().is_some() && is_measured(scenario, load));
         readers.find_map(|load| {
             // The other members of its group may be faster.
@@ -95,7 +95,7 @@ impl Obstacle {
     }
 
     /// Finds a quota that no larger size can compensate for. `surge` ran with consumers without processing time.
-    pub fn of_quota(subject: &Subject, surge: &SurgeRun) -> std::io::Result<Option<Self>> {
+    pub(crate) fn of_quota(subject: &Subject, surge: &SurgeRun) -> std::io::Result<Option<Self>> {
         let (Some(throttled), Some(measurement)) = (&surge.throttled, surge.measurement) else { return Ok(None) };
         if !measurement.stays_behind(throttled.max_speedup(subject)) {
             return Ok(None);
@@ -153,7 +153,7 @@ impl Obstacle {
     }
 
     /// `slo` is the index of the SLO that `run` missed although its consumers had no processing time.
-    pub fn of_instant(consumers: u32, slo: usize, run: &Run) -> std::io::Result<Self> {
+    pub(crate) fn of_instant(consumers: u32, slo: usize, run: &Run) -> std::io::Result<Self> {
         let line = &run.finished.line;
         let missed = &line.objectives[slo];
         // The measured length of an outage that has not ended is only a lower bound, so it is not shown.
@@ -244,7 +244,7 @@ fn worst_miss(trial: &Trial, index: usize) -> Option<f64> {
 
 /// Whether the last trial suggests that more consumers will not help. That is so if it missed an SLO under faults, an
 /// SLO of the producers, or an SLO whose metric is hardly better than in the previous trial.
-pub fn consumers_may_not_help(scenario: &Scenario, trials: &[Trial]) -> bool {
+pub(crate) fn consumers_may_not_help(scenario: &Scenario, trials: &[Trial]) -> bool {
     let Some((last, earlier)) = trials.split_last() else { return false };
     if last.outcome() != Outcome::Missed {
         return false;

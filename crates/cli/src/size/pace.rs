@@ -129,12 +129,12 @@ impl Measurement {
     }
 
     /// Whether the size would still be behind if it were faster by the factor `gain`.
-    pub fn stays_behind(&self, gain: f64) -> bool {
+    pub(crate) fn stays_behind(&self, gain: f64) -> bool {
         self.all.time > self.limit().mul_f64(gain)
     }
 
     /// The groups that needed longer than [`Self::limit`] to consume the surge, and the consumers with a final lag.
-    pub fn readers_behind(&self, result: &StoredResult) -> Vec<String> {
+    pub(crate) fn readers_behind(&self, result: &StoredResult) -> Vec<String> {
         let Some(delivery) = result.usage.as_ref().and_then(|usage| usage.delivery.as_ref()) else { return Vec::new() };
         let mut names =
             SortedSet::from_iter(delivery.readers.iter().filter(|it| it.lag > 0).map(|it| it.reader.clone()));

@@ -76,7 +76,7 @@ impl Planner<'_> {
     }
 
     /// Like [`Self::plan`], but the sized consumers have no processing time.
-    pub fn plan_instant(&self, size: Size) -> Result<Vec<PlannedRun>, CommandError> {
+    pub(crate) fn plan_instant(&self, size: Size) -> Result<Vec<PlannedRun>, CommandError> {
         let mut planned = self.plan(size)?;
         for run in &mut planned {
             for load in &mut run.scenario.loads {
@@ -91,7 +91,7 @@ impl Planner<'_> {
     }
 
     /// Runs the surge of a size's first seed, with the real processing times of all consumers.
-    pub fn surge_with_all_consumers(
+    pub(crate) fn surge_with_all_consumers(
         &self,
         size: Size,
         terminal: &mut Terminal,
@@ -108,7 +108,11 @@ impl Planner<'_> {
 
     /// Runs the planned runs of a size. If the first run misses an SLO, the others are skipped, unless the options or a
     /// comparison of outages need them all.
-    pub fn run_until_decided(&self, planned: &[PlannedRun], terminal: &mut Terminal) -> Result<Vec<Run>, CommandError> {
+    pub(crate) fn run_until_decided(
+        &self,
+        planned: &[PlannedRun],
+        terminal: &mut Terminal,
+    ) -> Result<Vec<Run>, CommandError> {
         // The outages of two sizes can only be compared over the same seeds.
         let has_faults = !self.scenario.faults.is_empty() || self.scenario.chaos.is_some();
         let compares_outages = has_faults && self.subject.load().is_none();

@@ -50,7 +50,7 @@ impl ThrottledUser {
     /// The largest factor by which a larger size could raise the user's rate. A quota applies per broker, and all
     /// clients of a user share it. So a larger size helps only if it reduces the share of the partitions that the
     /// busiest broker leads.
-    pub fn max_speedup(&self, subject: &Subject) -> f64 {
+    pub(crate) fn max_speedup(&self, subject: &Subject) -> f64 {
         let share = f64::from(self.partitions.div_ceil(self.brokers)) / f64::from(self.partitions);
         match subject {
             Subject::Brokers => share * f64::from(self.partitions),

@@ -159,7 +159,7 @@ impl Surge {
     }
 
     /// The consumer group that is being sized, if the scenario has other consumers whose lag must not be counted.
-    pub fn only_group(&self) -> Option<&str> {
+    pub(crate) fn only_group(&self) -> Option<&str> {
         if self.steady.loads.iter().all(|load| load.consumed().is_none() || self.is_checked(load)) {
             return None;
         }

@@ -31,7 +31,7 @@ impl Outcome {
         if run.overload.is_some() { outcome.max(Self::Behind) } else { outcome }
     }
 
-    pub fn of_all(runs: &[Run]) -> Self {
+    pub(crate) fn of_all(runs: &[Run]) -> Self {
         runs.iter().map(Self::of).max().unwrap_or(Self::Inconclusive)
     }
 }
@@ -80,7 +80,7 @@ impl Trial {
 }
 
 /// The first run with the worst outcome.
-pub fn deciding_run(runs: &[Run]) -> &FinishedRun {
+pub(crate) fn deciding_run(runs: &[Run]) -> &FinishedRun {
     &runs.iter().rev().max_by_key(|run| Outcome::of(run)).expect("a trial has runs").finished
 }
 

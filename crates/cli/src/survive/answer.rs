@@ -194,7 +194,7 @@ fn add_screen_table(document: &mut Document, scenario: &Scenario, cases: &[Case<
 }
 
 /// The command that reproduces the worst failure of one host or rack.
-pub fn worst_command(cases: &[Case<'_>]) -> io::Result<String> {
+pub(crate) fn worst_command(cases: &[Case<'_>]) -> io::Result<String> {
     worst(cases.iter().filter(|case| !case.is_pair).flat_map(Case::runs)).save_for_rerun()
 }
 

@@ -72,7 +72,7 @@ fn real_target(arguments: &SweepArguments) -> Result<Option<RealArguments>, Comm
 
 /// Whether the sweep is over values instead of over seeds alone. A value that is valid with its commas, like
 /// `compact,delete`, is not a list.
-pub fn has_values(arguments: &SweepArguments) -> bool {
+pub(crate) fn has_values(arguments: &SweepArguments) -> bool {
     !lists(&arguments.sets).is_empty()
         && (arguments.seeds.is_none() || load(&arguments.files[0], &arguments.sets).is_err())
 }

@@ -22,7 +22,11 @@ use crate::shared::nightly::NightlyFiles;
 use crate::shared::terminal::Terminal;
 
 /// Runs the test with each seed of `--seeds`, `--repeat` times, each run in its own process.
-pub fn run_seeds(test: &Test<'_>, night: Option<&NightlyFiles>, terminal: &mut Terminal) -> Result<u8, CommandError> {
+pub(crate) fn run_seeds(
+    test: &Test<'_>,
+    night: Option<&NightlyFiles>,
+    terminal: &mut Terminal,
+) -> Result<u8, CommandError> {
     let Test { arguments, file, scenario, .. } = test;
     let &TestArguments { ref out, repeat, verbose, .. } = *arguments;
     let seeds = arguments.seeds.clone().unwrap_or(Seeds::one(arguments.seed));

@@ -81,12 +81,12 @@ fn rank(cases: &[ComparedCase], is_selected: impl Fn(&Difference) -> bool) -> Ve
 }
 
 /// The command that reproduces the largest regression.
-pub fn worst_command(cases: &[ComparedCase]) -> Option<&str> {
+pub(crate) fn worst_command(cases: &[ComparedCase]) -> Option<&str> {
     rank(cases, |it| it.call == MetricVerdict::Worse).iter().find_map(|change| change.command)
 }
 
 /// Adds a table of the largest changes, and names the changed metrics that do not fit into it.
-pub fn add_changes(document: &mut Document, cases: &[ComparedCase], requested: &[Kind]) {
+pub(crate) fn add_changes(document: &mut Document, cases: &[ComparedCase], requested: &[Kind]) {
     let is_requested = |it: &Difference| requested.contains(&it.kind);
     let changes = rank(cases, |it| matches!(it.call, MetricVerdict::Better | MetricVerdict::Worse) || is_requested(it));
     let count = |call| changes.iter().filter(|it| it.difference.call == call).count();

@@ -7,7 +7,7 @@ use explain::waits::{Account, Interval, mechanisms_of};
 use protocol::run_time::nanos;
 use serde_json::{Value, json};
 
-pub fn of_account(played: &RecordedRun, interval: &Interval, account: &Account) -> Value {
+pub(crate) fn of_account(played: &RecordedRun, interval: &Interval, account: &Account) -> Value {
     let mechanisms = mechanisms_of(played, interval);
     let group_problems = mechanisms.iter().filter(|it| it.is_group_problem()).map(Mechanism::sentence);
     json!({
@@ -34,7 +34,7 @@ pub fn of_slos(played: &RecordedRun, missed: &[SloExplanation]) -> Value {
     Value::Array(slos)
 }
 
-pub fn of_shares(account: &Account) -> Vec<Value> {
+pub(crate) fn of_shares(account: &Account) -> Vec<Value> {
     let mut shares = Vec::new();
     for share in account.shares() {
         shares.push(json!({

@@ -16,7 +16,7 @@ use crate::shared::load::load_any;
 use crate::shared::subject::Subject;
 
 /// Why `--prove` refuses a run that tests a user's program.
-pub const HAS_PROGRAMS: &str = "`--prove` needs a run without programs: an external program is replayed from a \
+pub(crate) const HAS_PROGRAMS: &str = "`--prove` needs a run without programs: an external program is replayed from a \
                                 recording, which cannot show how it would react to another setting";
 
 const NOTHING_TO_HALVE: &str = "None of the waits depends on a setting that can be halved, so nothing was rerun.";
@@ -46,7 +46,7 @@ impl<'a> Trials<'a> {
     }
 
     /// At most two lines for each of the largest causes.
-    pub fn brief_text(&self) -> String {
+    pub(crate) fn brief_text(&self) -> String {
         let before = self.proof.account.length();
         let has_trials = self.rows.iter().any(|row| row.trial.is_ok());
         let title = if has_trials { "The same seed with one setting halved:" } else { NOTHING_TO_HALVE };

@@ -18,7 +18,7 @@ use wording::counted;
 pub const MAX_CAUSES: usize = 4;
 
 /// A row for each of the largest causes, described by its longest wait, and one row that sums up the other causes.
-pub fn of_largest_shares(account: &Account) -> Vec<String> {
+pub(crate) fn of_largest_shares(account: &Account) -> Vec<String> {
     let total_ns = nanos(account.length()).max(1);
     let label = |ns: u64| format!("{:>8} {:>4.0} %  ", duration(ns), ns as f64 * 100.0 / total_ns as f64);
     let mut shares = account.shares();
@@ -45,7 +45,7 @@ pub fn of_largest_shares(account: &Account) -> Vec<String> {
 }
 
 /// A row for each wait that took at least 1 % of the time. Consecutive shorter waits share one row.
-pub fn of_waits(account: &Account) -> Vec<String> {
+pub(crate) fn of_waits(account: &Account) -> Vec<String> {
     let total_ns = account.time.end.0 - account.time.start.0;
     let is_long = |wait: &Wait| wait.length() * 100 >= account.length();
     let mut lines = vec![heading("for")];
@@ -70,7 +70,7 @@ fn several(waits: &[Wait]) -> String {
 
 /// A row for each step of a record's path. A step that took at least 10 % of the time also names the faults that were
 /// active during it.
-pub fn of_steps(played: &RecordedRun, send: &Send, read: Option<&Read>, end: Time) -> Vec<String> {
+pub(crate) fn of_steps(played: &RecordedRun, send: &Send, read: Option<&Read>, end: Time) -> Vec<String> {
     let total_ns = end.0 - send.intended_ns;
     let mut lines = vec![heading("until")];
     for record_path::Step { time, until } in record_path::steps(played, send.borrowed(), read.copied(), end.0) {

@@ -21,7 +21,7 @@ const APACHE_KAFKA_TEXT: &str = include_str!("../../../../examples/brokers/apach
 const DEFAULT_KAFKA_HOME: &str = "target/apache-kafka";
 
 /// The entries of a node's folder: its data, its configuration, and a file that shows that `format` has succeeded.
-pub const DATA_FOLDER: &str = history::hosts::DEVICE;
+pub(crate) const DATA_FOLDER: &str = history::hosts::DEVICE;
 pub const PROPERTIES_FILE: &str = "server.properties";
 pub const FORMATTED: &str = "formatted";
 

@@ -16,7 +16,7 @@ impl Expanded {
     }
 
     /// A value from a file that has placeholders such as `${NAME}`, and no way to escape them.
-    pub fn with_placeholders(text: &str) -> Self {
+    pub(crate) fn with_placeholders(text: &str) -> Self {
         Self { text: text.to_owned(), is_unresolved: text.contains("${") }
     }
 
@@ -31,7 +31,7 @@ impl Expanded {
     }
 
     /// Whether Kafka itself replaces a part of the text, which looks like `${provider:key}`.
-    pub fn uses_config_provider(&self) -> bool {
+    pub(crate) fn uses_config_provider(&self) -> bool {
         let mut placeholders = self.text.split("${").skip(1).filter_map(|rest| rest.split_once('}'));
         placeholders.any(|(inner, _)| inner.contains(':'))
     }
@@ -44,7 +44,7 @@ impl AsRef<str> for Expanded {
 }
 
 /// The major and minor version in `3.9.1` or `3.8-IV0`.
-pub fn parse_version(text: &str) -> Option<Version> {
+pub(crate) fn parse_version(text: &str) -> Option<Version> {
     let mut numbers = text.split(['.', '-']).map(|part| part.parse().ok());
     numbers.next()?.zip(numbers.next().unwrap_or(Some(u32::MAX)))
 }

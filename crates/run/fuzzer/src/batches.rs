@@ -57,7 +57,7 @@ pub fn batch(caller: &mut Caller, numbers: Range<u64>, producer: Option<Producer
 }
 
 /// The versions of Produce that may carry a batch.
-pub fn versions_for(batch: &Batch) -> RangeInclusive<i16> {
+pub(crate) fn versions_for(batch: &Batch) -> RangeInclusive<i16> {
     if batch.header.codec() == Ok(Codec::Zstd) { 7..=i16::MAX } else { ANY_VERSION }
 }
 
@@ -112,6 +112,6 @@ pub fn produced<'a>(
     caller.only(own.flat_map(|it| &it.partition_responses).filter(|it| it.index == index))
 }
 
-pub fn fetch_topic(topic: &Topic, partitions: Vec<FetchPartition>) -> FetchTopic {
+pub(crate) fn fetch_topic(topic: &Topic, partitions: Vec<FetchPartition>) -> FetchTopic {
     FetchTopic { topic: topic.name.clone(), topic_id: topic.id, partitions, ..default() }
 }

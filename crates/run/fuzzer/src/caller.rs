@@ -31,7 +31,7 @@ history_checks::rules! {
         "a response does not have exactly one result for each item in the request";
 }
 
-pub const ANY_VERSION: RangeInclusive<i16> = 0..=i16::MAX;
+pub(crate) const ANY_VERSION: RangeInclusive<i16> = 0..=i16::MAX;
 
 /// The errors that say nothing of a request but that it should be repeated. It may have had its effect.
 const PASSING: &[ErrorCode] = &[
@@ -133,7 +133,7 @@ impl Caller {
     }
 
     /// A further caller of the same client, with connections of its own.
-    pub fn fork(&mut self) -> Self {
+    pub(crate) fn fork(&mut self) -> Self {
         Self::of(Arc::clone(&self.client), ChaCha8Rng::from_rng(&mut self.rng), self.subject.clone())
     }
 
@@ -186,7 +186,7 @@ impl Caller {
     }
 
     /// Such a name that has not been used.
-    pub fn new_name(&self, what: &str) -> Str {
+    pub(crate) fn new_name(&self, what: &str) -> Str {
         self.with(|state| state.names += 1);
         self.name(&format!("{what}{}", self.with(|state| state.names)))
     }
@@ -241,12 +241,12 @@ impl Caller {
     }
 
     /// Whether a new model has to begin. If so, its verdicts count again.
-    pub fn take_violation(&self) -> bool {
+    pub(crate) fn take_violation(&self) -> bool {
         self.with(|state| std::mem::take(&mut state.has_violation))
     }
 
     /// The error code of the last response, unless it is a passing one. Then the client looks for its nodes again.
-    pub fn definite(&mut self, code: i16) -> Option<ErrorCode> {
+    pub(crate) fn definite(&mut self, code: i16) -> Option<ErrorCode> {
         let code = ErrorCode::from_code(code);
         if PASSING.contains(&code) || UNKNOWN.contains(&code) {
             self.doubt_routes();
@@ -256,11 +256,11 @@ impl Caller {
         Some(code)
     }
 
-    pub fn doubt_routes(&self) {
+    pub(crate) fn doubt_routes(&self) {
         self.with(|state| (state.is_metadata_fresh, state.coordinators) = default());
     }
 
-    pub fn has_doubts(&self) -> bool {
+    pub(crate) fn has_doubts(&self) -> bool {
         !self.with(|state| state.is_metadata_fresh)
     }
 
@@ -400,7 +400,7 @@ impl Caller {
         }
     }
 
-    pub async fn ask_in<R: Question>(
+    pub(crate) async fn ask_in<R: Question>(
         &mut self,
         to: To<'_>,
         versions: RangeInclusive<i16>,

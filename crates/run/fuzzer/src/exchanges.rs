@@ -45,7 +45,7 @@ impl RecentExchanges {
     }
 
     /// The last response has broken a rule.
-    pub fn unexpected_response(&self, violation: Breach, subject: Subject) -> Surprise {
+    pub(crate) fn unexpected_response(&self, violation: Breach, subject: Subject) -> Surprise {
         let texts = self.last.as_ref().map(|last| {
             let request = format!("{} v{} to node {} {}", last.api, last.version, last.node, shown(&last.request));
             [request, last.response.as_ref().map_or_else(|| "none".to_owned(), |response| shown(response))]

@@ -45,7 +45,7 @@ pub fn replicas(caller: &Caller) -> i16 {
     i16::try_from(caller.scenario().cluster.brokers.min(3)).expect("at most 3")
 }
 
-pub fn creatable(name: &Str, partitions: i32, replicas: i16, configs: &[(&str, &str)]) -> CreatableTopic {
+pub(crate) fn creatable(name: &Str, partitions: i32, replicas: i16, configs: &[(&str, &str)]) -> CreatableTopic {
     let config = |&(name, value): &(&str, &str)| CreatableTopicConfig {
         name: name.into(),
         value: Some(value.into()),

@@ -13,13 +13,13 @@ use super::plain::Plain;
 pub type Verdict = Result<(), Breach>;
 
 /// What may take something that is committed, or hide it.
-pub const COMMITTED: &[Excuse] = &[Excuse::Loss, Excuse::Expiry, Excuse::LateRequest, Excuse::FormerLeader];
+pub(crate) const COMMITTED: &[Excuse] = &[Excuse::Loss, Excuse::Expiry, Excuse::LateRequest, Excuse::FormerLeader];
 
 /// What may take something that a coordinator has only in memory.
-pub const IN_MEMORY: &[Excuse] = &[Excuse::FormerLeaderEarlier, Excuse::Failover];
+pub(crate) const IN_MEMORY: &[Excuse] = &[Excuse::FormerLeaderEarlier, Excuse::Failover];
 
 /// The time within which a message arrives if nothing delays it.
-pub const PROMPT: Duration = Duration::from_nanos(Exchange::PROMPT_NS);
+pub(crate) const PROMPT: Duration = Duration::from_nanos(Exchange::PROMPT_NS);
 
 /// The times of a request.
 #[derive(Clone, Copy, Default, Debug)]

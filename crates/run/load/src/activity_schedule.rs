@@ -33,7 +33,7 @@ impl ActivitySchedule {
     }
 
     /// Waits for the length of a silence if one is due, or until `is_over`. Returns whether one was due.
-    pub async fn keep_silence(&mut self, env: &Env, is_over: impl Fn() -> bool) -> bool {
+    pub(crate) async fn keep_silence(&mut self, env: &Env, is_over: impl Fn() -> bool) -> bool {
         if self.silence == 0 || env.mono() < self.silent_at {
             return false;
         }

@@ -89,7 +89,7 @@ impl Schedule {
 
     /// Lets the rate follow a curve, and adds bursts of so many records so often. The client sends `together` records
     /// at each of its times.
-    pub fn varied(mut self, curve: Option<Curve>, together: u64, bursts: Option<(u64, u64)>) -> Self {
+    pub(crate) fn varied(mut self, curve: Option<Curve>, together: u64, bursts: Option<(u64, u64)>) -> Self {
         if curve.is_some() || bursts.is_some() {
             let curve = curve
                 .unwrap_or_else(|| Curve::of(0, &[RateStep { rate: self.rate * together, ..RateStep::default() }]));

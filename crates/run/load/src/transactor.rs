@@ -171,7 +171,7 @@ impl Transactor {
     }
 
     /// Gets a producer for the next transaction. Returns `false` if the loads end before that succeeds.
-    pub async fn get_ready(&mut self) -> bool {
+    pub(crate) async fn get_ready(&mut self) -> bool {
         if !self.make_producer().await {
             return false;
         }

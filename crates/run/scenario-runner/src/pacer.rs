@@ -208,7 +208,7 @@ impl<'a> Pacer<'a> {
     }
 
     /// Records what the step that has just ended has used.
-    pub fn record_utilization(&mut self, utilization: &Utilization) {
+    pub(crate) fn record_utilization(&mut self, utilization: &Utilization) {
         let checks_disk = self.measures_sustained_rate();
         let ramp = self.ramps.last_mut().expect("the phase has begun");
         ramp.steps.last_mut().expect("a step has ended").busiest =

@@ -48,6 +48,7 @@ pub use fault::{
 };
 pub use generate::Plan;
 pub use metric::{Metric, Statistic};
+pub(crate) use model::GROUP_PROTOCOLS;
 pub use model::assignment::Assignment;
 pub use model::autoscale::Autoscale;
 pub use model::avro::{Avro, AvroDecodeError, AvroError};
@@ -68,8 +69,8 @@ pub use model::security::{Right, Security};
 pub use model::shape::{FuzzerKind, Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape};
 pub use model::swarm::SwarmLine;
 pub use model::{
-    Allow, Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load,
-    Pace, Phase, Produce, Reach, Scenario, Timers, Topic, Work, client_host, initial_load,
+    Allow, Arrivals, Cluster, DiskSpec, Expect, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load, Pace, Phase,
+    Produce, Reach, Scenario, Timers, Topic, Work, client_host, initial_load,
 };
 pub use parse::include::Files;
 pub use parse::include::deployment::model as deployed;

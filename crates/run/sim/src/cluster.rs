@@ -337,7 +337,7 @@ impl SimulatedCluster {
     }
 
     /// The host of a host's duplicate broker. `None` if a process runs there already.
-    pub fn add_twin(&mut self, host: &str) -> Option<HostId> {
+    pub(crate) fn add_twin(&mut self, host: &str) -> Option<HostId> {
         let name = twin_of(host);
         let world = &self.world;
         let id = *self.duplicates.entry(name).or_insert_with_key(|name| world.add_host(name));
@@ -353,7 +353,7 @@ impl SimulatedCluster {
     }
 
     /// Asks a process to stop cleanly.
-    pub fn ask_to_stop(&mut self, host: &str) {
+    pub(crate) fn ask_to_stop(&mut self, host: &str) {
         match self.instances.get(host) {
             Some(instance) => instance.stop(),
             None => self.program.stop(host),
@@ -374,7 +374,7 @@ impl SimulatedCluster {
     }
 
     /// Ends the processes that cannot go on. A real process would return from its main function.
-    pub fn end_failed_processes(&self) {
+    pub(crate) fn end_failed_processes(&self) {
         for (host, id) in self.nodes.iter().chain(&self.duplicates) {
             if self.world.is_running(*id) && self.program.has_failed(host) {
                 self.world.stop(*id, world::Stop::Exit);

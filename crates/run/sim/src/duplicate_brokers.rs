@@ -71,12 +71,12 @@ impl DuplicateBrokers {
     }
 
     /// The id that a host shares with another one.
-    pub fn shared_id(&mut self, host: &str) -> Option<NodeId> {
+    pub(crate) fn shared_id(&mut self, host: &str) -> Option<NodeId> {
         self.pair(host).map(|(pair, _)| pair.node)
     }
 
     /// Whether a controller has heard of the other process with its id since the one on this host started.
-    pub fn has_rival(&mut self, host: &str) -> bool {
+    pub(crate) fn has_rival(&mut self, host: &str) -> bool {
         self.pair(host).is_some_and(|(pair, which)| pair.has_rival[which])
     }
 
@@ -106,7 +106,7 @@ impl DuplicateBrokers {
     }
 
     /// Tells which process an observation comes from.
-    pub fn voice(&mut self, host: &Arc<str>, node: NodeId, what: &Observation) -> Origin {
+    pub(crate) fn voice(&mut self, host: &Arc<str>, node: NodeId, what: &Observation) -> Origin {
         let registered = matches!(
             what,
             Observation::LogOpened { .. } | Observation::LogRemoved { .. } | Observation::BrokerRunning { .. }
@@ -133,7 +133,7 @@ impl DuplicateBrokers {
     }
 
     /// The node that the process on a host is. `node` is the id of the host itself.
-    pub fn node_on(&mut self, host: &str, node: NodeId) -> NodeId {
+    pub(crate) fn node_on(&mut self, host: &str, node: NodeId) -> NodeId {
         match self.pair(host) {
             Some((pair, which)) if which == pair.is_node => pair.node,
             Some(_) => NodeId::NONE,

@@ -32,7 +32,7 @@ impl Goals {
     }
 
     /// Counts from `at` on.
-    pub fn count_from(&mut self, at: Time) {
+    pub(crate) fn count_from(&mut self, at: Time) {
         assert_eq!(self.counts_from, Time::NEVER, "the counting begins once");
         self.counts_from = at;
         self.probes_before = probe::reached();

@@ -83,7 +83,7 @@ impl Holds {
         self.faults.insert(label.to_owned(), (until.clone(), longest));
     }
 
-    pub fn has_due(&self) -> bool {
+    pub(crate) fn has_due(&self) -> bool {
         !self.due.is_empty()
     }
 
@@ -93,7 +93,7 @@ impl Holds {
     }
 
     /// The messages that still wait.
-    pub fn take_waiting(&mut self) -> Vec<HeldMessage> {
+    pub(crate) fn take_waiting(&mut self) -> Vec<HeldMessage> {
         std::mem::take(&mut self.waiting)
     }
 

@@ -89,12 +89,12 @@ impl Triggers {
     }
 
     /// The fault with this label has struck a message.
-    pub fn observe_injection(&mut self, label: &str, at: Time) {
+    pub(crate) fn observe_injection(&mut self, label: &str, at: Time) {
         self.come(at, None, |waiting| waiting.trigger.event.value == TriggerEvent::Struck(label.to_owned()));
     }
 
     /// Looks which probes were reached since the last call.
-    pub fn examine_probes(&mut self, at: Time) {
+    pub(crate) fn examine_probes(&mut self, at: Time) {
         if self.waiting.iter().all(|waiting| waiting.probe.is_none()) {
             return;
         }
@@ -143,7 +143,7 @@ pub struct NamedEvent<'a> {
 }
 
 /// The event that an observation is by itself. The other events are differences between two observations.
-pub fn event_of(event: &Stamped) -> Option<NamedEvent<'_>> {
+pub(crate) fn event_of(event: &Stamped) -> Option<NamedEvent<'_>> {
     let here = |kind| Some(NamedEvent { kind, partition: None, node: event.node });
     match &event.what {
         Observation::Isr { partition, committed, maximal, .. } => {

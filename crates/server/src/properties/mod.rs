@@ -13,7 +13,8 @@ use problem::secret::{HIDDEN, Secrets, hide, is_secret};
 
 use crate::problems::Problems;
 
-pub use property::{Backslashes, DIRECTORIES, Property};
+pub(crate) use property::DIRECTORIES;
+pub use property::{Backslashes, Property};
 
 /// Reads a file in the format of its extension: `.toml` is TOML, and everything else is Java's format. [`HIDDEN`]
 /// takes the place of each secret, so that none can reach a message or a report later.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use problem::Place;
 
 /// Properties whose values are directories.
-pub const DIRECTORIES: &[&str] = &["log.dir", "log.dirs", "metadata.log.dir"];
+pub(crate) const DIRECTORIES: &[&str] = &["log.dir", "log.dirs", "metadata.log.dir"];
 
 /// A property of a file or of the command line.
 #[derive(Clone, PartialEq, Eq, Debug)]

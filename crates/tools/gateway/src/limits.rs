@@ -9,7 +9,7 @@ use program_host::{Exit, Input, Time};
 use scenario::units::show_size;
 
 /// The most connections of all instances together. A process may usually have 1,024 descriptors.
-pub const CONNECTIONS_MAX: usize = 900;
+pub(crate) const CONNECTIONS_MAX: usize = 900;
 /// The memory of this process is looked at so often.
 const MEASURE_EVERY: Duration = Duration::from_millis(50);
 /// An input takes no more bytes of a journal, beside its own.

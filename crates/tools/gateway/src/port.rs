@@ -36,7 +36,7 @@ impl Port {
     }
 
     /// A port that a user has chosen. The connections of an earlier process may still be in the kernel.
-    pub fn open_at(address: SocketAddr) -> io::Result<Self> {
+    pub(crate) fn open_at(address: SocketAddr) -> io::Result<Self> {
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
         socket.set_reuse_address(true)?;
         Self::bind(socket, address)
@@ -59,7 +59,7 @@ impl Port {
         self.address
     }
 
-    pub fn is_listening(&self) -> bool {
+    pub(crate) fn is_listening(&self) -> bool {
         self.state != PortState::Refusing
     }
 

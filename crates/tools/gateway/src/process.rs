@@ -105,7 +105,7 @@ impl Process {
     }
 
     /// Blocks while a debugger waits for a command. Returns whether it has waited.
-    pub fn answer_prompt(&mut self) -> bool {
+    pub(crate) fn answer_prompt(&mut self) -> bool {
         let (Some(input), Some(stream)) = (&mut self.input, &mut self.streams[0]) else { return false };
         // As in `(Pdb) `, `(gdb) `, `main[1] ` and `debug> `.
         if !matches!(stream.unfinished[..], [.., b')' | b']' | b'>', b' ']) {

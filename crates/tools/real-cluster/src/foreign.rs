@@ -117,7 +117,7 @@ impl<'a> Foreign<'a> {
     }
 
     /// Waits for the commands that run, and then ends every fault of the manifest. Returns what has failed.
-    pub async fn end_faults(mut self, env: &runtime::Env) -> Vec<CallError> {
+    pub(crate) async fn end_faults(mut self, env: &runtime::Env) -> Vec<CallError> {
         for queue in self.queues.values_mut() {
             let begun = if queue.running.is_some() { 1 } else { 0 };
             queue.calls.truncate(begun);

@@ -197,7 +197,7 @@ impl RunningHook {
 }
 
 /// The call for a step. Both of its commands get the same environment.
-pub fn call_of(step: &Step) -> Call {
+pub(crate) fn call_of(step: &Step) -> Call {
     let host = |node: &Node| node.address.as_ref().map(|it| it.host.to_string()).unwrap_or_default();
     let port = |node: &Node| node.address.as_ref().map(|it| it.port.to_string()).unwrap_or_default();
     let id = |node: &Node| node.id.0.to_string();

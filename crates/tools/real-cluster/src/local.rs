@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use local_machine::folder;
 
 /// What the name of a [`Scratch`] begins with.
-pub const SCRATCH: &str = "simctl-scratch-";
+pub(crate) const SCRATCH: &str = "simctl-scratch-";
 
 /// The `--set` with which a simulated cluster shares one machine with its clients, as this one does.
 pub const ONE_MACHINE: &str = r#"hardware.hosts={ local = ["all"] }"#;

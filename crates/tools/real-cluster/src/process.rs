@@ -24,7 +24,7 @@ impl Process {
     }
 
     /// Starts any program.
-    pub fn start_guarded(command: &mut Command) -> io::Result<Self> {
+    pub(crate) fn start_guarded(command: &mut Command) -> io::Result<Self> {
         let mut process = Self::start(command)?;
         let mut guard = Command::new("sh");
         guard.args(["-c", &format!("read -r _; kill -s KILL -- -{}", process.child.id())]);
@@ -41,7 +41,7 @@ impl Process {
     }
 
     /// How long its threads have waited for a core.
-    pub fn wait_time(&self) -> Duration {
+    pub(crate) fn wait_time(&self) -> Duration {
         Duration::from_nanos(machine::members_of_group(self.child.id()).into_iter().map(machine::wait_ns_of).sum())
     }
 

@@ -203,7 +203,7 @@ impl<'a> Processes<'a> {
 }
 
 /// The `to` of the first `roll` that has one. The cluster begins with the other of the two brokers.
-pub fn first_replacement(plan: &Scenario) -> Option<Implementation> {
+pub(crate) fn first_replacement(plan: &Scenario) -> Option<Implementation> {
     plan.faults.iter().find_map(|fault| fault.details.to)
 }
 

@@ -68,7 +68,7 @@ impl Attributes {
     }
 
     /// Whether the base timestamp is a delete horizon.
-    pub const fn has_delete_horizon(self) -> bool {
+    pub(crate) const fn has_delete_horizon(self) -> bool {
         self.0 & Self::DELETE_HORIZON != 0
     }
 
@@ -86,7 +86,7 @@ impl Attributes {
 
     /// These flags, of a transaction or not.
     #[must_use]
-    pub const fn with_transactional(self, on: bool) -> Self {
+    pub(crate) const fn with_transactional(self, on: bool) -> Self {
         self.with(Self::TRANSACTIONAL, on)
     }
 
@@ -98,7 +98,7 @@ impl Attributes {
 
     /// These flags, with a delete horizon or not.
     #[must_use]
-    pub const fn with_delete_horizon(self, on: bool) -> Self {
+    pub(crate) const fn with_delete_horizon(self, on: bool) -> Self {
         self.with(Self::DELETE_HORIZON, on)
     }
 

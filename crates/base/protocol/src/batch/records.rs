@@ -62,7 +62,7 @@ impl Batch {
 
 impl Records {
     /// The default limit of a decompressed batch, in bytes.
-    pub const DEFAULT_LIMIT: u64 = EXPANDED_MAX;
+    pub(crate) const DEFAULT_LIMIT: u64 = EXPANDED_MAX;
 
     /// The records of `batch`, if they decompress to at most `limit` bytes.
     pub fn within(batch: &Batch, limit: u64) -> Result<Self, BatchError> {

@@ -418,7 +418,7 @@ impl Decoder {
 
     /// An array or null. An element has at least one byte, so a count above the number of remaining bytes is an error
     /// at once.
-    pub fn nullable_array<T>(
+    pub(crate) fn nullable_array<T>(
         &mut self,
         flexible: bool,
         nullable: bool,
@@ -489,7 +489,7 @@ impl Decoder {
     }
 
     /// Returns an error unless the tagged field ends here.
-    pub fn tag_end(&self, end: usize) -> Read<()> {
+    pub(crate) fn tag_end(&self, end: usize) -> Read<()> {
         if self.position() == end { Ok(()) } else { Err(self.error(DecodeProblem::TagSize)) }
     }
 

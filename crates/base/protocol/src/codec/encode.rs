@@ -285,7 +285,7 @@ impl Encoder {
     }
 
     /// An array or null.
-    pub fn nullable_array<T>(
+    pub(crate) fn nullable_array<T>(
         &mut self,
         flexible: bool,
         nullable: bool,
@@ -370,7 +370,7 @@ impl Encoder {
     }
 
     /// Writes the unknown tagged fields below `tag` and returns the others.
-    pub fn unknown_tags_below<'a>(
+    pub(crate) fn unknown_tags_below<'a>(
         &mut self,
         fields: &'a [RawTaggedField],
         tag: u32,
@@ -398,7 +398,7 @@ impl Encoder {
     }
 
     /// Returns an error if there are unknown tagged fields, for a version that has no place for them.
-    pub fn no_unknown_tags(&mut self, fields: &[RawTaggedField], version: i16) -> Written {
+    pub(crate) fn no_unknown_tags(&mut self, fields: &[RawTaggedField], version: i16) -> Written {
         if fields.is_empty() { Ok(()) } else { Err(EncodeError::Absent { field: "unknown tagged fields", version }) }
     }
 }

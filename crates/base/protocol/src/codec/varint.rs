@@ -57,7 +57,7 @@ pub fn read_i64(bytes: &[u8]) -> Result<(i64, usize), VarintError> {
 }
 
 /// Writes an unsigned integer of at most 64 bits; returns how many bytes it took.
-pub fn write_u64(out: &mut [u8; 10], mut value: u64) -> usize {
+pub(crate) fn write_u64(out: &mut [u8; 10], mut value: u64) -> usize {
     let mut size = 0;
     while value >= 0x80 {
         out[size] = value as u8 | 0x80;

@@ -71,18 +71,18 @@ impl Name {
         self.rdns.iter().all(Vec::is_empty)
     }
 
-    pub fn begins_with(&self, start: &Self) -> bool {
+    pub(crate) fn begins_with(&self, start: &Self) -> bool {
         self.canonical.starts_with(&start.canonical)
     }
 
     /// The CNs of the most specific RDN that has any. `None` stands for a value that is not text.
-    pub fn common_names(&self) -> impl Iterator<Item = Option<&str>> {
+    pub(crate) fn common_names(&self) -> impl Iterator<Item = Option<&str>> {
         let rdn = self.rdns.iter().rfind(|rdn| rdn.iter().any(|it| it.id == COMMON_NAME));
         rdn.into_iter().flatten().filter(|it| it.id == COMMON_NAME).map(|it| it.text.as_deref())
     }
 
     /// `None` stands for a value that is not text.
-    pub fn email_addresses(&self) -> impl Iterator<Item = Option<&str>> {
+    pub(crate) fn email_addresses(&self) -> impl Iterator<Item = Option<&str>> {
         self.rdns.iter().flatten().filter(|it| it.id == EMAIL_ADDRESS).map(|it| it.text.as_deref())
     }
 }

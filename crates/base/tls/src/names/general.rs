@@ -50,7 +50,7 @@ impl GeneralName {
     }
 
     /// In the base of a subtree, a URI is only a host or a domain.
-    pub fn parse_base(base: Value<'_>) -> Self {
+    pub(crate) fn parse_base(base: Value<'_>) -> Self {
         let text = decode(base.body);
         match base.tag {
             URI if is_host_name(text.strip_prefix('.').unwrap_or(&text)) => Self::UriHost(text),
@@ -59,7 +59,7 @@ impl GeneralName {
         }
     }
 
-    pub fn from_email(address: &str) -> Option<Self> {
+    pub(crate) fn from_email(address: &str) -> Option<Self> {
         match address.split_once('@').map_or(address, |(_, domain)| domain) {
             "" | "." => None,
             _ => Some(Self::Email(address.to_lowercase())),
@@ -67,7 +67,7 @@ impl GeneralName {
     }
 
     /// The address or host name that a CN spells.
-    pub fn from_common_name(text: &str) -> Option<Self> {
+    pub(crate) fn from_common_name(text: &str) -> Option<Self> {
         match parse_ipv4(text).or_else(|| parse_ipv6(text)) {
             Some(address) if text.contains(['.', ':']) => Some(Self::Address(address)),
             None if is_host_name(text.strip_prefix("*.").unwrap_or(text)) => Some(Self::Dns(text.to_lowercase())),
@@ -79,7 +79,7 @@ impl GeneralName {
         matches!(self, Self::Malformed(_))
     }
 
-    pub const fn has_form_of(&self, other: &Self) -> bool {
+    pub(crate) const fn has_form_of(&self, other: &Self) -> bool {
         self.tag() == other.tag()
     }
 

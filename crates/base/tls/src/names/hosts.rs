@@ -2,18 +2,18 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-pub fn is_host_name(name: &str) -> bool {
+pub(crate) fn is_host_name(name: &str) -> bool {
     name.split('.').all(|label| {
         !label.is_empty() && !label.starts_with('-') && label.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-')
     })
 }
 
-pub fn to_address(bytes: &[u8]) -> Option<IpAddr> {
+pub(crate) fn to_address(bytes: &[u8]) -> Option<IpAddr> {
     <[u8; 4]>::try_from(bytes).map(IpAddr::from).or(<[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }
 
 /// As in Java, leading zeros are allowed, and the last number fills the remaining bytes: `10.1` is 10.0.0.1.
-pub fn parse_ipv4(text: &str) -> Option<Vec<u8>> {
+pub(crate) fn parse_ipv4(text: &str) -> Option<Vec<u8>> {
     if text.len() > "255.255.255.255".len() || text.contains('+') {
         return None;
     }
@@ -27,7 +27,7 @@ pub fn parse_ipv4(text: &str) -> Option<Vec<u8>> {
 }
 
 /// As in Java, leading zeros and a zone are allowed, and a mapped IPv4 address has four bytes.
-pub fn parse_ipv6(text: &str) -> Option<Vec<u8>> {
+pub(crate) fn parse_ipv6(text: &str) -> Option<Vec<u8>> {
     let mut plain = String::new();
     for mut number in text.split('%').next()?.split_inclusive([':', '.']) {
         while let [b'0', next, ..] = number.as_bytes()

@@ -4,7 +4,7 @@ use sha2::Digest as _;
 
 use crate::der::{NULL, SEQUENCE, Value};
 
-pub const RSA_PSS: &str = "1.2.840.113549.1.1.10";
+pub(crate) const RSA_PSS: &str = "1.2.840.113549.1.1.10";
 pub const ED25519: &str = "1.3.101.112";
 const MGF1: &str = "1.2.840.113549.1.1.8";
 
@@ -61,7 +61,7 @@ impl Hash {
         Self::OF_NIST.into_iter().chain([Self::Sha1]).find(|hash| hash.encoded_id() == id)
     }
 
-    pub fn encoded_id(self) -> Vec<u8> {
+    pub(crate) fn encoded_id(self) -> Vec<u8> {
         match Self::OF_NIST.iter().position(|hash| *hash == self) {
             Some(index) => vec![0x60, 0x86, 0x48, 1, 101, 3, 4, 2, index as u8 + 1],
             None => vec![0x2B, 14, 3, 2, 26],
@@ -114,7 +114,7 @@ pub struct Pss {
 impl Pss {
     const DEFAULT: Self = Self::new(Hash::Sha1, 20);
     pub const SHA256: Self = Self::new(Hash::Sha256, 32);
-    pub const SHA384: Self = Self::new(Hash::Sha384, 48);
+    pub(crate) const SHA384: Self = Self::new(Hash::Sha384, 48);
     pub const SHA512: Self = Self::new(Hash::Sha512, 64);
 
     const fn new(hash: Hash, salt_length: usize) -> Self {
@@ -189,7 +189,7 @@ impl Algorithm {
         algorithm.ok_or(Unsupported::Parameters)
     }
 
-    pub fn uses_sha1(self) -> bool {
+    pub(crate) fn uses_sha1(self) -> bool {
         match self {
             Self::RsaPkcs1(hash) | Self::RsaPss(Pss { hash, .. }) | Self::Ecdsa(hash, _) => hash == Hash::Sha1,
             Self::Ed25519 => false,

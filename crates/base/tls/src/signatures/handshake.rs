@@ -26,12 +26,12 @@ const PSS_KEY_SCHEMES: [(Scheme, Algorithm); 3] = [
     (Scheme::Unknown(0x080B), Algorithm::RsaPss(Pss::SHA512)),
 ];
 
-pub fn list_schemes() -> Vec<Scheme> {
+pub(crate) fn list_schemes() -> Vec<Scheme> {
     SCHEMES.iter().chain(&PSS_KEY_SCHEMES).map(|(scheme, _)| *scheme).collect()
 }
 
 /// `None` if the scheme is not allowed for this key or TLS version.
-pub fn find_algorithm(scheme: Scheme, key: &Key<'_>, version: ProtocolVersion) -> Option<Algorithm> {
+pub(crate) fn find_algorithm(scheme: Scheme, key: &Key<'_>, version: ProtocolVersion) -> Option<Algorithm> {
     let schemes = if matches!(key, Key::RsaPss(..)) { &PSS_KEY_SCHEMES[..] } else { &SCHEMES };
     let (_, algorithm) = schemes.iter().find(|(known, _)| u16::from(*known) == u16::from(scheme))?;
     match (*algorithm, version) {

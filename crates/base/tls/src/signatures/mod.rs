@@ -15,17 +15,17 @@ use algorithm::{Algorithm, Identifier, Unsupported};
 use key::Key;
 
 #[expect(deprecated, reason = "ring has no post-quantum key exchange, but it is small and links statically")]
-pub fn cryptography() -> CryptoProvider {
+pub(crate) fn cryptography() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
 
-pub fn read_key<'a>(certificate: &X509Certificate<'a>) -> Result<Key<'a>, CertificateError> {
+pub(crate) fn read_key<'a>(certificate: &X509Certificate<'a>) -> Result<Key<'a>, CertificateError> {
     Key::parse(certificate.tbs_certificate.subject_pki.raw)
         .ok_or_else(|| refusal(certificate, "has a kind of key, or a key encoding, that is not supported", KEYS))
 }
 
 /// Returns the key if it may be used.
-pub fn check_key<'a>(certificate: &X509Certificate<'a>) -> Result<Key<'a>, CertificateError> {
+pub(crate) fn check_key<'a>(certificate: &X509Certificate<'a>) -> Result<Key<'a>, CertificateError> {
     match read_key(certificate)? {
         Key::Rsa(key) | Key::RsaPss(key, _) if !(2048..=8192).contains(&key.bits()) => {
             Err(refusal(certificate, &format!("has an RSA key of {} bits", key.bits()), KEYS))
@@ -39,7 +39,7 @@ fn split<'a>(certificate: &'a X509Certificate<'_>) -> Result<[Value<'a>; 3], Cer
 }
 
 /// The algorithm with which the certificate is signed.
-pub fn read_algorithm(certificate: &X509Certificate<'_>) -> Result<Algorithm, CertificateError> {
+pub(crate) fn read_algorithm(certificate: &X509Certificate<'_>) -> Result<Algorithm, CertificateError> {
     let [_, identifier, _] = split(certificate)?;
     let identifier = Identifier::parse(identifier).ok_or(CertificateError::BadEncoding)?;
     let id = &identifier.id;
@@ -55,7 +55,7 @@ pub fn read_algorithm(certificate: &X509Certificate<'_>) -> Result<Algorithm, Ce
 }
 
 /// Checks that `issuer` has signed the certificate.
-pub fn check_issued(issued: &X509Certificate<'_>, issuer: &X509Certificate<'_>) -> Result<(), CertificateError> {
+pub(crate) fn check_issued(issued: &X509Certificate<'_>, issuer: &X509Certificate<'_>) -> Result<(), CertificateError> {
     let key = check_key(issuer)?;
     let [signed, _, signature] = split(issued)?;
     let signature = signature.bit_string().ok_or(CertificateError::BadEncoding)?;

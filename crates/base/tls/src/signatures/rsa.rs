@@ -32,7 +32,7 @@ impl<'a> RsaKey<'a> {
         8 * self.modulus.len()
     }
 
-    pub fn verify_pkcs1(&self, hash: Hash, message: &[u8], signature: &[u8]) -> bool {
+    pub(crate) fn verify_pkcs1(&self, hash: Hash, message: &[u8], signature: &[u8]) -> bool {
         let has_digest_info = |parameter: &[u8]| {
             let identifier = encode(SEQUENCE, &[&encode(OID, &hash.encoded_id()), parameter].concat());
             let info = encode(SEQUENCE, &[identifier, encode(OCTET_STRING, &hash.digest(message))].concat());
@@ -49,7 +49,7 @@ impl<'a> RsaKey<'a> {
         is_valid_with_null || has_digest_info(&[])
     }
 
-    pub fn verify_pss(&self, pss: Pss, message: &[u8], signature: &[u8]) -> bool {
+    pub(crate) fn verify_pss(&self, pss: Pss, message: &[u8], signature: &[u8]) -> bool {
         match pss {
             Pss::SHA256 => self.verify_with_ring(&ring_rsa::RSA_PSS_2048_8192_SHA256, message, signature),
             Pss::SHA384 => self.verify_with_ring(&ring_rsa::RSA_PSS_2048_8192_SHA384, message, signature),

@@ -26,7 +26,8 @@ use crate::names::distinguished::Name;
 use crate::signatures::{self, handshake};
 pub use host::is_named;
 use path::Anchor;
-pub use rules::{Purpose, check_dates};
+pub use rules::Purpose;
+pub(crate) use rules::check_dates;
 
 /// As in Java: the most certificates that a peer may send.
 const SENT_MAX: usize = 10;
@@ -53,7 +54,7 @@ impl Trust {
     }
 
     /// For the CAs that come with the operating system.
-    pub fn of_public_roots(certificates: Vec<Der<'static>>, is_strict: bool) -> Option<Self> {
+    pub(crate) fn of_public_roots(certificates: Vec<Der<'static>>, is_strict: bool) -> Option<Self> {
         let mut trust = Self::new(certificates, is_strict)?;
         for anchor in &mut trust.anchors {
             anchor.is_public = true;

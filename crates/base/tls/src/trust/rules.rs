@@ -36,7 +36,7 @@ fn extensions<'a>(certificate: &'a X509Certificate<'_>) -> impl Iterator<Item = 
     certificate.extensions().iter().map(|extension| extension.parsed_extension())
 }
 
-pub fn check_dates(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
+pub(crate) fn check_dates(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
     match now.as_secs().cast_signed() {
         now if now < certificate.validity().not_before.timestamp() => Err(CertificateError::NotValidYet),
         now if now > certificate.validity().not_after.timestamp() => Err(CertificateError::Expired),
@@ -45,7 +45,7 @@ pub fn check_dates(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(
 }
 
 /// For the peer's own certificate.
-pub fn check_purpose(leaf: &X509Certificate<'_>, purpose: Purpose) -> Result<(), CertificateError> {
+pub(crate) fn check_purpose(leaf: &X509Certificate<'_>, purpose: Purpose) -> Result<(), CertificateError> {
     for extension in extensions(leaf) {
         match (extension, purpose) {
             (ParsedExtension::KeyUsage(usage), _) if !usage.digital_signature() => {
@@ -71,7 +71,7 @@ pub fn check_purpose(leaf: &X509Certificate<'_>, purpose: Purpose) -> Result<(),
 
 /// For each certificate that follows the peer's own. Java refuses a malformed critical extension even in an unused
 /// certificate, so we refuse those whose syntax we do not check.
-pub fn check_sent(certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
+pub(crate) fn check_sent(certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
     for extension in certificate.extensions() {
         let id = extension.oid.to_id_string();
         if extension.critical && ids::is_standard_extension(&id) && !is_known(&id) {
@@ -82,7 +82,7 @@ pub fn check_sent(certificate: &X509Certificate<'_>) -> Result<(), CertificateEr
 }
 
 /// For each certificate below the trust store: nothing that limits its use may go unread.
-pub fn check_extensions(certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
+pub(crate) fn check_extensions(certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
     for extension in certificate.extensions() {
         let id = extension.oid.to_id_string();
         let is_limit = LIMITS.contains(&id.as_str());
@@ -119,7 +119,7 @@ fn refuse_critical(certificate: &X509Certificate<'_>, id: &str) -> CertificateEr
 }
 
 /// For the entry of the trust store at which a path ends. As in Java, it may have expired.
-pub fn check_anchor(anchor: &X509Certificate<'_>) -> Result<(), CertificateError> {
+pub(crate) fn check_anchor(anchor: &X509Certificate<'_>) -> Result<(), CertificateError> {
     // Older versions have no way to say whether they are authorities.
     if anchor.version() == X509Version::V3 {
         check_authority(anchor)?;
@@ -128,7 +128,10 @@ pub fn check_anchor(anchor: &X509Certificate<'_>) -> Result<(), CertificateError
 }
 
 /// For a chain in order: the authorityKeyIdentifier of `issued` must refer to this entry of the trust store.
-pub fn check_reference(anchor: &X509Certificate<'_>, issued: &X509Certificate<'_>) -> Result<(), CertificateError> {
+pub(crate) fn check_reference(
+    anchor: &X509Certificate<'_>,
+    issued: &X509Certificate<'_>,
+) -> Result<(), CertificateError> {
     let Some(reference) = find_extension(issued, ids::AUTHORITY_KEY_ID) else { return Ok(()) };
     let key_id = find_extension(anchor, ids::SUBJECT_KEY_ID);
 
@@ -154,7 +157,7 @@ pub fn check_reference(anchor: &X509Certificate<'_>, issued: &X509Certificate<'_
 }
 
 /// For a chain out of order: Java finds a root before version 3 only if its validity covers that of `issued`.
-pub fn check_period(anchor: &X509Certificate<'_>, issued: &X509Certificate<'_>) -> Result<(), CertificateError> {
+pub(crate) fn check_period(anchor: &X509Certificate<'_>, issued: &X509Certificate<'_>) -> Result<(), CertificateError> {
     let dates = [issued.validity().not_before, issued.validity().not_after];
     if anchor.version() != X509Version::V3 && !dates.iter().all(|date| anchor.validity().is_valid_at(*date)) {
         let cause = "is valid outside of the dates of its root, and its chain is out of order";
@@ -164,7 +167,7 @@ pub fn check_period(anchor: &X509Certificate<'_>, issued: &X509Certificate<'_>) 
 }
 
 /// For an authority that the peer has sent. `below` are the authorities between it and the peer's own certificate.
-pub fn check_intermediate(
+pub(crate) fn check_intermediate(
     authority: &X509Certificate<'_>,
     below: &[&X509Certificate<'_>],
     now: UnixTime,

@@ -33,7 +33,7 @@ impl Subtrees {
         Some(subtrees)
     }
 
-    pub fn has_malformed_base(&self) -> bool {
+    pub(crate) fn has_malformed_base(&self) -> bool {
         self.permitted.iter().chain(&self.excluded).any(GeneralName::is_malformed)
     }
 

@@ -110,7 +110,7 @@ fn is_time(time: Value<'_>) -> bool {
 }
 
 /// Checks the value of an extension that path validation reads. Any other extension passes.
-pub fn check_extension(
+pub(crate) fn check_extension(
     certificate: &X509Certificate<'_>,
     extension: &X509Extension<'_>,
 ) -> Result<(), CertificateError> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// The number of latency buckets. A bucket counts the latencies between the previous bucket's [`latency_bound`] and its
 /// own. The last bucket has no upper bound.
-pub const LATENCY_BUCKETS: usize = 20;
+pub(crate) const LATENCY_BUCKETS: usize = 20;
 
 /// The upper bound of a bucket; `None` for the last one. The bounds double from 64 µs to 16.8 s.
 pub fn latency_bound(bucket: usize) -> Option<Duration> {

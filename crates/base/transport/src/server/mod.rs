@@ -35,11 +35,11 @@ pub use authentication::{Admission, Authentication};
 pub use budget::{Budget, ENTRY_BYTES, Reservation};
 pub use config::ServerConfig;
 pub use counters::{Counters, RequestCounters};
-pub use latencies::{LATENCY_BUCKETS, Latencies, latency_bound};
+pub(crate) use latencies::LATENCY_BUCKETS;
+pub use latencies::{Latencies, latency_bound};
 pub use quota::{Quota, TooMany};
-pub use service::{
-    ConnectionId, Feedback, Reply, RequestContext, RequestFrame, Service, ServiceResponse, response_body,
-};
+pub(crate) use service::response_body;
+pub use service::{ConnectionId, Feedback, Reply, RequestContext, RequestFrame, Service, ServiceResponse};
 pub use wrong_protocol::other_protocol;
 
 use self::login::AuthenticatedConnection;

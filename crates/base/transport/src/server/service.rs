@@ -133,7 +133,7 @@ impl RequestContext {
 /// If a field is set that `version` does not have, the service has a bug. The field is then logged, and the response is
 /// sent with UNSUPPORTED_VERSION in each of its error codes, as Kafka does. Returns `None` if even that response cannot
 /// be encoded.
-pub fn response_body(
+pub(crate) fn response_body(
     api: ApiKey,
     version: i16,
     write: impl Fn(&mut Encoder) -> Result<(), EncodeError>,

@@ -15,7 +15,7 @@ impl SocketBuffers {
 
     /// How many bytes this socket may send ahead of `reader`. A sender keeps data until it is acknowledged, and a
     /// receiver offers no more than its buffer, so the smaller buffer limits what passes per round trip.
-    pub fn window_to(self, reader: Self, kernel_default: usize) -> usize {
+    pub(crate) fn window_to(self, reader: Self, kernel_default: usize) -> usize {
         self.send.unwrap_or(kernel_default).min(reader.receive.unwrap_or(kernel_default)).max(1)
     }
 }

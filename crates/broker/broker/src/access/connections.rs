@@ -18,7 +18,7 @@ const CREATION_RATE_PROPERTY: &str = "max.connection.creation.rate";
 
 /// Decides whether a new connection from `host` is served, delayed or closed, and counts it towards the creation rates.
 /// `open_connections` is the number of other connections that the listener has.
-pub fn admission(
+pub(crate) fn admission(
     quotas: &Arc<ClientQuotas>,
     image: &Image,
     config: &Config,
@@ -60,7 +60,7 @@ pub fn admission(
 }
 
 /// Stops reading requests from a connection until the throttle time has passed.
-pub fn mute_connection(env: &Env, feedback: &Feedback, context: &RequestContext, throttle_time: Duration) {
+pub(crate) fn mute_connection(env: &Env, feedback: &Feedback, context: &RequestContext, throttle_time: Duration) {
     if !throttle_time.is_zero() {
         feedback.mute_until(env.mono() + throttle_time);
         env.report(Fact::Muted { principal: context.principal.clone(), api: context.api_key, wait: throttle_time });

@@ -5,5 +5,5 @@ mod quotas;
 pub mod stores;
 pub mod users;
 
-pub use connections::{admission, mute_connection};
+pub(crate) use connections::{admission, mute_connection};
 pub use quotas::{ClientQuotas, Quota, window};

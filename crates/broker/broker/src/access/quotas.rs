@@ -77,7 +77,7 @@ impl ClientQuotas {
     }
 
     /// Finds the quota of type `key` that applies to the sender of a request, if there is one.
-    pub fn find_quota(self: &Arc<Self>, key: Key, context: &RequestContext) -> Option<Quota> {
+    pub(crate) fn find_quota(self: &Arc<Self>, key: Key, context: &RequestContext) -> Option<Quota> {
         let image = self.any_configured().then(|| self.image.load())?;
         let user = Str::from(context.principal.split_once(':')?.1);
         let (limit, (mut user, mut id)) = image.access().quotas.of_client(key, &user, &context.client_id)?;
@@ -91,7 +91,7 @@ impl ClientQuotas {
     }
 
     /// Charges the time since the request's arrival to the `request_percentage` quota, and returns the throttle time.
-    pub fn record_request_time(self: &Arc<Self>, context: &RequestContext) -> Duration {
+    pub(crate) fn record_request_time(self: &Arc<Self>, context: &RequestContext) -> Duration {
         let Some(quota) = self.find_quota(Key::RequestTime, context) else { return Duration::ZERO };
         let percent = (self.env.mono().since(context.arrival) + REQUEST_OVERHEAD_TIME).as_secs_f64() * 100.0;
         quota.record_rate(percent, true).min(self.window.span())
@@ -120,7 +120,7 @@ impl Quota {
     ///
     /// An amount above [`Self::max_burst`], such as a very large batch, could never pass this test. So only the burst
     /// is tested, which succeeds when the client has no other recent usage, and the rest is recorded afterwards.
-    pub fn try_record(&self, amount: usize) -> Duration {
+    pub(crate) fn try_record(&self, amount: usize) -> Duration {
         let within_burst = amount.min(self.max_burst());
         let throttle_time = self.record_rate(within_burst as f64, false);
         if throttle_time.is_zero() && within_burst < amount {
@@ -142,7 +142,7 @@ impl Quota {
     }
 
     /// Takes tokens for created or deleted partitions from the bucket of the controller mutation quota.
-    pub fn record_mutations(&self, partitions: f64) -> Duration {
+    pub(crate) fn record_mutations(&self, partitions: f64) -> Duration {
         self.update_account(|now, (_, bucket)| {
             bucket.get_or_insert_default().take(now, self.quotas.mutation_window, self.limit, partitions)
         })

@@ -13,4 +13,5 @@ pub mod rpc;
 mod task;
 pub(crate) mod voters;
 
-pub use task::{ControllerStartup, Handle, machine_config, start, start_with};
+pub(crate) use task::machine_config;
+pub use task::{ControllerStartup, Handle, start, start_with};

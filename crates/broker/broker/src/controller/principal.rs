@@ -4,12 +4,12 @@ use protocol::messages::default_principal_data::DefaultPrincipalData;
 use protocol::{Str, versioned};
 
 /// Decodes a principal in the format of Kafka's `KafkaPrincipalSerde`: a version, followed by the data.
-pub fn read_principal(bytes: Option<&bytes::Bytes>) -> Option<DefaultPrincipalData> {
+pub(crate) fn read_principal(bytes: Option<&bytes::Bytes>) -> Option<DefaultPrincipalData> {
     versioned::read(bytes?).ok()
 }
 
 /// Encodes a principal of the form `Type:Name`.
-pub fn write_principal(principal: &str) -> bytes::Bytes {
+pub(crate) fn write_principal(principal: &str) -> bytes::Bytes {
     let (kind, name) = principal.split_once(':').unwrap_or(("User", principal));
     let data = DefaultPrincipalData { r#type: Str::from(kind), name: Str::from(name), ..Default::default() };
     versioned::write(&data, 0).expect("version 0 has all of these fields")

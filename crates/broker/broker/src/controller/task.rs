@@ -93,7 +93,7 @@ enum Message {
 }
 
 /// The configuration of the controller's state machine, from the node's properties and its cluster id.
-pub fn machine_config(config: &Config, cluster_id: Str) -> machine::Config {
+pub(crate) fn machine_config(config: &Config, cluster_id: Str) -> machine::Config {
     let numbers = &config.numbers;
     let positive = |ms: i64| (ms > 0).then(|| Config::ms(ms));
     machine::Config {

@@ -39,7 +39,7 @@ type Outcome = Result<(), ChangeError>;
 
 /// Lets a broker reject an AddRaftVoter or RemoveRaftVoter with a wrong cluster id, instead of forwarding it. Returns
 /// `None` if the request should be forwarded.
-pub fn refuse_other_cluster(
+pub(crate) fn refuse_other_cluster(
     quorum: &quorum::Handle,
     context: &RequestContext,
     frame: &RequestFrame,

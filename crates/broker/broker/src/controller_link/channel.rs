@@ -153,7 +153,7 @@ impl ControllerChannel {
     }
 
     /// Says which controller is active, or which voters are needed to elect one. It is meant for error messages.
-    pub fn who_leads(&self) -> String {
+    pub(crate) fn who_leads(&self) -> String {
         let format_voters =
             |voters: Vec<Voter>| voters.iter().map(|it| format!("{}@{}", it.id, it.address)).collect::<Vec<_>>();
         match self.quorum.status().leader {

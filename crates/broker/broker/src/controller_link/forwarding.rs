@@ -188,7 +188,7 @@ pub async fn run(
 }
 
 /// The name of the property that sets the replication factor of an automatically created topic.
-pub fn replication_property(topic: &str) -> &'static str {
+pub(crate) fn replication_property(topic: &str) -> &'static str {
     topic_property_names(topic).1
 }
 

@@ -50,7 +50,7 @@ impl Handle {
 
     /// Registers again with the same incarnation id. After an upgrade of `metadata.version`, the controller can store
     /// parts of the registration that it had to drop before.
-    pub fn register_again(&self) {
+    pub(crate) fn register_again(&self) {
         self.lifecycle_task.post(registration::Message::RegisterAgain);
     }
 
@@ -105,7 +105,7 @@ impl Handle {
     ///
     /// # Panics
     /// If `request` cannot be encoded in the client's version.
-    pub fn forward_instead<R: Request>(
+    pub(crate) fn forward_instead<R: Request>(
         &self,
         context: &RequestContext,
         request: &R,
@@ -135,7 +135,7 @@ impl Handle {
 
     /// Creates a topic with settings of its own, like
     /// [`create_topics_in_background`](Self::create_topics_in_background).
-    pub fn create_topic_in_background(&self, topic: CreatableTopic) {
+    pub(crate) fn create_topic_in_background(&self, topic: CreatableTopic) {
         if !self.creating.begin(vec![topic.name.clone()]).is_empty() {
             self.forwards.post(forwarding::Message::Create(vec![topic]));
         }
@@ -143,7 +143,7 @@ impl Handle {
 
     /// Returns an unused producer id. If there is none, it returns `None`, and a block of ids has been requested from
     /// the controller.
-    pub fn take_producer_id(&self) -> Option<i64> {
+    pub(crate) fn take_producer_id(&self) -> Option<i64> {
         let id = self.producer_ids.take();
         if let Some(id) = id {
             self.env.observe(Observation::ProducerIdGiven { id });

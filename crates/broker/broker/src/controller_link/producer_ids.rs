@@ -56,7 +56,7 @@ impl ProducerIds {
 
     /// Requests the first block before any client needs it, because librdkafka waits 1.5 s before it retries a failed
     /// InitProducerId.
-    pub fn prefetch(&self) {
+    pub(crate) fn prefetch(&self) {
         self.request_block_if_low(&mut self.blocks());
     }
 

@@ -14,7 +14,7 @@ use super::call::{Call, GuardResult};
 use crate::authorizer::Decision;
 
 /// CreateTopics requires Create on the cluster or on each topic.
-pub fn authorize_create_topics(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_create_topics(call: &Call<'_>) -> GuardResult {
     let request: CreateTopicsRequest = call.decode_request()?;
     let response = if call.permissions.allows_on_cluster(Create) {
         call.run_handler()
@@ -43,7 +43,7 @@ pub fn authorize_create_topics(call: &Call<'_>) -> GuardResult {
 }
 
 /// DeleteTopics requires Delete on the cluster, or both Describe and Delete on each topic.
-pub fn authorize_delete_topics(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_delete_topics(call: &Call<'_>) -> GuardResult {
     let permissions = call.permissions;
     if permissions.allows_on_cluster(Delete) {
         return Ok(call.run_handler());
@@ -91,7 +91,7 @@ pub fn authorize_delete_topics(call: &Call<'_>) -> GuardResult {
     }))
 }
 
-pub fn authorize_create_partitions(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_create_partitions(call: &Call<'_>) -> GuardResult {
     let request: CreatePartitionsRequest = call.decode_request()?;
     Ok(call.filter_entries(
         request,
@@ -111,7 +111,7 @@ fn authorize_config_resource(call: &Call<'_>, operation: Operation, resource_typ
     }
 }
 
-pub fn authorize_describe_configs(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_describe_configs(call: &Call<'_>) -> GuardResult {
     let request: DescribeConfigsRequest = call.decode_request()?;
     Ok(call.filter_entries(
         request,
@@ -123,7 +123,7 @@ pub fn authorize_describe_configs(call: &Call<'_>) -> GuardResult {
 
 /// The broker authorizes this request as well as the controller, because the broker opens the key stores and trust
 /// stores that the request names before it forwards the request.
-pub fn authorize_incremental_alter_configs(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_incremental_alter_configs(call: &Call<'_>) -> GuardResult {
     let request: IncrementalAlterConfigsRequest = call.decode_request()?;
     Ok(call.filter_entries(
         request,
@@ -133,7 +133,7 @@ pub fn authorize_incremental_alter_configs(call: &Call<'_>) -> GuardResult {
     ))
 }
 
-pub fn authorize_alter_configs(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_alter_configs(call: &Call<'_>) -> GuardResult {
     let request: AlterConfigsRequest = call.decode_request()?;
     Ok(call.filter_entries(
         request,
@@ -144,14 +144,14 @@ pub fn authorize_alter_configs(call: &Call<'_>) -> GuardResult {
 }
 
 /// Any client may send DescribeCluster to a broker. Only the authorized operations in the response depend on the ACLs.
-pub fn filter_cluster_operations(call: &Call<'_>) -> GuardResult {
+pub(crate) fn filter_cluster_operations(call: &Call<'_>) -> GuardResult {
     Ok(call.edit_response(call.run_handler(), |it: &mut DescribeClusterResponse, permissions| {
         permissions.filter_authorized_operations(&mut it.cluster_authorized_operations, Cluster, CLUSTER)
     }))
 }
 
 /// On a controller listener, DescribeCluster requires Alter on the cluster.
-pub fn authorize_describe_controllers(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_describe_controllers(call: &Call<'_>) -> GuardResult {
     call.permissions.authorize_on_cluster(Alter)?;
     filter_cluster_operations(call)
 }

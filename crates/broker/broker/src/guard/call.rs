@@ -22,12 +22,12 @@ pub struct Call<'a> {
 
 impl Call<'_> {
     /// Decodes the request. If that fails, no error response can be built either, so the error closes the connection.
-    pub fn decode_request<R: Request>(&self) -> Result<R, ErrorCode> {
+    pub(crate) fn decode_request<R: Request>(&self) -> Result<R, ErrorCode> {
         handlers::decode_request(self.context, self.frame).ok_or(ErrorCode::InvalidRequest)
     }
 
     /// Passes the unchanged request to its handler.
-    pub fn run_handler(&self) -> ServiceResponse {
+    pub(crate) fn run_handler(&self) -> ServiceResponse {
         (self.handler)(self.frame)
     }
 
@@ -44,7 +44,7 @@ impl Call<'_> {
     /// 1. The request is encoded again with only A and C, and passed to the handler.
     /// 2. A request with only B is refused, which yields the error entry for B.
     /// 3. That entry is appended to the handler's response, which then lists A, C and B.
-    pub fn filter_entries<R: Request, E, O: Send + 'static>(
+    pub(crate) fn filter_entries<R: Request, E, O: Send + 'static>(
         &self,
         mut request: R,
         entries: fn(&mut R) -> &mut Vec<E>,
@@ -86,7 +86,7 @@ impl Call<'_> {
 
     /// Decodes the handler's response when it is ready, applies `change`, and encodes it again. If the handler sends no
     /// response, the connection is closed.
-    pub fn edit_response<M: Message>(
+    pub(crate) fn edit_response<M: Message>(
         &self,
         response: ServiceResponse,
         change: impl FnOnce(&mut M, &Permissions) + Send + 'static,

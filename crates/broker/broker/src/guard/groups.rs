@@ -18,7 +18,7 @@ use crate::authorizer::Permissions;
 
 /// A group (key type 0) or a transactional ID (key type 1) requires Describe. Other key types are meant for brokers,
 /// and require ClusterAction.
-pub fn authorize_find_coordinator(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_find_coordinator(call: &Call<'_>) -> GuardResult {
     let request: FindCoordinatorRequest = call.decode_request()?;
     let key_type = request.key_type;
     let decide = |key: &Str| match key_type {
@@ -35,7 +35,7 @@ pub fn authorize_find_coordinator(call: &Call<'_>) -> GuardResult {
 }
 
 /// JoinGroup, SyncGroup, Heartbeat and LeaveGroup require Read on the group.
-pub fn authorize_classic_member(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_classic_member(call: &Call<'_>) -> GuardResult {
     let group = match call.context.api_key {
         ApiKey::JoinGroup => call.decode_request::<JoinGroupRequest>()?.group_id,
         ApiKey::SyncGroup => call.decode_request::<SyncGroupRequest>()?.group_id,
@@ -47,7 +47,7 @@ pub fn authorize_classic_member(call: &Call<'_>) -> GuardResult {
 }
 
 /// ConsumerGroupHeartbeat requires Read on the group, and Describe on each topic that it subscribes to by name.
-pub fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
     let request: ConsumerGroupHeartbeatRequest = call.decode_request()?;
     call.permissions.authorize(Read, Group, &request.group_id)?;
     request
@@ -58,7 +58,7 @@ pub fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
     Ok(call.run_handler())
 }
 
-pub fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
     let request: OffsetCommitRequest = call.decode_request()?;
     call.permissions.authorize(Read, Group, &request.group_id)?;
     Ok(call.filter_entries(
@@ -69,7 +69,7 @@ pub fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
     ))
 }
 
-pub fn authorize_offset_delete(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_offset_delete(call: &Call<'_>) -> GuardResult {
     let request: OffsetDeleteRequest = call.decode_request()?;
     call.permissions.authorize(Delete, Group, &request.group_id)?;
     Ok(call.filter_entries(
@@ -82,7 +82,7 @@ pub fn authorize_offset_delete(call: &Call<'_>) -> GuardResult {
 
 /// OffsetFetch requires Describe on the group and on each topic. An unauthorized topic gets an error if the request
 /// names it, and is omitted if the request asks for all offsets of the group.
-pub fn authorize_offset_fetch(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_offset_fetch(call: &Call<'_>) -> GuardResult {
     let request: OffsetFetchRequest = call.decode_request()?;
     // Before version 8 the request has a single group instead of a list.
     if call.context.api_version < 8 {
@@ -130,7 +130,7 @@ fn is_topic_visible(permissions: &Permissions, name: &Str, id: Uuid) -> bool {
         .is_some_and(|name| permissions.may_describe_topic(name))
 }
 
-pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
     let request: DescribeGroupsRequest = call.decode_request()?;
     let response = call.filter_entries(
         request,
@@ -147,7 +147,7 @@ pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
 
 /// ConsumerGroupDescribe requires Describe on the group, and on every topic in the current and target assignments of
 /// its members.
-pub fn authorize_consumer_group_describe(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_consumer_group_describe(call: &Call<'_>) -> GuardResult {
     let request: ConsumerGroupDescribeRequest = call.decode_request()?;
     let response = call.filter_entries(
         request,
@@ -177,14 +177,14 @@ pub fn authorize_consumer_group_describe(call: &Call<'_>) -> GuardResult {
 }
 
 /// ListGroups shows all groups to a client with Describe on the cluster, and otherwise those that it may describe.
-pub fn filter_listed_groups(call: &Call<'_>) -> GuardResult {
+pub(crate) fn filter_listed_groups(call: &Call<'_>) -> GuardResult {
     Ok(call.edit_response(call.run_handler(), |response: &mut ListGroupsResponse, permissions| {
         let sees_all = permissions.allows_on_cluster(Describe);
         response.groups.retain(|it| sees_all || permissions.allows(Describe, Group, &it.group_id));
     }))
 }
 
-pub fn authorize_delete_groups(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_delete_groups(call: &Call<'_>) -> GuardResult {
     let request: DeleteGroupsRequest = call.decode_request()?;
     Ok(call.filter_entries(
         request,

@@ -17,7 +17,7 @@ use crate::access::{ClientQuotas, mute_connection};
 
 /// The first version of an API that fails with THROTTLING_QUOTA_EXCEEDED while the client exceeds its controller
 /// mutation quota (KIP-599). Older versions are only throttled. `None` if that quota does not apply to the API.
-pub const fn first_strict_quota_version(api: ApiKey) -> Option<i16> {
+pub(crate) const fn first_strict_quota_version(api: ApiKey) -> Option<i16> {
     match api {
         ApiKey::CreateTopics => Some(6),
         ApiKey::DeleteTopics => Some(5),
@@ -27,7 +27,7 @@ pub const fn first_strict_quota_version(api: ApiKey) -> Option<i16> {
 }
 
 /// Authorizes and handles a request, and then applies the quotas for produced bytes and for request time.
-pub fn handle_with_quotas(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> ServiceResponse {
+pub(crate) fn handle_with_quotas(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> ServiceResponse {
     let context = call.context;
     let api = context.api_key;
     let response = authorize_and_handle(call, role);

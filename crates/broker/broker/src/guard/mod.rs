@@ -22,5 +22,6 @@ mod table;
 mod transactions;
 
 pub use call::Call;
-pub use records::hide_unauthorized_topics;
-pub use table::{Role, authorize_and_handle};
+pub(crate) use records::hide_unauthorized_topics;
+pub use table::Role;
+pub(crate) use table::authorize_and_handle;

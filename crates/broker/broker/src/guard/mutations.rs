@@ -23,7 +23,12 @@ const MAX_CHARGED_PARTITIONS: i64 = 10_000;
 
 /// Charges each topic of a request to the quota, and handles the topics that the quota admits. `default_partitions` is
 /// the value of `num.partitions`.
-pub fn charge_and_handle(call: &Call<'_>, quota: &Quota, image: &Image, default_partitions: i64) -> ServiceResponse {
+pub(crate) fn charge_and_handle(
+    call: &Call<'_>,
+    quota: &Quota,
+    image: &Image,
+    default_partitions: i64,
+) -> ServiceResponse {
     let is_strict = first_strict_quota_version(call.context.api_key) <= Some(call.context.api_version);
     let throttle_time = Cell::new(Duration::ZERO);
     let charge = |partitions: i64| {

@@ -19,7 +19,7 @@ use crate::authorizer::Permissions;
 use crate::handlers::metadata::Outcome;
 
 /// Produce requires Write on each topic. With a transactional batch it also requires Write on the transactional ID.
-pub fn authorize_produce(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_produce(call: &Call<'_>) -> GuardResult {
     let request: ProduceRequest = call.decode_request()?;
     let acks = request.acks;
     inject!(acks_zero_unchecked if acks == 0, return Ok(call.run_handler()));
@@ -44,7 +44,7 @@ pub fn authorize_produce(call: &Call<'_>) -> GuardResult {
     Ok(if acks == 0 { response.map(Box::new(close_if_refused)) } else { response })
 }
 
-pub fn authorize_list_offsets(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_list_offsets(call: &Call<'_>) -> GuardResult {
     let request: ListOffsetsRequest = call.decode_request()?;
     Ok(call.filter_entries(
         request,
@@ -55,7 +55,7 @@ pub fn authorize_list_offsets(call: &Call<'_>) -> GuardResult {
 }
 
 /// Brokers, which have ClusterAction, may ask about any topic. Other clients need Describe on each topic.
-pub fn authorize_offset_for_leader_epoch(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_offset_for_leader_epoch(call: &Call<'_>) -> GuardResult {
     if call.permissions.allows_on_cluster(ClusterAction) {
         return Ok(call.run_handler());
     }
@@ -68,7 +68,7 @@ pub fn authorize_offset_for_leader_epoch(call: &Call<'_>) -> GuardResult {
     ))
 }
 
-pub fn authorize_delete_records(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_delete_records(call: &Call<'_>) -> GuardResult {
     let request: DeleteRecordsRequest = call.decode_request()?;
     Ok(call.filter_entries(
         request,
@@ -78,7 +78,7 @@ pub fn authorize_delete_records(call: &Call<'_>) -> GuardResult {
     ))
 }
 
-pub fn authorize_describe_producers(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_describe_producers(call: &Call<'_>) -> GuardResult {
     let request: DescribeProducersRequest = call.decode_request()?;
     Ok(call.filter_entries(
         request,
@@ -92,7 +92,7 @@ pub fn authorize_describe_producers(call: &Call<'_>) -> GuardResult {
 ///
 /// A topic that the client may not describe gets the same error whether it exists or not. A missing topic is only
 /// created if the client has Create on that topic or on the cluster.
-pub fn hide_unauthorized_topics(
+pub(crate) fn hide_unauthorized_topics(
     permissions: &Permissions,
     request: &MetadataRequest,
     Outcome { response, to_create }: &mut Outcome,

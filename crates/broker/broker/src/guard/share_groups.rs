@@ -15,7 +15,7 @@ use security::acl::Resource::{Group, Topic};
 use super::call::{Call, GuardResult};
 
 /// ShareGroupHeartbeat requires Read on the group, and Describe on each subscribed topic.
-pub fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
     let request: ShareGroupHeartbeatRequest = call.decode_request()?;
     call.permissions.authorize(Read, Group, &request.group_id)?;
     for name in request.subscribed_topic_names.iter().flatten() {
@@ -25,7 +25,7 @@ pub fn authorize_heartbeat(call: &Call<'_>) -> GuardResult {
 }
 
 /// ShareGroupDescribe requires Describe on the group, and on every topic that is assigned to one of its members.
-pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
     let request: ShareGroupDescribeRequest = call.decode_request()?;
     let response = call.filter_entries(
         request,
@@ -52,7 +52,7 @@ pub fn authorize_describe_groups(call: &Call<'_>) -> GuardResult {
 
 /// DescribeShareGroupOffsets requires Describe on the group and on each topic. An unauthorized topic gets an error if
 /// the request names it, and is omitted if the request asks for all offsets of the group.
-pub fn authorize_describe_offsets(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_describe_offsets(call: &Call<'_>) -> GuardResult {
     let request: DescribeShareGroupOffsetsRequest = call.decode_request()?;
     let groups_wanting_all: SortedSet<Str> =
         request.groups.iter().filter(|it| it.topics.is_none()).map(|it| it.group_id.clone()).collect();
@@ -85,7 +85,7 @@ pub fn authorize_describe_offsets(call: &Call<'_>) -> GuardResult {
     }))
 }
 
-pub fn authorize_alter_offsets(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_alter_offsets(call: &Call<'_>) -> GuardResult {
     let request: AlterShareGroupOffsetsRequest = call.decode_request()?;
     call.permissions.authorize(Read, Group, &request.group_id)?;
     Ok(call.filter_entries(
@@ -96,7 +96,7 @@ pub fn authorize_alter_offsets(call: &Call<'_>) -> GuardResult {
     ))
 }
 
-pub fn authorize_delete_offsets(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_delete_offsets(call: &Call<'_>) -> GuardResult {
     let request: DeleteShareGroupOffsetsRequest = call.decode_request()?;
     call.permissions.authorize(Delete, Group, &request.group_id)?;
     Ok(call.filter_entries(

@@ -119,7 +119,7 @@ pub(super) fn requirement_of(api: ApiKey, role: Role) -> Option<Requirement> {
 
 /// Serves those parts of a request that its sender is authorized for. An API without an entry in the table is open to
 /// super users only; for anyone else the connection is closed.
-pub fn authorize_and_handle(call: &Call<'_>, role: Role) -> ServiceResponse {
+pub(crate) fn authorize_and_handle(call: &Call<'_>, role: Role) -> ServiceResponse {
     if !call.permissions.are_restricted() {
         return call.run_handler();
     }

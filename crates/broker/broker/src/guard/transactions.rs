@@ -13,7 +13,7 @@ use super::call::{Call, GuardResult};
 
 /// A transactional producer needs Write on its transactional ID. An idempotent producer needs either Write on some
 /// topic or IdempotentWrite on the cluster.
-pub fn authorize_init_producer_id(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_init_producer_id(call: &Call<'_>) -> GuardResult {
     match call.decode_request::<InitProducerIdRequest>()?.transactional_id {
         Some(id) => call.permissions.authorize(Write, TransactionalId, &id)?,
         None if call.permissions.allows_on_any(Write, Topic) => {}
@@ -22,7 +22,7 @@ pub fn authorize_init_producer_id(call: &Call<'_>) -> GuardResult {
     Ok(call.run_handler())
 }
 
-pub fn authorize_add_partitions(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_add_partitions(call: &Call<'_>) -> GuardResult {
     // From version 4 on, only brokers send this request.
     if call.context.api_version >= 4 {
         call.permissions.authorize_on_cluster(ClusterAction)?;
@@ -48,7 +48,7 @@ pub fn authorize_add_partitions(call: &Call<'_>) -> GuardResult {
     ))
 }
 
-pub fn authorize_add_offsets(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_add_offsets(call: &Call<'_>) -> GuardResult {
     let request: AddOffsetsToTxnRequest = call.decode_request()?;
     call.permissions.authorize(Write, TransactionalId, &request.transactional_id)?;
     call.permissions.authorize(Read, Group, &request.group_id)?;
@@ -56,7 +56,7 @@ pub fn authorize_add_offsets(call: &Call<'_>) -> GuardResult {
 }
 
 /// TxnOffsetCommit requires Write on the transactional ID, and Read on the group and on each topic.
-pub fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
     let request: TxnOffsetCommitRequest = call.decode_request()?;
     let guard_topics = |request: TxnOffsetCommitRequest| {
         call.filter_entries(
@@ -73,14 +73,14 @@ pub fn authorize_offset_commit(call: &Call<'_>) -> GuardResult {
     Ok(guard_topics(request))
 }
 
-pub fn authorize_end_txn(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_end_txn(call: &Call<'_>) -> GuardResult {
     call.permissions.authorize(Write, TransactionalId, &call.decode_request::<EndTxnRequest>()?.transactional_id)?;
     Ok(call.run_handler())
 }
 
 /// WriteTxnMarkers requires Alter on the cluster (for an administrator who aborts a transaction) or ClusterAction (for
 /// a transaction coordinator).
-pub fn authorize_write_markers(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_write_markers(call: &Call<'_>) -> GuardResult {
     if !call.permissions.allows_on_cluster(Alter) {
         call.permissions.authorize_on_cluster(ClusterAction)?;
     }
@@ -88,7 +88,7 @@ pub fn authorize_write_markers(call: &Call<'_>) -> GuardResult {
 }
 
 /// DescribeTransactions requires Describe on each transactional ID, and omits topics that the client may not describe.
-pub fn authorize_describe_transactions(call: &Call<'_>) -> GuardResult {
+pub(crate) fn authorize_describe_transactions(call: &Call<'_>) -> GuardResult {
     let request: DescribeTransactionsRequest = call.decode_request()?;
     let response = call.filter_entries(
         request,
@@ -103,7 +103,7 @@ pub fn authorize_describe_transactions(call: &Call<'_>) -> GuardResult {
     }))
 }
 
-pub fn filter_listed_transactions(call: &Call<'_>) -> GuardResult {
+pub(crate) fn filter_listed_transactions(call: &Call<'_>) -> GuardResult {
     Ok(call.edit_response(call.run_handler(), |response: &mut ListTransactionsResponse, permissions| {
         response.transaction_states.retain(|it| permissions.allows(Describe, TransactionalId, &it.transactional_id));
     }))

@@ -17,7 +17,7 @@ use protocol::{ErrorCode, Str};
 use security::acl::{Acl, Filter};
 use security::quota::{CLIENT_ID, Entity, IP, USER};
 
-pub fn describe_acls(access: &Access, request: DescribeAclsRequest) -> DescribeAclsResponse {
+pub(crate) fn describe_acls(access: &Access, request: DescribeAclsRequest) -> DescribeAclsResponse {
     // DescribeAcls has the same filter fields as DeleteAcls, so both use the same matching code.
     let fields = DeleteAclsFilter {
         resource_type_filter: request.resource_type_filter,
@@ -67,7 +67,7 @@ const MATCH_EXACT: i8 = 0;
 const MATCH_DEFAULT: i8 = 1;
 const MATCH_ANY: i8 = 2;
 
-pub fn describe_quotas(access: &Access, request: &DescribeClientQuotasRequest) -> DescribeClientQuotasResponse {
+pub(crate) fn describe_quotas(access: &Access, request: &DescribeClientQuotasRequest) -> DescribeClientQuotasResponse {
     let wanted = &request.components;
     if let Some((code, why)) = find_filter_error(wanted) {
         return DescribeClientQuotasResponse {
@@ -118,7 +118,7 @@ fn find_filter_error(wanted: &[ComponentData]) -> Option<(ErrorCode, &'static st
     }
 }
 
-pub fn describe_scram_users(
+pub(crate) fn describe_scram_users(
     access: &Access,
     request: &DescribeUserScramCredentialsRequest,
 ) -> DescribeUserScramCredentialsResponse {

@@ -18,7 +18,7 @@ pub enum Change {
 
 impl Change {
     /// The change without endpoints, which the state machine does not need.
-    pub const fn to_raft_change(&self) -> VoterChange {
+    pub(crate) const fn to_raft_change(&self) -> VoterChange {
         match self {
             Self::Add(entry) => VoterChange::Add(key_of(entry)),
             Self::Remove(key) => VoterChange::Remove(*key),

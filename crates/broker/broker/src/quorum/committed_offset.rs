@@ -12,7 +12,7 @@ use runtime::{Disk, OpenMode};
 /// Kafka deletes files with this suffix at startup, so the value cannot outlive changes that Kafka makes to the log.
 const REACH_FILE: &str = "committed-offset.deleted";
 /// An operator creates this file to accept that the log ends before the stored offset.
-pub const LOST_CHANGES_FILE: &str = "lost-changes";
+pub(crate) const LOST_CHANGES_FILE: &str = "lost-changes";
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]

@@ -7,7 +7,7 @@ use storage::QuorumState;
 use super::voters::Voters;
 
 /// The election state that the file's content describes.
-pub fn election_of(state: &QuorumState) -> Election {
+pub(crate) fn election_of(state: &QuorumState) -> Election {
     let known = |node: NodeId| (!node.is_none()).then_some(node);
     Election {
         epoch: state.epoch,
@@ -19,7 +19,7 @@ pub fn election_of(state: &QuorumState) -> Election {
 /// The file's content for an election state. With static voters, the file has version 0, which lists the voters but
 /// lacks the directory id of the candidate that got the vote. With dynamic voters it has version 1, which has that
 /// directory id and no voters.
-pub fn to_quorum_state(election: &Election, voters: &Voters) -> QuorumState {
+pub(crate) fn to_quorum_state(election: &Election, voters: &Voters) -> QuorumState {
     let in_log = voters.kraft_version() > 0;
     QuorumState {
         leader: election.leader.unwrap_or(NodeId::NONE),

@@ -49,17 +49,17 @@ impl Feed {
     }
 
     /// Queues a snapshot from the leader, which replaces the log up to its end offset.
-    pub fn set_snapshot(&mut self, state: State) {
+    pub(crate) fn set_snapshot(&mut self, state: State) {
         self.snapshot = Some(state);
     }
 
     /// Asks the image to write a snapshot.
-    pub fn request_snapshot(&mut self, writer: StateWriter) {
+    pub(crate) fn request_snapshot(&mut self, writer: StateWriter) {
         (self.image)(ImageEvent::Write(writer));
     }
 
     /// Delivers the queued snapshot if all of it is known to be committed. Returns whether it did.
-    pub fn deliver_snapshot(&mut self) -> bool {
+    pub(crate) fn deliver_snapshot(&mut self) -> bool {
         let high_watermark = self.high_watermark;
         let Some(state) = self.snapshot.take_if(|state| state.snapshot.id.end <= high_watermark) else { return false };
         let end = state.snapshot.id.end;
@@ -76,7 +76,7 @@ impl Feed {
     }
 
     /// Sends an event to the controller, if this node has one.
-    pub fn notify_controller(&mut self, event: ControllerEvent) {
+    pub(crate) fn notify_controller(&mut self, event: ControllerEvent) {
         if let Some(controller) = &mut self.controller {
             controller(event);
         }
@@ -91,19 +91,19 @@ impl Feed {
         }
     }
 
-    pub fn on_elected(&mut self, epoch: LeaderEpoch, start: Offset) {
+    pub(crate) fn on_elected(&mut self, epoch: LeaderEpoch, start: Offset) {
         assert_eq!(start, self.controller_end, "the host has not replayed everything below its first record");
         self.active_epoch = Some(epoch);
         self.notify_controller(ControllerEvent::Elected { epoch, start });
     }
 
-    pub fn on_leadership_lost(&mut self, epoch: LeaderEpoch) {
+    pub(crate) fn on_leadership_lost(&mut self, epoch: LeaderEpoch) {
         assert_eq!(self.active_epoch.take(), Some(epoch), "the host lost an epoch that it did not lead");
         self.notify_controller(ControllerEvent::Lost { epoch });
     }
 
     /// The range that has to be read from the log next, if there is one. The end is exclusive.
-    pub fn range_to_read(&self) -> Option<(Offset, Offset)> {
+    pub(crate) fn range_to_read(&self) -> Option<(Offset, Offset)> {
         inject!(metadata_applied_in_bulk if self.controller.is_none() && self.controller_end == self.image_end, {
             if self.high_watermark < self.image_end.plus(4) {
                 return None;
@@ -125,7 +125,7 @@ impl Feed {
     }
 
     /// Delivers committed batches to the image, and to a standby controller those that it does not have yet.
-    pub fn deliver_batches(&mut self, batches: Vec<CommittedBatch>) {
+    pub(crate) fn deliver_batches(&mut self, batches: Vec<CommittedBatch>) {
         let Some(last) = batches.last() else { return };
         assert_eq!(batches[0].base, self.image_end, "a gap in what is committed");
         self.image_end = last.last.plus(1);

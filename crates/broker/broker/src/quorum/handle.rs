@@ -67,7 +67,7 @@ impl Handle {
     }
 
     /// The level of the feature `kraft.version`: 0 for static voters, 1 if the metadata log contains the voter set.
-    pub fn kraft_version(&self) -> i16 {
+    pub(crate) fn kraft_version(&self) -> i16 {
         self.identity.voters.kraft_version()
     }
 

@@ -73,7 +73,7 @@ fn check_record(offset: Offset, value: bytes::Bytes) -> Result<MetadataRecord, U
 }
 
 /// Checks the records of a snapshot whose last offset is `last`. Returns whether one of them sets `metadata.version`.
-pub fn check_snapshot(last: Offset, records: &[bytes::Bytes]) -> Result<bool, UnsupportedMetadata> {
+pub(crate) fn check_snapshot(last: Offset, records: &[bytes::Bytes]) -> Result<bool, UnsupportedMetadata> {
     let mut has_metadata_version = false;
     for value in records {
         let record = check_record(last, value.clone())?;
@@ -143,7 +143,7 @@ pub async fn scan_log(
 
 /// Reads the CRC of the batch at offset 0, which [`scan_log`] skips if a snapshot covers it. `None` if the batch cannot
 /// be read.
-pub async fn read_first_crc(log: &mut Log, inbox: &mut Inbox<Message>) -> Option<u32> {
+pub(crate) async fn read_first_crc(log: &mut Log, inbox: &mut Inbox<Message>) -> Option<u32> {
     let data = match log.read(Offset::ZERO, log.log_end_offset(), 0, true).ok()? {
         Reading::Ready(data) => data,
         Reading::Pending(_) => pending(log, inbox).await.ok()?,

@@ -45,7 +45,7 @@ pub(crate) use driver::RoomIsComing;
 pub use handle::{Ended, Handle, Status};
 pub use log_scan::UnsupportedMetadata;
 pub use open::{OpenError, Opened, open};
-pub use records::decode_record;
+pub(crate) use records::decode_record;
 pub(crate) use voters::{Entry, OwnEntry};
 pub use wire::METADATA_TOPIC;
 pub use writer::StateWriter;

@@ -362,7 +362,7 @@ impl Opened {
     }
 
     /// Takes the bootstrap records from `kafka-storage format`, if they have yet to be written to the log.
-    pub fn take_formatted(&mut self) -> Option<Vec<MetadataRecord>> {
+    pub(crate) fn take_formatted(&mut self) -> Option<Vec<MetadataRecord>> {
         self.formatted.take()
     }
 

@@ -36,7 +36,7 @@ pub struct Origin {
 impl Origin {
     /// Checks whether an event shows that the cluster already exists, for a node that started with an empty log and is
     /// in `epoch`. Returns whether there is such evidence, from this event or from before.
-    pub fn look_for_existing_cluster(&mut self, event: &Event, epoch: LeaderEpoch) -> bool {
+    pub(crate) fn look_for_existing_cluster(&mut self, event: &Event, epoch: LeaderEpoch) -> bool {
         self.cluster_exists |= match event {
             Event::Request { request: Request::Vote(vote), .. } => vote.last_offset > NEW_CLUSTER_END_OFFSET_MAX,
             Event::Request { request: Request::Fetch(fetch), .. } => fetch.offset > NEW_CLUSTER_END_OFFSET_MAX,
@@ -52,7 +52,7 @@ impl Origin {
     }
 
     /// The tagged fields for this node's requests: the CRC of its first batch, once that batch is committed.
-    pub fn tagged_fields(&self) -> Vec<RawTaggedField> {
+    pub(crate) fn tagged_fields(&self) -> Vec<RawTaggedField> {
         match self.first_batch {
             Some(checksum) if self.is_committed => {
                 vec![RawTaggedField { tag: FIRST_BATCH_CRC_TAG, data: checksum.to_be_bytes().to_vec().into() }]
@@ -63,7 +63,7 @@ impl Origin {
 
     /// Rejects a request from a node whose log starts with a different batch. While this node's first batch is
     /// uncommitted, a leader may still have to replace it, so only Fetch requests are rejected.
-    pub fn check_same_log(&self, fields: &[RawTaggedField], is_fetch: bool) -> Result<(), ErrorCode> {
+    pub(crate) fn check_same_log(&self, fields: &[RawTaggedField], is_fetch: bool) -> Result<(), ErrorCode> {
         if let Some(own_crc) = self.first_batch
             && (self.is_committed || is_fetch)
             && fields.iter().any(|field| field.tag == FIRST_BATCH_CRC_TAG && field.data[..] != own_crc.to_be_bytes())

@@ -48,7 +48,7 @@ pub fn encode(batch: &raft::Batch, voter_set: &Voters) -> Batch {
 
 /// Validates the batches of a Fetch response. Returns those before the first one that is incomplete or has a wrong CRC.
 /// That batch is fetched again.
-pub fn validate_fetched(bytes: Chunks) -> Records {
+pub(crate) fn validate_fetched(bytes: Chunks) -> Records {
     let mut batches = Vec::new();
     let mut valid_bytes = 0;
     for batch in Batches::new(bytes.clone()) {
@@ -108,7 +108,7 @@ pub fn decode(bytes: Chunks, from: Offset) -> Result<Vec<CommittedBatch>, BatchE
 ///
 /// # Panics
 /// If the value is not a metadata record that this version knows.
-pub fn decode_record(offset: Offset, value: &bytes::Bytes) -> MetadataRecord {
+pub(crate) fn decode_record(offset: Offset, value: &bytes::Bytes) -> MetadataRecord {
     match MetadataRecord::decode_framed(value.clone()) {
         Ok((record, _)) => record,
         Err(error) => panic!("metadata record at offset {offset}: {error}"),

@@ -260,7 +260,7 @@ pub async fn read_initial_voters(files: &SnapshotFiles) -> Result<Option<VotersR
 }
 
 /// Writes the bootstrap snapshot with the initial voter set, which [`read_initial_voters`] reads.
-pub async fn write_initial_voters(
+pub(crate) async fn write_initial_voters(
     files: &SnapshotFiles,
     voters: VotersRecord,
     now: Timestamp,

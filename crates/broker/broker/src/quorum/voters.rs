@@ -29,7 +29,7 @@ pub enum Voters {
 
 impl Voters {
     /// The level of the feature `kraft.version`.
-    pub const fn kraft_version(&self) -> i16 {
+    pub(crate) const fn kraft_version(&self) -> i16 {
         match self {
             Self::Static(_) => 0,
             Self::Dynamic(_) => 1,
@@ -65,7 +65,7 @@ impl Voters {
     }
 
     /// The control records that store this voter set in the log or in a snapshot. Static voters have none.
-    pub fn control_records(&self) -> Vec<ControlRecord> {
+    pub(crate) fn control_records(&self) -> Vec<ControlRecord> {
         match self {
             Self::Static(_) => Vec::new(),
             Self::Dynamic(record) => {
@@ -80,7 +80,11 @@ impl Voters {
     ///
     /// # Panics
     /// If the voters are already dynamic.
-    pub fn to_record(&self, directories: &BTreeMap<NodeId, Uuid>, listener: &str) -> Result<VotersRecord, NodeId> {
+    pub(crate) fn to_record(
+        &self,
+        directories: &BTreeMap<NodeId, Uuid>,
+        listener: &str,
+    ) -> Result<VotersRecord, NodeId> {
         let Self::Static(voters) = self else { panic!("the log names them already") };
         let to_entry = |voter: &Voter| {
             let directory = directories.get(&voter.id).copied().filter(|directory| !directory.is_zero());
@@ -157,7 +161,7 @@ fn endpoint(listener: &str, address: &Address) -> Endpoint {
 }
 
 /// The voter set in a batch, if it is a control batch with a VotersRecord.
-pub fn voters_in_batch(batch: &Batch) -> Result<Option<VotersRecord>, BatchError> {
+pub(crate) fn voters_in_batch(batch: &Batch) -> Result<Option<VotersRecord>, BatchError> {
     let mut found = None;
     if batch.header.is_control() {
         for record in batch.records()? {
@@ -190,7 +194,7 @@ impl VoterSetHistory {
     }
 
     /// The level of the feature `kraft.version`.
-    pub const fn kraft_version(&self) -> i16 {
+    pub(crate) const fn kraft_version(&self) -> i16 {
         if self.voter_sets.is_empty() { self.first.kraft_version() } else { 1 }
     }
 
@@ -201,7 +205,7 @@ impl VoterSetHistory {
     }
 
     /// Adds the voter set of the batch at offset `base`, unless it equals the latest one.
-    pub fn add_voter_set(&mut self, base: Offset, voters: VotersRecord) {
+    pub(crate) fn add_voter_set(&mut self, base: Offset, voters: VotersRecord) {
         let voters = Voters::Dynamic(voters);
         if voters != self.latest()
             && let Voters::Dynamic(voters) = voters
@@ -212,7 +216,7 @@ impl VoterSetHistory {
 
     /// Replaces the history with the voter set of a snapshot whose last offset is `last`. Returns whether the voters
     /// have changed.
-    pub fn reset_to_snapshot(&mut self, last: Offset, voters: Option<VotersRecord>) -> bool {
+    pub(crate) fn reset_to_snapshot(&mut self, last: Offset, voters: Option<VotersRecord>) -> bool {
         let before = self.latest();
         self.voter_sets.clear();
         self.voter_sets.extend(voters.map(|voters| (last, voters)));
@@ -220,7 +224,7 @@ impl VoterSetHistory {
     }
 
     /// Adds the voter sets in fetched batches that are being appended. Returns whether the voters have changed.
-    pub fn scan_batches(&mut self, bytes: Chunks) -> bool {
+    pub(crate) fn scan_batches(&mut self, bytes: Chunks) -> bool {
         let before = self.voter_sets.len();
         for batch in Batches::new(bytes).map_while(Result::ok) {
             // The batch was validated when it was fetched.
@@ -297,7 +301,7 @@ impl SharedVoterSet {
     }
 
     /// Compares this node's entry in the voter set with its configuration.
-    pub fn own_entry(&self) -> OwnEntry {
+    pub(crate) fn own_entry(&self) -> OwnEntry {
         self.with(|known| {
             let mut own = known.own.clone();
             let Voters::Dynamic(record) = &known.voters else {
@@ -335,7 +339,7 @@ impl SharedVoterSet {
 
     /// The voter set that this node writes when it becomes leader. Its own endpoints are first updated from its
     /// configuration, because they may have changed since the log recorded them.
-    pub fn with_own_endpoints(&self) -> Voters {
+    pub(crate) fn with_own_endpoints(&self) -> Voters {
         self.with(|known| {
             if let Voters::Dynamic(record) = &mut known.voters
                 && !known.own.endpoints.is_empty()
@@ -353,12 +357,12 @@ impl SharedVoterSet {
     }
 
     /// The level of the feature `kraft.version`.
-    pub fn kraft_version(&self) -> i16 {
+    pub(crate) fn kraft_version(&self) -> i16 {
         self.with(|known| known.voters.kraft_version())
     }
 
     /// The voters and their addresses.
-    pub fn with_addresses(&self) -> Vec<Voter> {
+    pub(crate) fn with_addresses(&self) -> Vec<Voter> {
         self.with(|known| {
             let id_and_address = |key: VoterKey| Some((key.id, known.voters.address(key.id, &known.listener)?));
             known

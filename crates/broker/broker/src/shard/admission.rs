@@ -80,14 +80,14 @@ impl Admission {
     }
 
     /// Forgets a log found at startup, once it has been opened or removed and so needs no recovery.
-    pub fn forget_stored_log(&mut self, name: &TopicPartition, directory: usize) {
+    pub(crate) fn forget_stored_log(&mut self, name: &TopicPartition, directory: usize) {
         if self.stored[directory].remove(name).is_some_and(|stored| !stored.is_clean) {
             self.file_limits.unrecovered.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
     /// Forgets the logs of a failed directory. It gets no clean shutdown marker, so they need not count as unrecovered.
-    pub fn forget_directory(&mut self, directory: usize) {
+    pub(crate) fn forget_directory(&mut self, directory: usize) {
         let unrecovered = std::mem::take(&mut self.stored[directory]).values().filter(|it| !it.is_clean).count();
         self.file_limits.unrecovered.fetch_sub(unrecovered, Ordering::Relaxed);
     }
@@ -127,7 +127,7 @@ impl Admission {
     }
 
     /// Schedules a retry for a log that could not be opened.
-    pub fn postpone(&mut self, now: Monotonic, id: TopicIdPartition, name: TopicPartition, why: impl Display) {
+    pub(crate) fn postpone(&mut self, now: Monotonic, id: TopicIdPartition, name: TopicPartition, why: impl Display) {
         if self.warning.allows(now) {
             let others = self.postponed.len();
             tracing::error!(partition = %name, others, "this partition is offline until resources are free; the others are served: {why}");
@@ -137,7 +137,7 @@ impl Admission {
     }
 
     /// Takes the postponed log that has waited longest.
-    pub fn next_postponed(&mut self, now: Monotonic) -> Option<(TopicIdPartition, TopicPartition)> {
+    pub(crate) fn next_postponed(&mut self, now: Monotonic) -> Option<(TopicIdPartition, TopicPartition)> {
         let next = self.postponed.pop_front();
         self.retry_at = if self.postponed.is_empty() { Monotonic::NEVER } else { now + RETRY_BACKOFF };
         next

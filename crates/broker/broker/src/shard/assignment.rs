@@ -24,7 +24,7 @@ use crate::image::ImageChanged;
 
 impl Shard {
     /// Applies a new metadata image: first brokers and configurations, then deleted topics, then partitions.
-    pub fn image_changed(&mut self, changed: &ImageChanged) {
+    pub(crate) fn image_changed(&mut self, changed: &ImageChanged) {
         if self.stopping.is_some() {
             return;
         }
@@ -144,7 +144,7 @@ impl Shard {
     }
 
     /// Applies the current topic and broker configurations to all open partitions.
-    pub fn configs_changed(&mut self, image: &Image) {
+    pub(crate) fn configs_changed(&mut self, image: &Image) {
         for slot in self.slots.values_mut() {
             if let Slot::Open(hosted, _) = slot {
                 let topic = hosted.name.topic.clone();
@@ -163,7 +163,12 @@ impl Shard {
     }
 
     /// Opens, updates or removes this broker's replica to match the partition's new state.
-    pub fn partition_changed(&mut self, id: TopicIdPartition, topic: &Str, registration: &PartitionRegistration) {
+    pub(crate) fn partition_changed(
+        &mut self,
+        id: TopicIdPartition,
+        topic: &Str,
+        registration: &PartitionRegistration,
+    ) {
         if owner(topic, id.partition, self.count) != self.index {
             return;
         }
@@ -274,7 +279,7 @@ impl Shard {
     }
 
     /// Retries the postponed log that has waited longest.
-    pub fn open_postponed(&mut self) {
+    pub(crate) fn open_postponed(&mut self) {
         while let Some((id, name)) = self.admission.next_postponed(self.ctx.now.mono) {
             if matches!(self.slots.get(&id), Some(Slot::Failed)) && !self.placement.offline.contains(&id) {
                 return self.open(id, name);
@@ -406,7 +411,7 @@ impl Shard {
 
     /// Renames as a stray every log in this log directory that the metadata does not assign to this broker, or that has
     /// the wrong topic id. Also resumes deletions that the previous process did not finish.
-    pub fn remove_stray_logs(&mut self, image: &Image, directory: usize) {
+    pub(crate) fn remove_stray_logs(&mut self, image: &Image, directory: usize) {
         let storage = self.ctx.directories.all[directory].storage.clone();
         for found in &storage.startup.partitions {
             let is_chosen = self.placement.places.get(&found.partition) == Some(&directory);
@@ -460,7 +465,7 @@ impl Shard {
     }
 
     /// Deletes an already renamed partition directory after `log.segment.delete.delay.ms`.
-    pub fn delete_later(&self, directory: usize, dir: String) {
+    pub(crate) fn delete_later(&self, directory: usize, dir: String) {
         let log_dir = self.ctx.directories.dir(directory).clone();
         let file_limits = self.ctx.file_limits.clone();
         let delay = file_limits.delete_delay(directory, self.delete_delay());
@@ -476,7 +481,7 @@ impl Shard {
     /// 3. Otherwise the partition stays offline until the operator decides.
     ///
     /// Kafka always renames such a log as a stray, and serves an empty one.
-    pub fn recover_topic_id(&mut self, image: &Image, found: &FoundPartition, topic_id: Uuid) {
+    pub(crate) fn recover_topic_id(&mut self, image: &Image, found: &FoundPartition, topic_id: Uuid) {
         let FoundPartition { dir, partition: name, damage, .. } = found;
         let why = damage.as_deref().unwrap_or("it is missing");
         let id = TopicIdPartition { topic_id, partition: name.partition };
@@ -550,7 +555,7 @@ impl Shard {
     }
 
     /// Ends all work of a partition that has been taken out of its slot. `event` tells its state machine why.
-    pub fn shut_down_partition(&mut self, hosted: &mut HostedPartition, event: Event) {
+    pub(crate) fn shut_down_partition(&mut self, hosted: &mut HostedPartition, event: Event) {
         self.gone += hosted.traffic;
         hosted.run(&mut self.ctx, event);
         hosted.end_repair(&self.ctx);
@@ -582,7 +587,7 @@ impl Shard {
 
     /// Renames the log of this name as a stray or for deletion. A log in an offline directory stays until the next
     /// start.
-    pub fn remove_log(&mut self, name: TopicPartition, is_stray: bool) {
+    pub(crate) fn remove_log(&mut self, name: TopicPartition, is_stray: bool) {
         self.removed_names.insert(name.clone());
         self.placement.promotions.remove(&name);
         let disposal = if is_stray { Disposal::Stray } else { Disposal::After(self.delete_delay()) };
@@ -600,7 +605,7 @@ impl Shard {
 
     /// Renames `dir` in a log directory, and deletes it as `disposal` says. No log of this name is opened before the
     /// rename.
-    pub fn remove_directory(&mut self, name: TopicPartition, directory: usize, dir: String, disposal: Disposal) {
+    pub(crate) fn remove_directory(&mut self, name: TopicPartition, directory: usize, dir: String, disposal: Disposal) {
         let (done, forgotten) = oneshot::channel();
         if self.placement.places.get(&name) != Some(&directory) {
             self.checkpoints[directory].post(Report::Gone(name.clone(), done));
@@ -612,7 +617,7 @@ impl Shard {
     }
 
     /// A random id that makes the name of a renamed directory unique.
-    pub fn random_id(&mut self) -> Uuid {
+    pub(crate) fn random_id(&mut self) -> Uuid {
         let mut id = [0; 16];
         self.random.fill_bytes(&mut id);
         Uuid(id)
@@ -620,7 +625,7 @@ impl Shard {
 
     /// Records that a task no longer uses a directory of this name. After the last one, a waiting log of the same name
     /// is opened.
-    pub fn on_directory_released(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {
+    pub(crate) fn on_directory_released(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {
         if let Some(error) = error {
             self.ctx.fatal.get_or_insert(error.to_fatal_of("directory", name));
         }

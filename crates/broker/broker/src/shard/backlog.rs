@@ -18,8 +18,8 @@ use super::requests::produce::{ProducePart, ProduceReply};
 /// The maximum number of partitions served in one slice, however fast the machine is.
 const SLICE_PARTITIONS_MAX: usize = 4096;
 /// This many partitions of a request are served even after the time slice, unless their batches are large.
-pub const GUARANTEED_PARTITIONS: usize = 4;
-pub const LARGE_BATCH_BYTES: usize = 64 << 10;
+pub(crate) const GUARANTEED_PARTITIONS: usize = 4;
+pub(crate) const LARGE_BATCH_BYTES: usize = 64 << 10;
 
 /// The amount of work that a shard does before it checks its timers and yields to other tasks.
 pub struct Slice {
@@ -39,7 +39,7 @@ impl Slice {
     }
 
     /// Counts one partition against the slice. Returns whether the slice has room for it.
-    pub fn admit_partition(&mut self, env: &Env) -> bool {
+    pub(crate) fn admit_partition(&mut self, env: &Env) -> bool {
         self.parts = self.parts.saturating_sub(1);
         self.parts > 0 && !self.turn.is_over(env)
     }
@@ -78,11 +78,11 @@ impl Backlog {
     }
 
     /// Whether batches are queued for this partition. A later batch must not overtake them.
-    pub fn has_appends(&self, partition: TopicIdPartition) -> bool {
+    pub(crate) fn has_appends(&self, partition: TopicIdPartition) -> bool {
         self.appends.contains_key(&partition)
     }
 
-    pub fn push_append(&mut self, append: Append) {
+    pub(crate) fn push_append(&mut self, append: Append) {
         let partition = append.part.partition;
         let queue = self.appends.entry(partition).or_insert_with(|| {
             self.order.push_back(partition);
@@ -91,7 +91,7 @@ impl Backlog {
         queue.push_back(append);
     }
 
-    pub fn pop_append(&mut self) -> Option<Append> {
+    pub(crate) fn pop_append(&mut self) -> Option<Append> {
         let partition = self.order.pop_front()?;
         let queue = self.appends.get_mut(&partition).expect("the invariant of the order");
         let append = queue.pop_front();

@@ -100,7 +100,7 @@ pub fn start(env: &Env, directories: &Arc<Directories>, directory: usize) -> Pos
 }
 
 /// The logs that a directory's checkpoints listed at startup, but that the directory did not contain.
-pub fn names_without_log(storage: &Storage) -> SortedSet<TopicPartition> {
+pub(crate) fn names_without_log(storage: &Storage) -> SortedSet<TopicPartition> {
     let startup = &storage.startup;
     let checkpoints = [&startup.high_watermarks, &startup.recovery_points, &startup.log_starts];
     let mut names = SortedSet::new();

@@ -5,12 +5,12 @@ use metadata::{Image, LeaderRecovery};
 use protocol::{Now, TopicPartition};
 
 /// Whether `producer.id.expiration.ms` is below an hour.
-pub fn is_expiration_short(config: &Config) -> bool {
+pub(crate) fn is_expiration_short(config: &Config) -> bool {
     config.numbers.producer_id_expiration_ms < 3_600_000
 }
 
 /// Whether the wall clock has jumped relative to the monotonic clock. In a simulation both start at a whole minute.
-pub fn is_stepped(now: Now) -> bool {
+pub(crate) fn is_stepped(now: Now) -> bool {
     (now.wall.0 - (now.mono.0 / 1_000_000).cast_signed()) % 60_000 != 0
 }
 

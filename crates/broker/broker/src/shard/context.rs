@@ -140,7 +140,7 @@ impl Context {
     }
 
     /// Like [`Sessions::changed`], but a delayed fetch of this shard is woken without a message.
-    pub fn session_changed(&mut self, place: SessionEntry, wakes: bool) {
+    pub(crate) fn session_changed(&mut self, place: SessionEntry, wakes: bool) {
         if let Some(waiting) = self.sessions.mark(place, wakes) {
             self.reply(&waiting, FetchReply::Changed);
         }

@@ -17,7 +17,7 @@ use super::state::Shard;
 const REPLIES_PER_YIELD_CHECK: usize = 64;
 
 impl Shard {
-    pub fn delay_fetch(&mut self, ticket: FetchTicket, fetch: Box<dyn DelayedFetch>) {
+    pub(crate) fn delay_fetch(&mut self, ticket: FetchTicket, fetch: Box<dyn DelayedFetch>) {
         self.delayed_fetches.insert(ticket, fetch);
         self.next_fetch_deadline = self.next_fetch_deadline.min(ticket.deadline);
         self.step_fetch(ticket, FetchEvent::Arrived);
@@ -25,7 +25,7 @@ impl Shard {
 
     /// Expires the delayed fetches whose deadline has passed, and passes the queued replies of partitions to the
     /// others.
-    pub fn serve_fetches(&mut self) {
+    pub(crate) fn serve_fetches(&mut self) {
         let now = self.ctx.now.mono;
         if self.next_fetch_deadline <= now {
             let due: Vec<_> =
@@ -50,7 +50,7 @@ impl Shard {
     }
 
     /// Passes an event to a delayed fetch. Responds if the fetch is complete, and starts the reads that it asks for.
-    pub fn step_fetch(&mut self, ticket: FetchTicket, event: FetchEvent) {
+    pub(crate) fn step_fetch(&mut self, ticket: FetchTicket, event: FetchEvent) {
         let Some(fetch) = self.delayed_fetches.get_mut(&ticket) else { return };
         if fetch.step(self.ctx.now, event, &mut self.reads) {
             self.unwatch(ticket.request);

@@ -25,7 +25,7 @@ impl Shard {
         Ok(hosted.log.producers().iter().map(described).collect())
     }
 
-    pub fn log_sizes(&self) -> Vec<LogSize> {
+    pub(crate) fn log_sizes(&self) -> Vec<LogSize> {
         let size = |slot: &Slot| match slot {
             Slot::Open(hosted, _) => {
                 let lag = hosted.view.high_watermark.0 - hosted.view.log_end_offset.0;
@@ -38,7 +38,7 @@ impl Shard {
     }
 
     /// Lists the logs and future logs with their log directories, for DescribeLogDirs.
-    pub fn placed_logs(&self) -> Vec<PlacedLog> {
+    pub(crate) fn placed_logs(&self) -> Vec<PlacedLog> {
         let mut logs = Vec::new();
         for size in self.log_sizes() {
             // A log that waits for an earlier log of its name to be removed has no directory yet, unless the broker has

@@ -38,12 +38,12 @@ pub struct Directory {
 
 impl Directory {
     /// Whether the directory had no id before this start.
-    pub fn has_new_id(&self) -> bool {
+    pub(crate) fn has_new_id(&self) -> bool {
         self.storage.startup.properties.as_ref().is_none_or(|found| found.directory_id.is_none())
     }
 
     /// Whether the directory contained the log of any topic partition at startup.
-    pub fn had_logs(&self) -> bool {
+    pub(crate) fn had_logs(&self) -> bool {
         self.storage.startup.partitions.iter().any(|log| log.partition.topic != METADATA_TOPIC)
     }
 
@@ -143,7 +143,7 @@ impl Directories {
         lock(&self.state).usages[index].is_offline
     }
 
-    pub fn offline_count(&self) -> usize {
+    pub(crate) fn offline_count(&self) -> usize {
         self.unopened + lock(&self.state).usages.iter().filter(|it| it.is_offline).count()
     }
 
@@ -151,7 +151,7 @@ impl Directories {
         lock(&self.state).usages[index].is_cordoned
     }
 
-    pub fn with_id(&self, id: Uuid) -> Option<usize> {
+    pub(crate) fn with_id(&self, id: Uuid) -> Option<usize> {
         self.all.iter().position(|directory| directory.id == id)
     }
 
@@ -162,7 +162,7 @@ impl Directories {
 
     /// Chooses the directory for a new replica, and counts the replica there. It prefers `wanted`, then the directory
     /// with the fewest replicas. A cordoned directory is chosen only if there is no other.
-    pub fn place_new(&self, wanted: Option<usize>) -> usize {
+    pub(crate) fn place_new(&self, wanted: Option<usize>) -> usize {
         let usages = &mut lock(&self.state).usages;
         let online = (0..usages.len()).filter(|index| !usages[*index].is_offline);
         let best =
@@ -173,7 +173,7 @@ impl Directories {
     }
 
     /// Updates the replica counts when a replica leaves one directory, enters another, or both.
-    pub fn update_replica_counts(&self, from: Option<usize>, to: Option<usize>) {
+    pub(crate) fn update_replica_counts(&self, from: Option<usize>, to: Option<usize>) {
         let usages = &mut lock(&self.state).usages;
         if let Some(from) = from {
             usages[from].replicas -= 1;
@@ -184,7 +184,7 @@ impl Directories {
     }
 
     /// Creates the [`Place`] for a log that is opened in this directory.
-    pub fn place_in(&self, directory: usize) -> Place {
+    pub(crate) fn place_in(&self, directory: usize) -> Place {
         let disk = self.dir(directory).disk().clone();
         if self.all.len() == 1 {
             return Place { directory, movable: None, disk };
@@ -224,12 +224,12 @@ impl Directories {
         }
     }
 
-    pub fn move_rate(&self) -> Option<u64> {
+    pub(crate) fn move_rate(&self) -> Option<u64> {
         lock(&self.state).move_rate
     }
 
     /// Counts copied bytes against the move throttle. Returns the time at which the move may continue.
-    pub fn charge_move(&self, now: Monotonic, bytes: u64) -> Monotonic {
+    pub(crate) fn charge_move(&self, now: Monotonic, bytes: u64) -> Monotonic {
         let mut state = lock(&self.state);
         let Some(rate) = state.move_rate else { return now };
         // Pause for at most a second, because the chunk may have been sized for a higher rate.
@@ -239,7 +239,7 @@ impl Directories {
     }
 
     /// Whether there is a controller, and `metadata.version` lets it store the directories of replicas (KIP-858).
-    pub fn can_assign(&self, image: &Image) -> bool {
+    pub(crate) fn can_assign(&self, image: &Image) -> bool {
         self.link.is_some() && image.version().has_directories()
     }
 
@@ -259,7 +259,7 @@ impl Directories {
 
     /// Takes a directory offline until the next start. Returns `false` if the broker cannot run without it, because it
     /// contains the metadata log or is the last online directory.
-    pub fn take_offline(&self, index: usize, why: &FatalError) -> bool {
+    pub(crate) fn take_offline(&self, index: usize, why: &FatalError) -> bool {
         let mut state = lock(&self.state);
         if state.usages[index].is_offline {
             return true;
@@ -297,7 +297,7 @@ impl Directories {
 }
 
 /// Logs and reports that the broker continues without a directory.
-pub fn announce_offline(env: &Env, directory: &str, why: &str) {
+pub(crate) fn announce_offline(env: &Env, directory: &str, why: &str) {
     instrument::sometimes!("directory_offline");
     tracing::error!(directory, "log directory offline until the next start, the others are served: {why}");
     env.report(Fact::DirectoryOffline { directory: directory.to_owned(), why: why.to_owned() });

@@ -30,7 +30,7 @@ impl Shard {
     }
 
     /// Serves the backlog for one slice, alternating between appends and reads.
-    pub fn serve_backlog(&mut self) {
+    pub(crate) fn serve_backlog(&mut self) {
         while !self.backlog.is_empty() {
             if let Some(Append { acks, part, reply }) = self.backlog.pop_append() {
                 self.produce_part(acks, part, &reply);
@@ -45,7 +45,7 @@ impl Shard {
         }
     }
 
-    pub fn produce_part(&mut self, acks: i16, part: ProducePart, reply: &Post<ProduceReply>) {
+    pub(crate) fn produce_part(&mut self, acks: i16, part: ProducePart, reply: &Post<ProduceReply>) {
         match self.slots.get_mut(&part.partition) {
             _ if self.stopping.is_some() => {}
             Some(Slot::Opening { waiting, .. }) => {
@@ -73,7 +73,7 @@ impl Shard {
     }
 
     /// The error for a partition that this shard does not serve.
-    pub fn unavailable_error(&self, partition: TopicIdPartition) -> ErrorCode {
+    pub(crate) fn unavailable_error(&self, partition: TopicIdPartition) -> ErrorCode {
         match self.slots.get(&partition) {
             Some(Slot::Failed) => ErrorCode::KafkaStorageError,
             _ => ErrorCode::NotLeaderOrFollower,
@@ -106,7 +106,7 @@ impl Shard {
 
     /// Reads one partition, and returns the number of bytes that count against the fetch's limit. With `min_one`, the
     /// first batch is returned even if it exceeds the limit.
-    pub fn fetch_part(
+    pub(crate) fn fetch_part(
         &mut self,
         fetch: &Fetch<ReplyTo>,
         part: &FetchPart,
@@ -142,7 +142,7 @@ impl Shard {
     }
 
     /// Moves new watches into the index by request, from which [`Self::unwatch`] removes them.
-    pub fn index_watches(&mut self) {
+    pub(crate) fn index_watches(&mut self) {
         if self.ctx.watches.is_empty() {
             return;
         }
@@ -162,7 +162,7 @@ impl Shard {
     }
 
     /// Resumes the timestamp lookups that have examined a batch on another thread.
-    pub fn resume_scans(&mut self) {
+    pub(crate) fn resume_scans(&mut self) {
         while let Some(((partition, opening), scan)) = self.ctx.scans.1.try_recv() {
             match self.slots.get_mut(&partition) {
                 Some(Slot::Open(hosted, _)) if hosted.opening == opening && self.stopping.is_none() => {
@@ -174,7 +174,7 @@ impl Shard {
         }
     }
 
-    pub fn list_offset(&mut self, part: ListOffset, reply: &Post<OffsetReply>) {
+    pub(crate) fn list_offset(&mut self, part: ListOffset, reply: &Post<OffsetReply>) {
         match self.slots.get_mut(&part.partition) {
             _ if self.stopping.is_some() => {}
             Some(Slot::Opening { waiting, .. }) => return waiting.push(Waiting::ListOffset(part, reply.clone())),
@@ -210,7 +210,7 @@ impl Shard {
     }
 
     /// Makes all partitions respond to a DeleteRecords request that has timed out.
-    pub fn end_deletions(&mut self, request: RequestId) {
+    pub(crate) fn end_deletions(&mut self, request: RequestId) {
         for slot in self.slots.values_mut() {
             if let Slot::Open(hosted, _) = slot {
                 hosted.end_deletions(&mut self.ctx, request);
@@ -219,7 +219,7 @@ impl Shard {
     }
 
     /// Retries requests that have waited for their partition.
-    pub fn retry_waiting_requests(&mut self, waiting: Vec<Waiting>) {
+    pub(crate) fn retry_waiting_requests(&mut self, waiting: Vec<Waiting>) {
         for waiting in waiting {
             match waiting {
                 Waiting::Produce { acks, part, reply } => self.produce_part(acks, part, &reply),

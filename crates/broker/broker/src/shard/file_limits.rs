@@ -49,7 +49,7 @@ impl FileLimits {
     }
 
     /// Reserves a descriptor for one more replica, if one is available.
-    pub fn reserve_descriptor(&self) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn reserve_descriptor(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.replica_permits).try_acquire_owned().ok()
     }
 

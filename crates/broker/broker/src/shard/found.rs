@@ -21,7 +21,10 @@ pub struct Found {
 
 impl Directories {
     /// Lists the copies of each partition that `wanted` accepts, except for the metadata log.
-    pub fn found_copies(&self, wanted: &dyn Fn(&TopicPartition) -> bool) -> SortedMap<TopicPartition, Vec<Found>> {
+    pub(crate) fn found_copies(
+        &self,
+        wanted: &dyn Fn(&TopicPartition) -> bool,
+    ) -> SortedMap<TopicPartition, Vec<Found>> {
         let retired: SortedSet<&String> = self.all.iter().flat_map(|it| &it.storage.startup.to_delete).collect();
         let mut all: SortedMap<TopicPartition, Vec<Found>> = SortedMap::new();
         for (directory, opened) in self.all.iter().enumerate() {
@@ -51,7 +54,7 @@ impl Directories {
     }
 
     /// The index of the log directory that has the id `assigned`, or whose id was marked as missing to give `assigned`.
-    pub fn index_of_assigned(&self, assigned: Uuid) -> Option<usize> {
+    pub(crate) fn index_of_assigned(&self, assigned: Uuid) -> Option<usize> {
         self.all.iter().position(|it| assigned == it.id || assigned == mark_missing(it.id))
     }
 
@@ -77,7 +80,7 @@ impl Directories {
 
     /// The index of the copy that is the log of a replica, or `None` if the replica has no log. All `copies` have the
     /// replica's topic id.
-    pub fn choose_among(&self, copies: &[Found], assigned: Uuid) -> Result<Option<usize>, Undecided> {
+    pub(crate) fn choose_among(&self, copies: &[Found], assigned: Uuid) -> Result<Option<usize>, Undecided> {
         let index = self.index_of_assigned(assigned);
         // When a replica goes offline, the metadata loses the directory of its future log.
         let is_assigned = |it: &Found| Some(it.directory) == index || assigned == LOST && it.kind == CopyKind::Future;

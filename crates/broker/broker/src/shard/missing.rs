@@ -20,13 +20,13 @@ use super::checkpoint::Report;
 use super::state::{Shard, Slot};
 
 /// The mark that a missing replica should have. `assigned` is its current directory id or mark in the metadata.
-pub fn wanted_mark(partition: &PartitionRegistration, assigned: Uuid) -> Uuid {
+pub(crate) fn wanted_mark(partition: &PartitionRegistration, assigned: Uuid) -> Uuid {
     if partition.leader.is_none() { mark_missing(assigned) } else { COPYING }
 }
 
 impl Shard {
     /// Opens a missing replica if the state of its partition allows it, and otherwise keeps it offline.
-    pub fn update_missing(&mut self, id: TopicIdPartition, name: TopicPartition, state: &PartitionRegistration) {
+    pub(crate) fn update_missing(&mut self, id: TopicIdPartition, name: TopicPartition, state: &PartitionRegistration) {
         let node = self.ctx.node;
         if state.leader == node {
             instrument::sometimes!("missing_log_loss_accepted");
@@ -53,7 +53,7 @@ impl Shard {
     }
 
     /// Removes the mark of a replica whose missing log has been copied from the leader.
-    pub fn unmark_if_copied(&mut self, id: TopicIdPartition) {
+    pub(crate) fn unmark_if_copied(&mut self, id: TopicIdPartition) {
         if !self.placement.copying.contains(&id) {
             return;
         }
@@ -74,7 +74,7 @@ impl Shard {
 
     /// Writes a checkpoint into unused directories, so that the next start can tell them from empty mount points. A
     /// node's only directory needs none if the metadata has its id and its metadata log proves that it is in use.
-    pub fn mark_directories_used(&self) {
+    pub(crate) fn mark_directories_used(&self) {
         let is_only = self.ctx.config.layout().all().count() == 1;
         let is_identified = is_only && self.image.as_ref().is_some_and(|image| image.version().has_directories());
         for (index, directory) in self.ctx.directories.all.iter().enumerate() {

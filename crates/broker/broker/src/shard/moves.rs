@@ -13,7 +13,7 @@ use super::requests::directories::{DirectoryRequest, MoveEnd, MoveStep};
 use super::state::{MoveStage, ReplicaMove, Shard, Slot};
 
 impl Shard {
-    pub fn directory_request(&mut self, request: DirectoryRequest) {
+    pub(crate) fn directory_request(&mut self, request: DirectoryRequest) {
         match request {
             DirectoryRequest::Describe(reply) => reply.post(self.placed_logs()),
             DirectoryRequest::Move { assignments, reply } => {
@@ -54,7 +54,7 @@ impl Shard {
 
     /// Starts the move that a client has requested, once the log is open and no other move of it is running. A missing
     /// log is first copied from its leader, because a move would replace its mark in the metadata.
-    pub fn start_requested_move(&mut self, id: TopicIdPartition) {
+    pub(crate) fn start_requested_move(&mut self, id: TopicIdPartition) {
         if self.stopping.is_some() || self.placement.moves.contains_key(&id) || self.placement.copying.contains(&id) {
             return;
         }
@@ -81,7 +81,7 @@ impl Shard {
     }
 
     /// Cancels a move, unless its renames may have begun.
-    pub fn cancel_move(&mut self, id: TopicIdPartition) {
+    pub(crate) fn cancel_move(&mut self, id: TopicIdPartition) {
         let assigned = self.assigned_directory(id);
         let Some(current) = self.placement.moves.get_mut(&id) else { return };
 

@@ -197,7 +197,7 @@ impl Removal {
 }
 
 /// Deletes a renamed directory after `delay`, during which an operator can rescue a topic that was deleted by mistake.
-pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration, file_limits: FileLimits) {
+pub(crate) async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration, file_limits: FileLimits) {
     inject!(deleted_directory_stays, return);
     env.sleep(delay).await;
     let _permit = file_limits.removals.acquire().await;

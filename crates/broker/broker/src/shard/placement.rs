@@ -23,7 +23,7 @@ use super::state::{MoveStage, ReplicaMove, Shard, Slot};
 impl Shard {
     /// Decides for each replica which of the copies found at startup is its log. Afterwards each partition name has at
     /// most one log directory.
-    pub fn choose_copies(&mut self, image: &Image) {
+    pub(crate) fn choose_copies(&mut self, image: &Image) {
         let mut all = self.ctx.directories.found_copies(&|name| self.owns(name));
         for topic in image.topics() {
             for (partition, registration) in &topic.partitions {
@@ -68,7 +68,7 @@ impl Shard {
 
     /// Whether a `-delete` directory may be the retired original of a copy on a disk that could not be opened. A later
     /// start needs it as the proof that the copy is complete.
-    pub fn may_prove_unseen_copy(&self, image: &Image, deleted: &str) -> bool {
+    pub(crate) fn may_prove_unseen_copy(&self, image: &Image, deleted: &str) -> bool {
         let directories = &self.ctx.directories;
         if directories.unopened == 0 {
             return false;
@@ -158,7 +158,7 @@ impl Shard {
     }
 
     /// Returns the log directory of a replica, and chooses one if the replica is new.
-    pub fn directory_for(&mut self, id: TopicIdPartition, name: &TopicPartition) -> usize {
+    pub(crate) fn directory_for(&mut self, id: TopicIdPartition, name: &TopicPartition) -> usize {
         if let Some(directory) = self.placement.places.get(name) {
             return *directory;
         }
@@ -168,7 +168,7 @@ impl Shard {
         directory
     }
 
-    pub fn report_place(&self, id: TopicIdPartition, name: &TopicPartition, directory: usize) {
+    pub(crate) fn report_place(&self, id: TopicIdPartition, name: &TopicPartition, directory: usize) {
         if self.ctx.env.observed() {
             let directory = self.ctx.directories.all[directory].name.clone();
             self.ctx.env.report(Fact::ReplicaPlaced { partition: name.clone(), topic_id: id.topic_id, directory });
@@ -176,7 +176,7 @@ impl Shard {
     }
 
     /// Removes a log from the checkpoints of a directory that does not contain it.
-    pub fn forget_offsets(&self, directory: usize, name: &TopicPartition) {
+    pub(crate) fn forget_offsets(&self, directory: usize, name: &TopicPartition) {
         self.checkpoints[directory].post(Report::Gone(name.clone(), oneshot::channel().0));
     }
 
@@ -187,7 +187,7 @@ impl Shard {
 
     /// Asks the controller to correct the directory id of a replica, if the metadata has the wrong one. A move that
     /// waits for the metadata to name its target continues once it does.
-    pub fn sync_directory_assignment(&mut self, id: TopicIdPartition) {
+    pub(crate) fn sync_directory_assignment(&mut self, id: TopicIdPartition) {
         let (Some(image), Some(assigned)) = (&self.image, self.assigned_directory(id)) else { return };
         let directories = &self.ctx.directories;
         let index = directories.with_id(assigned);
@@ -228,14 +228,14 @@ impl Shard {
         }
     }
 
-    pub fn sync_directory_assignments(&mut self) {
+    pub(crate) fn sync_directory_assignments(&mut self) {
         for id in Vec::from_iter(self.slots.keys().copied()) {
             self.sync_directory_assignment(id);
         }
     }
 
     /// Takes the replicas of a failed directory offline, and cancels the moves to it.
-    pub fn directory_failed(&mut self, directory: usize) {
+    pub(crate) fn directory_failed(&mut self, directory: usize) {
         self.admission.forget_directory(directory);
         for id in Vec::from_iter(self.slots.keys().copied()) {
             if let Some(Slot::Open(hosted, _)) = self.slots.get(&id)
@@ -250,7 +250,7 @@ impl Shard {
     }
 
     /// Stops serving a replica until the next start, and leaves its files unchanged.
-    pub fn take_offline(&mut self, id: TopicIdPartition, name: &TopicPartition) {
+    pub(crate) fn take_offline(&mut self, id: TopicIdPartition, name: &TopicPartition) {
         if self.placement.offline.insert(id) {
             self.ctx.env.report(Fact::ReplicaOffline { partition: name.clone(), topic_id: id.topic_id });
         }

@@ -41,12 +41,12 @@ pub struct Place {
 
 impl ProduceOrder {
     /// Whether an earlier request of this connection has not reached the shards.
-    pub fn has_waiting(&self, context: &RequestContext) -> bool {
+    pub(crate) fn has_waiting(&self, context: &RequestContext) -> bool {
         self.places.load(Ordering::Acquire) > 0 && lock(&self.waiting).lines.contains_key(&connection(context))
     }
 
     /// Queues a request behind the waiting requests of its connection.
-    pub fn line_up(self: &Arc<Self>, context: &RequestContext) -> Place {
+    pub(crate) fn line_up(self: &Arc<Self>, context: &RequestContext) -> Place {
         let (done, is_done) = oneshot::channel();
         let mut waiting = lock(&self.waiting);
         let (places, last) = waiting.lines.entry(connection(context)).or_default();

@@ -26,7 +26,7 @@ pub struct LogUpkeep {
 }
 
 /// The configuration of a replica's state machine.
-pub fn partition_config(image: &Image, config: &Config, topic: &Str) -> PartitionConfig {
+pub(crate) fn partition_config(image: &Image, config: &Config, topic: &Str) -> PartitionConfig {
     let min = Values::new(image, config, topic).number("min.insync.replicas", config.numbers.min_insync_replicas);
     PartitionConfig {
         min_insync_replicas: usize::try_from(min).unwrap_or(1),
@@ -35,7 +35,7 @@ pub fn partition_config(image: &Image, config: &Config, topic: &Str) -> Partitio
 }
 
 /// The configuration of a log.
-pub fn log_config(image: &Image, config: &Config, topic: &Str) -> LogConfig {
+pub(crate) fn log_config(image: &Image, config: &Config, topic: &Str) -> LogConfig {
     let numbers = &config.numbers;
     let values = Values::new(image, config, topic);
     let of = |key, default| values.number(key, default);
@@ -76,7 +76,7 @@ pub fn cleaning(image: &Image, config: &Config, topic: &Str) -> CleaningRules {
 }
 
 /// The log settings of a topic that the shard enforces.
-pub fn log_upkeep(image: &Image, config: &Config, topic: &Str) -> LogUpkeep {
+pub(crate) fn log_upkeep(image: &Image, config: &Config, topic: &Str) -> LogUpkeep {
     let values = Values::new(image, config, topic);
     let flush = values.number("flush.ms", i64::MAX);
     let delay = values.number("file.delete.delay.ms", config.numbers.log_segment_delete_delay_ms);
@@ -90,7 +90,7 @@ pub fn log_upkeep(image: &Image, config: &Config, topic: &Str) -> LogUpkeep {
 }
 
 /// The validation rules for produced batches.
-pub fn batch_rules(image: &Image, config: &Config, topic: &Str, now: Timestamp) -> Rules {
+pub(crate) fn batch_rules(image: &Image, config: &Config, topic: &Str, now: Timestamp) -> Rules {
     let numbers = &config.numbers;
     let values = Values::new(image, config, topic);
     let of = |key, default| values.number(key, default);
@@ -113,13 +113,13 @@ pub fn batch_rules(image: &Image, config: &Config, topic: &Str, now: Timestamp) 
 }
 
 /// `max.message.bytes`: the largest batch that the topic accepts.
-pub fn max_batch(image: &Image, config: &Config, topic: &Str) -> usize {
+pub(crate) fn max_batch(image: &Image, config: &Config, topic: &Str) -> usize {
     let bytes = Values::new(image, config, topic).number("max.message.bytes", config.numbers.message_max_bytes);
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
 /// Whether the topic is compacted and nothing else may remove its records.
-pub fn is_only_compacted(image: &Image, config: &Config, topic: &Str) -> bool {
+pub(crate) fn is_only_compacted(image: &Image, config: &Config, topic: &Str) -> bool {
     let policies = Values::new(image, config, topic).text("cleanup.policy").unwrap_or("delete");
     policies.contains("compact") && !policies.contains("delete")
 }
@@ -155,7 +155,7 @@ pub(crate) fn fetch_timers(config: &Config) -> &'static ChannelTimers {
 }
 
 /// `replica.fetch.backoff.ms`.
-pub fn fetch_backoff(config: &Config) -> Duration {
+pub(crate) fn fetch_backoff(config: &Config) -> Duration {
     Config::ms(config.numbers.replica_fetch_backoff_ms)
 }
 

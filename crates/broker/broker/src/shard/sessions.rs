@@ -116,7 +116,7 @@ impl Sessions {
     }
 
     /// Removes a fetch that no longer waits.
-    pub fn unpark(&self, handle: SessionHandle) {
+    pub(crate) fn unpark(&self, handle: SessionHandle) {
         self.with(|inner| {
             if inner.parked.get(&handle.id).is_some_and(|parked| parked.next_epoch == handle.next_epoch) {
                 inner.parked.remove(&handle.id);

@@ -273,7 +273,7 @@ impl Shard {
     }
 
     /// Passes an event to the state machine of a partition, if its log is open.
-    pub fn notify(&mut self, partition: TopicIdPartition, event: Event) {
+    pub(crate) fn notify(&mut self, partition: TopicIdPartition, event: Event) {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
             hosted.run(&mut self.ctx, event);
         }

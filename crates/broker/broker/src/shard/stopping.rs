@@ -47,7 +47,7 @@ impl Shard {
     }
 
     /// Forgets the logs that have closed, and starts to close the next ones.
-    pub fn close_logs(&mut self) {
+    pub(crate) fn close_logs(&mut self) {
         let Some(stopping) = &mut self.stopping else { return };
         if stopping.truncation_deadline <= self.ctx.now.mono {
             stopping.truncation_deadline = Monotonic::NEVER;
@@ -81,7 +81,7 @@ impl Shard {
     }
 
     /// Completes the shutdown once all logs are closed and no log is being opened or moved.
-    pub fn finish_stop_if_done(&mut self) {
+    pub(crate) fn finish_stop_if_done(&mut self) {
         let Some(stopping) = &mut self.stopping else { return };
         let is_over = stopping.closing.is_empty() && stopping.queue.is_empty() && self.admission.is_idle();
         if !is_over || !self.placement.moves.is_empty() {

@@ -35,7 +35,7 @@ impl Tails {
     }
 
     /// The next log that must drop its tail, or `None` if the total is within the limit.
-    pub fn next_to_drop(&mut self) -> Option<TopicIdPartition> {
+    pub(crate) fn next_to_drop(&mut self) -> Option<TopicIdPartition> {
         if self.total_bytes <= self.limit_bytes {
             return None;
         }

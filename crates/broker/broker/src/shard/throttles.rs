@@ -90,7 +90,7 @@ impl ReplicationThrottle {
     }
 
     /// The time until which the quota is exceeded, if it is.
-    pub fn exceeded_until(&self, now: Monotonic) -> Option<Monotonic> {
+    pub(crate) fn exceeded_until(&self, now: Monotonic) -> Option<Monotonic> {
         let wait = lock(&self.used).wait_of_replicas(now, self.window, self.rate);
         (!wait.is_zero()).then(|| now + wait)
     }

@@ -33,7 +33,7 @@ impl Shard {
     }
 
     /// Applies retention to all logs every `log.retention.check.interval.ms`.
-    pub fn apply_retention_if_due(&mut self) {
+    pub(crate) fn apply_retention_if_due(&mut self) {
         let now = self.ctx.now.mono;
         if now < self.next_retention {
             return;
@@ -50,12 +50,12 @@ impl Shard {
     }
 
     /// The time until the first retention check: `log.initial.task.delay.ms`.
-    pub fn first_retention_delay(&self) -> Duration {
+    pub(crate) fn first_retention_delay(&self) -> Duration {
         Config::ms(self.ctx.config.numbers.log_initial_task_delay_ms)
     }
 
     /// The time until the first checkpoint of recovery points: `log.initial.task.delay.ms` if that is set.
-    pub fn first_recovery_point_delay(&self) -> Duration {
+    pub(crate) fn first_recovery_point_delay(&self) -> Duration {
         self.ctx.config.chosen("log.initial.task.delay.ms").map_or_else(|| self.recovery_point_interval(), Config::ms)
     }
 
@@ -67,7 +67,7 @@ impl Shard {
     }
 
     /// Sends the offsets of all logs to the checkpoint writers. Logs that are switching directories are left out.
-    pub fn checkpoint_offsets(&mut self, recovery_points: bool) {
+    pub(crate) fn checkpoint_offsets(&mut self, recovery_points: bool) {
         let mut by_directory = vec![Vec::new(); self.checkpoints.len()];
         for slot in self.slots.values_mut() {
             let Slot::Open(hosted, _) = slot else { continue };
@@ -86,7 +86,7 @@ impl Shard {
 
     /// Sends new log start offsets to the checkpoint writers, and the logs whose first dirty offset was lowered.
     /// `lowered` has each log with its log directory.
-    pub fn checkpoint_changes(&mut self, lowered: &[(usize, LogId)]) {
+    pub(crate) fn checkpoint_changes(&mut self, lowered: &[(usize, LogId)]) {
         if !lowered.is_empty() {
             self.checkpoint_offsets(true);
         }
@@ -115,7 +115,7 @@ impl Shard {
         }
     }
 
-    pub fn expiry_interval(&self) -> Duration {
+    pub(crate) fn expiry_interval(&self) -> Duration {
         let interval = self.ctx.config.numbers.producer_id_expiration_check_interval_ms;
         Config::ms(interval).max(Duration::from_millis(1))
     }
@@ -128,14 +128,14 @@ impl Shard {
         Config::ms(self.ctx.config.numbers.replica_high_watermark_checkpoint_interval_ms).max(Duration::from_millis(1))
     }
 
-    pub fn recovery_point_interval(&self) -> Duration {
+    pub(crate) fn recovery_point_interval(&self) -> Duration {
         Config::ms(self.ctx.config.numbers.log_flush_offset_checkpoint_interval_ms).max(Duration::from_millis(1))
     }
 }
 
 impl HostedPartition {
     /// The offsets of this log for the checkpoints.
-    pub fn offsets_to_checkpoint(&mut self, recovery_points: bool) -> LogOffsets {
+    pub(crate) fn offsets_to_checkpoint(&mut self, recovery_points: bool) -> LogOffsets {
         LogOffsets {
             partition: self.id,
             name: self.name.clone(),

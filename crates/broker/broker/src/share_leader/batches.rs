@@ -8,7 +8,7 @@ use protocol::batch::{AnyBatch, AnyBatches, BatchError};
 
 /// Splits the records that were read at the offset `from`. Returns the offset range of each batch, with whether it
 /// belongs to an aborted transaction, and the bytes of each batch.
-pub fn split_batches(
+pub(crate) fn split_batches(
     from: i64,
     records: Chunks,
     aborted: &[AbortedTransaction],

@@ -25,7 +25,7 @@ const MIN_READ_BYTES: usize = 32 << 10;
 
 impl LeaderTask {
     /// Starts the next read of a fetch, or ends the fetch if it is finished. Does nothing while a read is in progress.
-    pub fn advance_fetch(&mut self, token: Token) {
+    pub(crate) fn advance_fetch(&mut self, token: Token) {
         let Some(fetch) = self.fetches.get_mut(&token).filter(|fetch| fetch.reading.is_none()) else { return };
         let is_past_deadline = fetch.params.deadline <= self.now.mono;
         if is_past_deadline {
@@ -51,7 +51,7 @@ impl LeaderTask {
     }
 
     /// Stops a fetch from reading and waiting. It keeps the records that it has acquired.
-    pub fn end_fetch(&mut self, token: Token) {
+    pub(crate) fn end_fetch(&mut self, token: Token) {
         let Some(mut fetch) = self.fetches.remove(&token) else { return };
         for id in &fetch.partitions {
             let hosted = self.hosted_mut(*id);
@@ -122,7 +122,7 @@ impl LeaderTask {
     }
 
     /// Handles the result of a read, or a notification from its watch.
-    pub fn handle_log_reply(&mut self, id: LoadId, request: RequestId, reply: FetchReply) {
+    pub(crate) fn handle_log_reply(&mut self, id: LoadId, request: RequestId, reply: FetchReply) {
         let Some(hosted) = self.partitions.get_mut(&id) else { return };
         match reply {
             FetchReply::Read(data) if data.error == ErrorCode::None => self.offer_records(id, data),
@@ -147,7 +147,7 @@ impl LeaderTask {
 
     /// Continues after a read that was out of range. If the read was below the log start offset, the share-partition
     /// skips ahead and the fetch reads again. If it was beyond the log end, the next fetch tries again.
-    pub fn handle_log_start(&mut self, id: LoadId, start: Offset) {
+    pub(crate) fn handle_log_start(&mut self, id: LoadId, start: Offset) {
         let reading = self.end_read(id);
         if reading.from < start.0 {
             self.step_partition(id, Event::LogStart(start.0));

@@ -13,12 +13,12 @@ use super::message::{LoadId, LoadedState, PartitionEvent};
 use super::state::{HostedPartition, LeaderTask, PartitionIdentity, WorkItem};
 
 impl LeaderTask {
-    pub fn find_partition(&self, group: &Str, partition: TopicIdPartition) -> Option<LoadId> {
+    pub(crate) fn find_partition(&self, group: &Str, partition: TopicIdPartition) -> Option<LoadId> {
         self.groups.get(group)?.get(&partition).copied()
     }
 
     /// Returns a group's share-partition, and starts to load it if necessary. Fails if this broker is not the leader.
-    pub fn find_or_load(&mut self, group: &Str, partition: TopicIdPartition) -> Result<LoadId, ErrorCode> {
+    pub(crate) fn find_or_load(&mut self, group: &Str, partition: TopicIdPartition) -> Result<LoadId, ErrorCode> {
         if let Some(id) = self.find_partition(group, partition) {
             return Ok(id);
         }
@@ -64,7 +64,7 @@ impl LeaderTask {
     }
 
     /// Creates the state machine from the loaded state, and lets the waiting fetches continue.
-    pub fn finish_load(&mut self, id: LoadId, LoadedState { state_epoch, start, ranges }: LoadedState) {
+    pub(crate) fn finish_load(&mut self, id: LoadId, LoadedState { state_epoch, start, ranges }: LoadedState) {
         let Some(hosted) = self.partitions.get_mut(&id) else { return };
         hosted.machine = Some(SharePartition::load(to_limits(&hosted.settings), start, &ranges));
         hosted.state_epoch = state_epoch;
@@ -75,7 +75,7 @@ impl LeaderTask {
 
     /// Switches to the newest metadata image. Applies changed group settings, and unloads the share-partitions whose
     /// leadership has changed. This runs before each message, so no decision is based on an older image.
-    pub fn apply_latest_image(&mut self) {
+    pub(crate) fn apply_latest_image(&mut self) {
         let image = self.broker.image.load();
         if Arc::ptr_eq(&image, &self.image) {
             return;
@@ -112,13 +112,13 @@ impl LeaderTask {
         }
     }
 
-    pub fn step_partition(&mut self, id: LoadId, event: Event<'_>) {
+    pub(crate) fn step_partition(&mut self, id: LoadId, event: Event<'_>) {
         self.step_partition_with_batches(id, event, Vec::new());
     }
 
     /// Passes an event to a share-partition's state machine, and carries out the effects. For an [`Event::Offer`],
     /// `offered` has the bytes of each batch.
-    pub fn step_partition_with_batches(&mut self, id: LoadId, event: Event<'_>, mut offered: Vec<Chunks>) {
+    pub(crate) fn step_partition_with_batches(&mut self, id: LoadId, event: Event<'_>, mut offered: Vec<Chunks>) {
         self.work_queue.push_back(WorkItem::Partition(id));
         let Some(hosted) = self.partitions.get_mut(&id) else { return };
         let Some(machine) = &mut hosted.machine else { return };
@@ -177,7 +177,7 @@ impl LeaderTask {
     }
 
     /// Stores the result of a request's acknowledgements for one partition.
-    pub fn complete_acknowledgement(&mut self, token: Token, partition: TopicIdPartition, error: ErrorCode) {
+    pub(crate) fn complete_acknowledgement(&mut self, token: Token, partition: TopicIdPartition, error: ErrorCode) {
         let pending = self.requests.get_mut(&token).expect("a request waits for its acknowledgements");
         pending.result.partitions.entry(partition).or_default().acknowledge_error = Some(error);
         pending.outstanding_acks -= 1;
@@ -199,7 +199,7 @@ impl LeaderTask {
         self.hosted_mut(id).coordinator_task = coordinator_task;
     }
 
-    pub fn finish_write(&mut self, id: LoadId, outcome: Result<(), ErrorCode>) {
+    pub(crate) fn finish_write(&mut self, id: LoadId, outcome: Result<(), ErrorCode>) {
         self.partitions[&id].report(&self.broker.env, || ShareStep::WriteEnded { is_stored: outcome.is_ok() });
         match outcome {
             Ok(()) | Err(ErrorCode::CoordinatorNotAvailable) => self.step_partition(id, Event::Written(outcome)),
@@ -210,7 +210,7 @@ impl LeaderTask {
     }
 
     /// Unloads a share-partition. The requests that wait for it get `error`, and the next fetch loads it again.
-    pub fn drop_partition(&mut self, id: LoadId, error: ErrorCode) {
+    pub(crate) fn drop_partition(&mut self, id: LoadId, error: ErrorCode) {
         // Members do not send a leader epoch, so they cannot act on errors about one.
         let is_epoch_error = matches!(error, ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch);
         let error = if is_epoch_error { ErrorCode::NotLeaderOrFollower } else { error };

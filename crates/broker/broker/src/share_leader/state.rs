@@ -79,12 +79,12 @@ impl LeaderTask {
         }
     }
 
-    pub fn hosted_mut(&mut self, id: LoadId) -> &mut HostedPartition {
+    pub(crate) fn hosted_mut(&mut self, id: LoadId) -> &mut HostedPartition {
         self.partitions.get_mut(&id).expect("the share-partition is hosted")
     }
 
     /// Runs a future in a separate task, and delivers its result as an event for the share-partition.
-    pub fn spawn_partition_task(
+    pub(crate) fn spawn_partition_task(
         &self,
         id: LoadId,
         event: impl Future<Output = PartitionEvent> + Send + 'static,
@@ -145,7 +145,7 @@ pub struct ReadInFlight {
 impl HostedPartition {
     /// The offset at which a new read could find records to acquire. `None` if there is none, or if the share-partition
     /// is loading or already being read.
-    pub fn next_read_offset(&self) -> Option<i64> {
+    pub(crate) fn next_read_offset(&self) -> Option<i64> {
         if self.reading.is_some() {
             return None;
         }
@@ -196,7 +196,7 @@ pub struct PendingFetch {
 
 impl PendingFetch {
     /// Stops requiring `MinBytes`, and schedules the share-partitions that had too few bytes to be read again.
-    pub fn waive_min_bytes(&mut self) {
+    pub(crate) fn waive_min_bytes(&mut self) {
         self.params.min_bytes = 0;
         self.to_read.extend(std::mem::take(&mut self.below_min_bytes).into_keys());
     }

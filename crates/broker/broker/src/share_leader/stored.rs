@@ -56,7 +56,11 @@ impl BrokerParts {
     }
 
     /// Looks up an offset in the local log, below the high watermark.
-    pub async fn list_offset(&self, identity: &PartitionIdentity, query: ListOffsets) -> Result<Offset, ErrorCode> {
+    pub(crate) async fn list_offset(
+        &self,
+        identity: &PartitionIdentity,
+        query: ListOffsets,
+    ) -> Result<Offset, ErrorCode> {
         let (reply, mut replies) = runtime::inbox(1);
         let part = ListOffset {
             part: 0,

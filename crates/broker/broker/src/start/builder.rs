@@ -37,7 +37,7 @@ pub struct Builder<'a> {
 
 impl Builder<'_> {
     /// Starts the controller link and the shards.
-    pub fn start_broker(
+    pub(crate) fn start_broker(
         &self,
         release: &Release,
         identity: Identity,
@@ -76,7 +76,7 @@ impl Builder<'_> {
     }
 
     /// Starts the controller. Returns its callback for the quorum, and its listeners, which are not open yet.
-    pub fn start_controller(
+    pub(crate) fn start_controller(
         &self,
         common: &SharedServiceState,
         quorum: quorum::Handle,
@@ -106,7 +106,7 @@ impl Builder<'_> {
     }
 
     /// Creates the broker's request handlers. Returns its listeners, which are not open yet.
-    pub fn create_broker_listeners(
+    pub(crate) fn create_broker_listeners(
         &self,
         common: &SharedServiceState,
         image: ImageCell,
@@ -132,7 +132,7 @@ impl Builder<'_> {
     }
 
     /// Ends the node if its quorum fails.
-    pub fn exit_on_quorum_failure(&self, quorum: runtime::Task<quorum::Ended>) {
+    pub(crate) fn exit_on_quorum_failure(&self, quorum: runtime::Task<quorum::Ended>) {
         let fatal = self.fatal.clone();
         self.env.spawn_detached("quorum-end", async move {
             if let Some(quorum::Ended::Failed { why }) = quorum.join().await {

@@ -63,7 +63,7 @@ impl PendingListener {
 
     /// Opens the listener when `unfenced` resolves, and then resolves the returned signal. If the listener cannot be
     /// opened, `fatal` receives the reason.
-    pub fn open_when(self, unfenced: Signal, env: &Env, fatal: Post<FatalError>) -> (Server, Signal) {
+    pub(crate) fn open_when(self, unfenced: Signal, env: &Env, fatal: Post<FatalError>) -> (Server, Signal) {
         let Self { address, config, service } = self;
         let (open, is_open) = oneshot::channel();
         let opening = opening(env.clone(), address.clone(), unfenced, open, fatal);
@@ -190,7 +190,7 @@ fn to_limit(number: i64) -> usize {
 
 /// Returns an image subscriber, and a signal that it triggers once the metadata shows this broker as unfenced with the
 /// given incarnation id.
-pub fn signal_when_unfenced(node: NodeId, incarnation: Uuid) -> (Subscriber, Signal) {
+pub(crate) fn signal_when_unfenced(node: NodeId, incarnation: Uuid) -> (Subscriber, Signal) {
     let (unfenced, is_unfenced) = oneshot::channel();
     let mut unfenced = Some(unfenced);
     let subscriber = Box::new(move |changed: &ImageChanged| {

@@ -62,7 +62,7 @@ impl Reserves {
 
     /// Drops the reserves of all directories that the node has not accepted as its own. In the others, it deletes
     /// reserve files of the wrong size.
-    pub async fn keep_own_directories(&mut self, config: &Config, for_replicas: &[Directory]) {
+    pub(crate) async fn keep_own_directories(&mut self, config: &Config, for_replicas: &[Directory]) {
         let for_metadata = config.layout().for_metadata;
         self.0.retain(|name, _| *name == for_metadata || for_replicas.iter().any(|it| it.name == *name));
 
@@ -87,7 +87,7 @@ impl Reserves {
 
     /// A flag that is set while a directory has no free blocks apart from its reserve. It must be one of the node's own
     /// directories.
-    pub fn disk_full_flag(&self, directory: &str) -> Arc<AtomicBool> {
+    pub(crate) fn disk_full_flag(&self, directory: &str) -> Arc<AtomicBool> {
         let reserve = self.0.get(directory).expect("every directory is opened through its reserve");
         Arc::clone(&reserve.state.is_out_of_blocks)
     }

@@ -13,7 +13,7 @@ use crate::{controller_link, image};
 /// Passes images to `inner` until one shows that another process has registered with this node's id, and then ends the
 /// node. Otherwise both processes would lead the same partitions in the same leader epoch, each with its own log, and
 /// replication never reconciles logs that diverge within one epoch.
-pub fn unless_superseded(
+pub(crate) fn unless_superseded(
     node: NodeId,
     link: &controller_link::Handle,
     fatal: Post<FatalError>,
@@ -36,7 +36,7 @@ pub fn unless_superseded(
 
 /// Registers the broker again once `metadata.version` supports log directories (KIP-858), if its registration was
 /// stored without them.
-pub fn register_again_with_directories(node: NodeId, link: controller_link::Handle) -> image::Subscriber {
+pub(crate) fn register_again_with_directories(node: NodeId, link: controller_link::Handle) -> image::Subscriber {
     Box::new(move |changed| {
         let lacks_directories = changed.image.broker(node).is_some_and(|broker| broker.log_dirs.is_empty());
         if lacks_directories && changed.image.version().has_directories() {
@@ -47,7 +47,7 @@ pub fn register_again_with_directories(node: NodeId, link: controller_link::Hand
 
 /// Warns once about finalized features that this build does not implement. A directory that Kafka wrote may have some.
 /// Their levels and their records stay in the metadata log.
-pub fn warn_of_unimplemented_features(node: NodeId, release: Arc<Release>) -> image::Subscriber {
+pub(crate) fn warn_of_unimplemented_features(node: NodeId, release: Arc<Release>) -> image::Subscriber {
     let mut reported = false;
     Box::new(move |changed| {
         let features = changed.image.features().iter().filter(|(name, _)| !release.knows(name));
@@ -62,7 +62,7 @@ pub fn warn_of_unimplemented_features(node: NodeId, release: Arc<Release>) -> im
 
 /// Warns once about each internal topic that has a single replica although the cluster has several brokers. A node that
 /// is the only voter creates such topics while it is the only broker.
-pub fn warn_of_unreplicated_internal_topics() -> image::Subscriber {
+pub(crate) fn warn_of_unreplicated_internal_topics() -> image::Subscriber {
     let mut not_yet_reported = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
     Box::new(move |changed| {
         let image = &changed.image;

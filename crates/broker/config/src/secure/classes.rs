@@ -34,10 +34,10 @@ const BUILT_IN: [(&str, &[&str]); 8] = [
 const RETRIEVER: &str = "sasl.oauthbearer.jwt.retriever.class";
 const TRUST_MANAGER: &str = "ssl.trustmanager.algorithm";
 
-pub const OTHER_TOKENS: &str = "leave it out, and get the token from a `file:` URL, or in a client from \
+pub(crate) const OTHER_TOKENS: &str = "leave it out, and get the token from a `file:` URL, or in a client from \
     wavetank.oauthbearer.token.command; for MSK's IAM also set sasl.mechanism=OAUTHBEARER";
 
-pub fn refuse_classes(scope: &Scope<'_>) -> Result<(), Mistake> {
+pub(crate) fn refuse_classes(scope: &Scope<'_>) -> Result<(), Mistake> {
     for (property, built_in) in BUILT_IN {
         let Some(class) = scope.text(property) else { continue };
         if class.starts_with(PACKAGE) && class.rsplit('.').next().is_some_and(|name| built_in.contains(&name)) {

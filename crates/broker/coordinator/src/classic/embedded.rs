@@ -7,12 +7,12 @@ use protocol::{Bytes, Decoder, versioned};
 const METADATA_MAX: usize = 2 << 20;
 
 /// Reads the metadata of a consumer.
-pub fn read_subscription(metadata: &Bytes) -> Option<ConsumerProtocolSubscription> {
+pub(crate) fn read_subscription(metadata: &Bytes) -> Option<ConsumerProtocolSubscription> {
     if metadata.len() > METADATA_MAX { None } else { versioned::read_known(metadata).ok() }
 }
 
 /// Reads what a consumer was assigned. Without bytes it is nothing.
-pub fn read_assignment(assignment: &Bytes) -> Option<ConsumerProtocolAssignment> {
+pub(crate) fn read_assignment(assignment: &Bytes) -> Option<ConsumerProtocolAssignment> {
     if assignment.is_empty() {
         Some(ConsumerProtocolAssignment::default())
     } else {

@@ -184,7 +184,7 @@ impl Group {
     }
 
     /// Whether a member with these protocols can join: one of them must be known to all members.
-    pub fn supports(&self, protocol_type: &str, protocols: &[JoinGroupRequestProtocol]) -> bool {
+    pub(crate) fn supports(&self, protocol_type: &str, protocols: &[JoinGroupRequestProtocol]) -> bool {
         if self.members.is_empty() {
             return !protocol_type.is_empty() && !protocols.is_empty();
         }
@@ -194,7 +194,7 @@ impl Group {
     }
 
     /// The protocol that most members prefer among those that all support.
-    pub fn choose_protocol(&self) -> Option<Str> {
+    pub(crate) fn choose_protocol(&self) -> Option<Str> {
         let mut votes: SortedMap<&Str, usize> = SortedMap::new();
         for member in self.members.values() {
             let all = |protocol: &&(Str, Bytes)| self.supported.get(&protocol.0) == Some(&self.members.len());
@@ -206,7 +206,7 @@ impl Group {
     }
 
     /// Whether a request comes from the member that it names.
-    pub fn check_member(&self, id: &str, instance: Option<&Str>) -> Result<(), ErrorCode> {
+    pub(crate) fn check_member(&self, id: &str, instance: Option<&Str>) -> Result<(), ErrorCode> {
         if let Some(instance) = instance {
             match self.statics.get(instance) {
                 None => return Err(ErrorCode::UnknownMemberId),
@@ -223,7 +223,7 @@ impl Group {
     }
 
     /// All members with their metadata, for the leader.
-    pub fn member_list(&self) -> Vec<JoinGroupResponseMember> {
+    pub(crate) fn member_list(&self) -> Vec<JoinGroupResponseMember> {
         let protocol = self.protocol.clone().unwrap_or_default();
         let members = self.members.iter().map(|(id, member)| JoinGroupResponseMember {
             member_id: id.clone(),

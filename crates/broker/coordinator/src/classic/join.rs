@@ -14,7 +14,7 @@ use crate::request::{Caller, Response, join_error, sync_error};
 
 /// From this version on, a client without a member id gets one and joins again with it (KIP-394), so that a client that
 /// gave up leaves no member behind.
-pub const ID_REQUIRED_FROM: i16 = 4;
+pub(crate) const ID_REQUIRED_FROM: i16 = 4;
 /// From this version on, a static member that returns as leader is told not to assign again.
 const SKIPS_ASSIGNMENT_FROM: i16 = 9;
 
@@ -198,7 +198,7 @@ impl Group {
     }
 
     /// The response to a member of the present generation. The leader gets all members.
-    pub fn generation_of(&self, id: &Str) -> JoinGroupResponse {
+    pub(crate) fn generation_of(&self, id: &Str) -> JoinGroupResponse {
         JoinGroupResponse {
             generation_id: self.generation,
             protocol_type: self.protocol_type.clone(),

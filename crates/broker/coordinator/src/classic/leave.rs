@@ -40,7 +40,7 @@ impl Group {
 }
 
 /// The response for one member of the request.
-pub fn member_response(member: &MemberIdentity, outcome: Result<(), ErrorCode>) -> MemberResponse {
+pub(crate) fn member_response(member: &MemberIdentity, outcome: Result<(), ErrorCode>) -> MemberResponse {
     MemberResponse {
         member_id: member.member_id.clone(),
         group_instance_id: member.group_instance_id.clone(),

@@ -96,7 +96,7 @@ impl Member {
     }
 
     /// Whether it was told to give up partitions, which get their next owner only when it joins again (KIP-429).
-    pub fn owes_rejoin(&self, protocol: &str) -> bool {
+    pub(crate) fn owes_rejoin(&self, protocol: &str) -> bool {
         if protocol != "cooperative-sticky" {
             return false;
         }

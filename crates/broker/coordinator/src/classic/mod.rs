@@ -34,6 +34,6 @@ pub mod subscription;
 mod sync;
 
 pub use group::{CONSUMER, Group, Phase};
-pub use join::ID_REQUIRED_FROM;
-pub use leave::member_response as leave_response;
+pub(crate) use join::ID_REQUIRED_FROM;
+pub(crate) use leave::member_response as leave_response;
 pub use member::{Member, milliseconds, rebalance_ms};

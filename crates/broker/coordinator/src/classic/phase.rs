@@ -54,7 +54,7 @@ impl Group {
     }
 
     /// Ends the join phase if all members have joined. The first phase of a group lasts as long as it was meant to.
-    pub fn complete_if_joined(&mut self, core: &mut Core) {
+    pub(crate) fn complete_if_joined(&mut self, core: &mut Core) {
         let all = self.joined == self.members.len() && self.pending.is_empty();
         if all && matches!(self.phase, Phase::Preparing { first: None, .. }) {
             self.complete(core);
@@ -109,7 +109,7 @@ impl Group {
     }
 
     /// Takes back the assignments of this generation, and responds to the SyncGroup requests that wait.
-    pub fn refuse_syncs(&mut self, core: &mut Core, error: ErrorCode) {
+    pub(crate) fn refuse_syncs(&mut self, core: &mut Core, error: ErrorCode) {
         let mut answered = Vec::new();
         for (id, member) in &mut self.members {
             member.assignment = Bytes::new();
@@ -129,7 +129,7 @@ impl Group {
     }
 
     /// Ends the join phase, or removes the members that have sent no SyncGroup, if the time for that is over.
-    pub fn phase_due(&mut self, core: &mut Core) {
+    pub(crate) fn phase_due(&mut self, core: &mut Core) {
         let now = core.now.mono;
         if let Phase::Preparing { until, first } = self.phase
             && until <= now
@@ -180,7 +180,7 @@ impl Group {
     }
 
     /// Like [`renew_session`](Self::renew_session), for a member that does not know its id yet.
-    pub fn start_first_session(&mut self, core: &mut Core, id: &Str) {
+    pub(crate) fn start_first_session(&mut self, core: &mut Core, id: &Str) {
         let until = core.now.mono + NEWCOMER_WAITS;
         if let Some(member) = self.members.get_mut(id) {
             member.session_until = until;
@@ -189,7 +189,7 @@ impl Group {
     }
 
     /// The alarm of a member's session rang.
-    pub fn session_due(&mut self, core: &mut Core, id: &Str) {
+    pub(crate) fn session_due(&mut self, core: &mut Core, id: &Str) {
         let now = core.now.mono;
         if self.pending.get(id).is_some_and(|until| *until <= now) {
             self.pending.remove(id);
@@ -229,7 +229,7 @@ impl Group {
     }
 
     /// Removes a member, or an id that was given to a client, and responds to its requests.
-    pub fn drop_member(&mut self, core: &mut Core, id: &Str) {
+    pub(crate) fn drop_member(&mut self, core: &mut Core, id: &Str) {
         self.pending.remove(id);
         let Some(member) = self.remove(id) else { return };
         if let Some(token) = member.join {
@@ -241,7 +241,7 @@ impl Group {
     }
 
     /// Responds to all requests that wait, because this coordinator ends.
-    pub fn refuse_all(&mut self, core: &mut Core, error: ErrorCode) {
+    pub(crate) fn refuse_all(&mut self, core: &mut Core, error: ErrorCode) {
         for (id, member) in &mut self.members {
             if let Some(token) = member.join.take() {
                 core.reply_now(token, Response::Join(join_error(id, error)));

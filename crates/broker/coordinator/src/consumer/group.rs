@@ -134,7 +134,7 @@ impl Group {
         }
     }
 
-    pub fn write_member(&mut self, core: &mut Core, id: &Str, value: Option<Subscription>) {
+    pub(crate) fn write_member(&mut self, core: &mut Core, id: &Str, value: Option<Subscription>) {
         let key = self.key(id);
         let before = core.state.members.get(&key).cloned();
         self.index.subscribe(id, before.as_deref(), value.as_ref());
@@ -152,7 +152,7 @@ impl Group {
         core.write(Record::Assignment(key, value));
     }
 
-    pub fn write_regex(&mut self, core: &mut Core, regex: &Str, value: Option<Resolved>) {
+    pub(crate) fn write_regex(&mut self, core: &mut Core, regex: &Str, value: Option<Resolved>) {
         let key = RegexKey { group: self.name.clone(), regex: regex.clone() };
         let before = core.state.regexes.get(&key).cloned();
         self.index.resolve(before.as_deref(), value.as_ref());
@@ -160,7 +160,7 @@ impl Group {
     }
 
     /// Removes the topics of the regular expressions to which no member subscribes. Returns whether there were any.
-    pub fn remove_unused_regexes(&mut self, core: &mut Core) -> bool {
+    pub(crate) fn remove_unused_regexes(&mut self, core: &mut Core) -> bool {
         let first = RegexKey { group: self.name.clone(), regex: Str::EMPTY };
         let mut unused = Vec::new();
         for (key, _) in core.state.regexes.range(first..).take_while(|(key, _)| key.group == self.name) {
@@ -197,7 +197,7 @@ impl Group {
     }
 
     /// Whether [`Self::renew`] would begin a new epoch.
-    pub fn has_other_topics(&mut self, core: &Core, topics: &mut Topics) -> bool {
+    pub(crate) fn has_other_topics(&mut self, core: &Core, topics: &mut Topics) -> bool {
         if self.lacks_records(core) {
             return true;
         }
@@ -232,7 +232,7 @@ impl Group {
     }
 
     /// Gives a member its rebalance timeout to give up partitions, if it must. Classic members do it when they join.
-    pub fn await_revocation(&mut self, core: &mut Core, id: &Str) {
+    pub(crate) fn await_revocation(&mut self, core: &mut Core, id: &Str) {
         let (Some(member), Some(assignment)) = (self.member(core, id), self.assignment(core, id)) else { return };
         // A static member that has left keeps its state, and has nothing more to give up.
         let mut has_partitions_to_revoke = !assignment.partitions_pending_revocation.is_empty();

@@ -38,7 +38,7 @@ impl Groups {
     }
 
     /// Takes note of topics that were created, changed or removed. `before` is the image until now.
-    pub fn metadata_changed(&mut self, core: &Core, before: &Image) {
+    pub(crate) fn metadata_changed(&mut self, core: &Core, before: &Image) {
         self.topics.changed(before, &core.image);
     }
 
@@ -54,7 +54,7 @@ impl Groups {
 
     /// Removes the regular expressions whose last subscriber was lost in an unclean election. Their topics would count
     /// as subscribed, so their offsets would never expire.
-    pub fn remove_orphaned_regexes(
+    pub(crate) fn remove_orphaned_regexes(
         &mut self,
         core: &mut Core,
         classic: &mut SortedMap<Str, classic::Group>,
@@ -78,7 +78,7 @@ impl Groups {
     }
 
     /// Begins to resolve the regular expressions of a group, unless that is under way. One may be `compiled` already.
-    pub fn begin_resolution(
+    pub(crate) fn begin_resolution(
         &mut self,
         core: &mut Core,
         classic: &mut SortedMap<Str, classic::Group>,
@@ -97,7 +97,7 @@ impl Groups {
     }
 
     /// The pause of the resolutions is over.
-    pub fn resume_resolution(&mut self, core: &mut Core, classic: &mut SortedMap<Str, classic::Group>) {
+    pub(crate) fn resume_resolution(&mut self, core: &mut Core, classic: &mut SortedMap<Str, classic::Group>) {
         if let Some(complete) = self.resolver.resume(core) {
             self.end_resolution(core, classic, complete);
         }

@@ -147,7 +147,7 @@ impl Index {
     }
 
     /// Panics if a partition has two owners.
-    pub fn check_owners(&self) {
+    pub(crate) fn check_owners(&self) {
         let shared = self.owners.iter().find(|(_, owners)| **owners > 1);
         assert!(shared.is_none(), "a partition has two owners: {shared:?}");
     }

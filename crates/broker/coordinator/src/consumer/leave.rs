@@ -66,7 +66,13 @@ impl Groups {
     }
 
     /// The alarm of a member rang: one of its deadlines may be over.
-    pub fn member_due(&mut self, core: &mut Core, classic: &mut SortedMap<Str, classic::Group>, name: &Str, id: &Str) {
+    pub(crate) fn member_due(
+        &mut self,
+        core: &mut Core,
+        classic: &mut SortedMap<Str, classic::Group>,
+        name: &Str,
+        id: &Str,
+    ) {
         let now = core.now.mono;
         let Some(group) = self.all.get_mut(name) else { return };
         let Some(clock) = group.clocks.get_mut(id).filter(|clock| clock.alarm <= now) else { return };

@@ -111,7 +111,7 @@ impl Groups {
     }
 
     /// Heartbeat: the member learns whether it must join again.
-    pub fn classic_heartbeat(&mut self, core: &mut Core, request: &HeartbeatRequest) -> ErrorCode {
+    pub(crate) fn classic_heartbeat(&mut self, core: &mut Core, request: &HeartbeatRequest) -> ErrorCode {
         let Some(group) = self.all.get_mut(&request.group_id) else { return ErrorCode::UnknownMemberId };
         let id = &request.member_id;
         let instance = request.group_instance_id.as_ref();
@@ -129,7 +129,7 @@ impl Groups {
     }
 
     /// LeaveGroup: members of both protocols leave, or an administrator removes them.
-    pub fn leave_many(
+    pub(crate) fn leave_many(
         &mut self,
         core: &mut Core,
         classic: &mut SortedMap<Str, classic::Group>,

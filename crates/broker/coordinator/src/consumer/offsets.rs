@@ -33,7 +33,7 @@ impl Groups {
     }
 
     /// Returns the check whether the member may commit the offset of a partition. [`Self::check_commit`] has passed.
-    pub fn partition_check(
+    pub(crate) fn partition_check(
         &self,
         core: &Core,
         request: &OffsetCommitRequest,

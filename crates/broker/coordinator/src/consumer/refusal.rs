@@ -16,11 +16,11 @@ impl ApiError {
     }
 
     /// The group does not exist, or only as a group of another kind.
-    pub fn no_group(group: &str) -> Self {
+    pub(crate) fn no_group(group: &str) -> Self {
         Self::new(ErrorCode::GroupIdNotFound, format!("There is no consumer group {group}."))
     }
 
-    pub fn no_member(group: &str, member: &str) -> Self {
+    pub(crate) fn no_member(group: &str, member: &str) -> Self {
         Self::new(ErrorCode::UnknownMemberId, format!("{member} is no member of group {group}."))
     }
 

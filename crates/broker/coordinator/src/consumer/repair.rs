@@ -19,7 +19,7 @@ use crate::record::MemberKey;
 
 impl Group {
     /// An epoch above all epochs in the group's records, if these records contradict each other.
-    pub fn epoch_after_loss(&self, core: &Core) -> Option<i32> {
+    pub(crate) fn epoch_after_loss(&self, core: &Core) -> Option<i32> {
         let epoch = self.epoch(core);
         let target = self.target_epoch(core);
         let member = self.assignments(core).map(|(_, it)| it.member_epoch).max().unwrap_or(target);
@@ -51,7 +51,7 @@ impl Group {
 
     /// Whether the target assignment of the present epoch lacks a partition, has one twice, or is not the one that a
     /// member has reached in this epoch.
-    pub fn has_broken_target(&self, core: &Core) -> bool {
+    pub(crate) fn has_broken_target(&self, core: &Core) -> bool {
         let epoch = self.target_epoch(core);
         if epoch < self.epoch(core) {
             return false;

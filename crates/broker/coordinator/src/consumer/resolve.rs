@@ -99,7 +99,7 @@ pub struct Resolver {
 }
 
 impl Resolver {
-    pub fn is_resolving(&self, group: &Str) -> bool {
+    pub(crate) fn is_resolving(&self, group: &Str) -> bool {
         self.waiting.iter().any(|resolution| resolution.group == *group)
     }
 
@@ -144,14 +144,20 @@ impl Resolver {
 
 impl Group {
     /// When the expressions of the group were resolved, and the offset of that metadata.
-    pub fn resolved_at(&self, core: &Core) -> Option<(Timestamp, i64)> {
+    pub(crate) fn resolved_at(&self, core: &Core) -> Option<(Timestamp, i64)> {
         let first = RegexKey { group: self.name.clone(), regex: Str::EMPTY };
         let (key, resolved) = core.state.regexes.range(first..).next()?;
         (key.group == self.name).then_some((Timestamp(resolved.timestamp), resolved.version))
     }
 
     /// Whether it is time to resolve the expressions, the last time being `before`. `is_new`: one has just come.
-    pub fn must_resolve(&self, core: &Core, topics: &Topics, before: Option<(Timestamp, i64)>, is_new: bool) -> bool {
+    pub(crate) fn must_resolve(
+        &self,
+        core: &Core,
+        topics: &Topics,
+        before: Option<(Timestamp, i64)>,
+        is_new: bool,
+    ) -> bool {
         if self.index.regexes.is_empty() {
             return false;
         }

@@ -23,7 +23,7 @@ use crate::record::{MemberKey, Record, RegexKey};
 impl Group {
     /// Computes a new target assignment if the group has changed. Changes within the assignment interval are assigned
     /// together: so the assignor runs once for many members that join.
-    pub fn retarget(&mut self, core: &mut Core) {
+    pub(crate) fn retarget(&mut self, core: &mut Core) {
         if !self.is_target_due(core) {
             return;
         }
@@ -54,7 +54,7 @@ impl Group {
         core.write(Record::TargetEpoch(self.name.clone(), Some(value)));
     }
 
-    pub fn is_target_due(&self, core: &Core) -> bool {
+    pub(crate) fn is_target_due(&self, core: &Core) -> bool {
         self.target_epoch(core) < self.epoch(core) && self.may_assign(core)
     }
 

@@ -106,7 +106,7 @@ fn convert(core: &Core, group: &classic::Group, id: &Str, member: &classic::Memb
 
 impl Groups {
     /// The classic group whose upgrade is not committed yet.
-    pub fn before_upgrade(&self, core: &Core, name: &Str) -> Option<&classic::Group> {
+    pub(crate) fn before_upgrade(&self, core: &Core, name: &Str) -> Option<&classic::Group> {
         self.upgraded.get(name).filter(|(offset, _)| core.high_watermark() <= *offset).map(|(_, group)| group)
     }
 

@@ -13,7 +13,11 @@ use crate::core::Core;
 use crate::record::{OffsetKey, Record};
 
 /// Checks whether a member of a classic group may commit, and notes that it is alive.
-pub fn check_classic(core: &mut Core, group: &mut Group, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
+pub(crate) fn check_classic(
+    core: &mut Core,
+    group: &mut Group,
+    request: &OffsetCommitRequest,
+) -> Result<(), ErrorCode> {
     let id = &request.member_id;
     let instance = request.group_instance_id.as_ref();
     let generation = request.generation_id_or_member_epoch;
@@ -44,7 +48,7 @@ fn check_phase(core: &mut Core, group: &mut Group, id: &Str) -> Result<(), Error
 }
 
 /// Checks a commit in a transaction. The producer need not be the member, and need not name one.
-pub fn check_classic_in_transaction(group: &Group, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
+pub(crate) fn check_classic_in_transaction(group: &Group, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
     let id = &request.member_id;
     let instance = request.group_instance_id.as_ref();
     let generation = request.generation_id_or_member_epoch;

@@ -52,7 +52,7 @@ pub fn keys_of(core: &Core, group: &Str) -> SortedSet<OffsetKey> {
 }
 
 /// Removes the offsets of deleted topics, for all groups.
-pub fn topics_removed(core: &mut Core, removed: &[(Uuid, Str)]) {
+pub(crate) fn topics_removed(core: &mut Core, removed: &[(Uuid, Str)]) {
     if removed.is_empty() {
         return;
     }

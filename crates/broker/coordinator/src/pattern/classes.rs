@@ -49,7 +49,7 @@ pub fn between(first: u32, last: u32) -> ClassUnicode {
 }
 
 /// `\d`, `\s` or `\w`, which have only ASCII characters.
-pub fn perl(letter: char) -> Option<ClassUnicode> {
+pub(crate) fn perl(letter: char) -> Option<ClassUnicode> {
     match letter {
         'd' => posix("digit"),
         's' => Some(class([('\t', '\n'), ('\x0c', '\r'), (' ', ' ')])),
@@ -59,7 +59,7 @@ pub fn perl(letter: char) -> Option<ClassUnicode> {
 }
 
 /// `[:name:]`.
-pub fn posix(name: &str) -> Option<ClassUnicode> {
+pub(crate) fn posix(name: &str) -> Option<ClassUnicode> {
     // The first and the last character of each range.
     let ends: &[u8] = match name {
         "alnum" => b"09AZaz",
@@ -95,7 +95,7 @@ const SCRIPTS: &str = "Arabic Armenian Avestan Balinese Bamum Batak Bengali Bopo
     Tagbanwa Tai_Le Tai_Tham Tai_Viet Tamil Telugu Thaana Thai Tibetan Tifinagh Ugaritic Vai Yi";
 
 /// `\p{name}`. The library knows more names than RE2/J, and other spellings.
-pub fn unicode(name: &str) -> Option<ClassUnicode> {
+pub(crate) fn unicode(name: &str) -> Option<ClassUnicode> {
     let is_in = |names: &str| names.split_whitespace().any(|known| known == name);
     let property = match name {
         "Any" => return Some(class([('\0', char::MAX)])),

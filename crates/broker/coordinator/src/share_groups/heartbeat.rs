@@ -23,7 +23,7 @@ const SESSION: Timer =
     Timer::of(TimerKind::Silence, "group.share.session.timeout.ms", "the session of an unresponsive member to expire");
 
 /// The epoch with which a member joins.
-pub const JOINS: i32 = 0;
+pub(crate) const JOINS: i32 = 0;
 /// The epoch with which a member leaves.
 const LEAVES: i32 = -1;
 
@@ -154,7 +154,7 @@ impl ShareGroups {
     }
 
     /// The alarm of a member's session rings.
-    pub fn session_due(&mut self, core: &mut Core, key: MemberKey) {
+    pub(crate) fn session_due(&mut self, core: &mut Core, key: MemberKey) {
         let Some(ends) = self.sessions.remove(&key) else { return };
         if !core.share.members.contains_key(&key) {
             return;

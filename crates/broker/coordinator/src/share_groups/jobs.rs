@@ -132,7 +132,7 @@ impl ShareGroups {
 }
 
 /// Takes deleted topics out of all groups. Share coordinators delete their states by themselves.
-pub fn forget_deleted_topics(core: &mut Core) {
+pub(crate) fn forget_deleted_topics(core: &mut Core) {
     let is_deleted = |topic: Uuid| core.image.topic(topic).is_none();
     let mut changed = Vec::new();
     for (group, states) in core.share.states.iter() {

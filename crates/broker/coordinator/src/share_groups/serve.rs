@@ -21,7 +21,7 @@ impl ShareGroups {
         }
     }
 
-    pub fn metadata_changed(&mut self, core: &mut Core, before: &Image) {
+    pub(crate) fn metadata_changed(&mut self, core: &mut Core, before: &Image) {
         if core.share.is_used && !core.image.has_topics_of(before) {
             self.topics.changed(before, &core.image);
             self.reviewed.clear();

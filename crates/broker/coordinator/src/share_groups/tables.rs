@@ -76,7 +76,7 @@ impl Tables {
         self.target_epochs.get(group).map_or(FIRST_EPOCH, |value| value.assignment_epoch)
     }
 
-    pub fn is_initialized(&self, group: &Str, partition: TopicIdPartition) -> bool {
+    pub(crate) fn is_initialized(&self, group: &Str, partition: TopicIdPartition) -> bool {
         self.states.get(group).is_some_and(|states| states.initialized.contains(&partition))
     }
 

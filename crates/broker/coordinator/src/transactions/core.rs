@@ -99,7 +99,7 @@ impl Core {
     }
 
     /// Ends the operation, and says whether its record fits. If not, the state is again what it was before.
-    pub fn end_operation(&mut self) -> bool {
+    pub(crate) fn end_operation(&mut self) -> bool {
         let fits = self.journal.end_operation(self.now).is_ok();
         if !fits {
             self.revert(self.journal.next());
@@ -136,7 +136,7 @@ impl Core {
     }
 
     /// The log refused the records from `from` on. Returns the ids that they changed.
-    pub fn append_failed(&mut self, from: Offset) -> Vec<Str> {
+    pub(crate) fn append_failed(&mut self, from: Offset) -> Vec<Str> {
         self.journal.append_failed(from);
         self.revert(from)
     }
@@ -150,7 +150,7 @@ impl Core {
     }
 
     /// Responds to all requests that wait.
-    pub fn refuse_all(&mut self, error: ErrorCode) {
+    pub(crate) fn refuse_all(&mut self, error: ErrorCode) {
         self.journal.refuse_all(error);
     }
 

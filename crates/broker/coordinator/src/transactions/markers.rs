@@ -138,7 +138,7 @@ impl Markers {
     }
 
     /// The leaders of partitions may be others now, or the partitions gone.
-    pub fn metadata_changed(&mut self, core: &mut Core) {
+    pub(crate) fn metadata_changed(&mut self, core: &mut Core) {
         let waiting = std::mem::take(&mut self.without_leader);
         let due = std::mem::take(&mut self.due).into_values().flatten();
         for (id, partitions) in waiting.into_iter().chain(due) {

@@ -96,7 +96,7 @@ pub struct Transaction {
 }
 
 /// No producer id.
-pub const NO_ID: i64 = -1;
+pub(crate) const NO_ID: i64 = -1;
 /// No epoch.
 pub const NO_EPOCH: i16 = -1;
 /// From this epoch on a producer needs a new id. The one behind it is left for fencing.

@@ -57,7 +57,7 @@ impl Table {
     }
 
     /// All transactional ids as of what is committed, in their order.
-    pub fn all_committed(&self) -> impl Iterator<Item = (&Str, &Transaction)> {
+    pub(crate) fn all_committed(&self) -> impl Iterator<Item = (&Str, &Transaction)> {
         self.0.iter_committed().map(|(id, entry)| (id, &entry.transaction))
     }
 

@@ -39,7 +39,7 @@ pub type Open = SortedMap<Str, ((i16, i64), Monotonic)>;
 /// Aborts the transactions that have been open for longer than their timeout, by the wall clock or by the monotonic
 /// one. So a transaction also ends if the clock that stamped its start was ahead. Returns whether one of them stays
 /// open because its producer needs a new id.
-pub fn end_overdue(core: &mut Core, open: &mut Open) -> bool {
+pub(crate) fn end_overdue(core: &mut Core, open: &mut Open) -> bool {
     let now = core.now;
     let before = std::mem::take(open);
     let mut overdue = Vec::new();

@@ -84,7 +84,7 @@ pub enum GroupConfigError {
 }
 
 /// Checks the keys and values of a group.
-pub fn validate_group(set: &Configs) -> Result<(), GroupConfigError> {
+pub(crate) fn validate_group(set: &Configs) -> Result<(), GroupConfigError> {
     let known = group_configs();
     for (name, value) in set {
         let config = known.iter().find(|config| *config.name == **name);

@@ -241,7 +241,7 @@ pub fn is_broker_list(name: &str) -> bool {
 }
 
 /// The default of a key whose value is a list.
-pub fn list_default(kind: ResourceKind, name: &str) -> Option<&'static str> {
+pub(crate) fn list_default(kind: ResourceKind, name: &str) -> Option<&'static str> {
     match kind {
         ResourceKind::Topic => topic_config(name)?.default,
         _ => broker_config(name)?.default,

@@ -31,7 +31,7 @@ impl Operation {
 
     /// The list after the operation. Words that it contains are not added again, and only one occurrence of a word is
     /// removed.
-    pub fn on_list(self, present: &str, words: &str) -> Str {
+    pub(crate) fn on_list(self, present: &str, words: &str) -> Str {
         let mut list: Vec<&str> = present.split(',').map(trimmed).filter(|word| !word.is_empty()).collect();
         for word in words.split(',').map(trimmed) {
             let at = list.iter().position(|it| *it == word);

@@ -89,7 +89,7 @@ const UNCLEAN: Timer =
     Timer::of(TimerKind::Repeat, "wavetank.world.unclean.election.ms", "the next check for leaderless partitions");
 
 /// The number of ids in a block of producer ids (KIP-730).
-pub const PRODUCER_IDS_BLOCK: i32 = 1000;
+pub(crate) const PRODUCER_IDS_BLOCK: i32 = 1000;
 
 /// The most records in one batch.
 const BATCH_RECORDS_MAX: usize = 10_000;

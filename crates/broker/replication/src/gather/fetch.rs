@@ -221,7 +221,7 @@ impl ResponseBudget {
 
 /// [`ResponseBudget::allocate`] for all partitions, in the order of the request. `parts` are (bytes read, size of the
 /// first batch, the partition's limit).
-pub fn share_out(max_bytes: usize, parts: impl IntoIterator<Item = (usize, usize, usize)>) -> Vec<usize> {
+pub(crate) fn share_out(max_bytes: usize, parts: impl IntoIterator<Item = (usize, usize, usize)>) -> Vec<usize> {
     let mut budget = ResponseBudget::new(max_bytes);
     parts.into_iter().map(|(bytes, first_batch, limit)| budget.allocate(bytes, first_batch, limit)).collect()
 }

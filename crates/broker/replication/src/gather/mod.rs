@@ -4,7 +4,6 @@
 mod fetch;
 mod produce;
 
-pub use fetch::{
-    DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState, FetchEnd, PartRead, ResponseBudget, share_out,
-};
+pub(crate) use fetch::share_out;
+pub use fetch::{DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState, FetchEnd, PartRead, ResponseBudget};
 pub use produce::{DelayedProduce, ProduceOutcome};

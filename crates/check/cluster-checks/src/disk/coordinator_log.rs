@@ -32,7 +32,10 @@ pub struct LogRecord {
 }
 
 /// Reads all records of a log. `files` must be the files from which `log` was parsed.
-pub fn read_log_records(files: &BTreeMap<String, Chunks>, log: &ReplicaLog) -> Result<Vec<LogRecord>, UnreadableBatch> {
+pub(crate) fn read_log_records(
+    files: &BTreeMap<String, Chunks>,
+    log: &ReplicaLog,
+) -> Result<Vec<LogRecord>, UnreadableBatch> {
     let mut records = Vec::new();
     for (batch, bytes) in log.contents(files) {
         read_batch_records(&Bytes::from(bytes.to_vec()), &mut records)
@@ -42,7 +45,7 @@ pub fn read_log_records(files: &BTreeMap<String, Chunks>, log: &ReplicaLog) -> R
 }
 
 /// Appends the records of a batch to `out`. Returns `None` if the batch is compressed or malformed.
-pub fn read_batch_records(batch: &Bytes, out: &mut Vec<LogRecord>) -> Option<()> {
+pub(crate) fn read_batch_records(batch: &Bytes, out: &mut Vec<LogRecord>) -> Option<()> {
     let header = BatchHeader::copy_from(batch).expect("a batch begins with a header");
     if header.is_compressed() {
         return None;

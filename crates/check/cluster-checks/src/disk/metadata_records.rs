@@ -74,7 +74,7 @@ struct File<'a> {
 
 /// Reads the metadata log from its first batch, and stops at a batch that is incomplete, corrupt or has an unexpected
 /// offset. Batches that end below `from` are left out.
-pub fn read_batches(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, ReadError> {
+pub(crate) fn read_batches(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, ReadError> {
     let mut segments: Vec<(i64, Bytes)> = Vec::new();
     for File { name, content, .. } in files_with_suffix(disk, ".log") {
         if let Ok(base) = name.parse() {
@@ -113,7 +113,7 @@ pub fn snapshots(disk: &HostDisk) -> impl Iterator<Item = Snapshot> {
 }
 
 /// The end of the newest of the [`snapshots`], or 0 if there is none.
-pub fn newest_snapshot_end(disk: &HostDisk) -> Offset {
+pub(crate) fn newest_snapshot_end(disk: &HostDisk) -> Offset {
     snapshots(disk).map(|snapshot| snapshot.end).max().unwrap_or(Offset::ZERO)
 }
 

@@ -88,7 +88,7 @@ impl Producers {
     }
 
     /// Sets whether any producer may expire during the run.
-    pub fn expiring(self, any_may_expire: bool) -> Self {
+    pub(crate) fn expiring(self, any_may_expire: bool) -> Self {
         Self { any_may_expire, ..self }
     }
 
@@ -208,7 +208,7 @@ impl Producers {
 
     /// Compares a producer snapshot with the batches so far, and describes the first difference. A snapshot that is
     /// incomplete or fails its CRC is ignored.
-    pub fn differ_from(&self, snapshot: &Chunks) -> Option<String> {
+    pub(crate) fn differ_from(&self, snapshot: &Chunks) -> Option<String> {
         let entries = parse_snapshot(&snapshot.to_vec())?;
         for (id, last) in &self.last {
             let entry = entries.get(id);

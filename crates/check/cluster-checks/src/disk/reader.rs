@@ -79,7 +79,7 @@ pub fn metadata() -> TopicPartition {
 impl ReplicaLog {
     /// The offset up to which the records are unaffected by damage at byte `position` of the file at `path`. Only
     /// damage to a segment counts, because a broker rebuilds the other files, such as indexes, from the batches.
-    pub fn end_before(&self, path: &str, position: u64) -> Offset {
+    pub(crate) fn end_before(&self, path: &str, position: u64) -> Offset {
         let name = path.strip_prefix(self.dir.as_str()).and_then(|rest| rest.strip_prefix('/')?.split_once(".log"));
         let name = name.filter(|(_, suffix)| matches!(*suffix, "" | ".swap")).map(|(digits, _)| digits);
         let Some(base) = name.and_then(|digits| digits.parse().ok()).map(Offset) else { return self.end };

@@ -15,13 +15,13 @@ use crate::disk::fields::FieldReader;
 use crate::disk::reader::ReplicaLog;
 
 /// The number of the send that wrote each record, by offset.
-pub fn send_ids_by_offset(log: &ReplicaLog, files: &BTreeMap<String, Chunks>) -> SortedMap<Offset, u64> {
+pub(crate) fn send_ids_by_offset(log: &ReplicaLog, files: &BTreeMap<String, Chunks>) -> SortedMap<Offset, u64> {
     log.contents(files).flat_map(|(batch, bytes)| send_ids_of_batch(batch.base, &bytes)).collect()
 }
 
 /// The offset and send number of each record of a batch, up to the first record without a number. A control batch
 /// yields nothing.
-pub fn send_ids_of_batch(base: Offset, batch: &Chunks) -> impl Iterator<Item = (Offset, u64)> + use<> {
+pub(crate) fn send_ids_of_batch(base: Offset, batch: &Chunks) -> impl Iterator<Item = (Offset, u64)> + use<> {
     let (header, records) = split_batch(batch);
     let mut records = if header.is_control() { Bytes::new() } else { records };
     std::iter::from_fn(move || {
@@ -33,7 +33,7 @@ pub fn send_ids_of_batch(base: Offset, batch: &Chunks) -> impl Iterator<Item = (
 }
 
 /// Returns the batch as it would be without compression. Its length and CRC are not updated.
-pub fn decompress_batch(batch: &Chunks) -> Bytes {
+pub(crate) fn decompress_batch(batch: &Chunks) -> Bytes {
     let (mut header, records) = split_batch(batch);
     header.clear_codec();
     [&header.0[..], &records].concat().into()

@@ -285,7 +285,7 @@ impl Model {
         }
     }
 
-    pub fn observe_snapshot(&mut self, snapshot: &StateSnapshot) {
+    pub(crate) fn observe_snapshot(&mut self, snapshot: &StateSnapshot) {
         for [one, other] in &snapshot.disturbed {
             self.disturbed_at.insert(link_key(one, other), snapshot.at);
         }

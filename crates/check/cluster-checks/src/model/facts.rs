@@ -20,7 +20,7 @@ use crate::model::replica::Replica;
 use crate::model::{Model, RequestKey, link_key};
 
 /// If a message takes longer than this, its link counts as disturbed, whatever the cause.
-pub const SLOW_MESSAGE: Duration = Duration::from_millis(100);
+pub(crate) const SLOW_MESSAGE: Duration = Duration::from_millis(100);
 
 impl Model {
     /// Applies a fact, and calls `check`. Producer states and coordinators change only after that call, because the

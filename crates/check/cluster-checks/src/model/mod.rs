@@ -184,7 +184,7 @@ impl Model {
         Some(&self.partitions.get(partition)?.committed)
     }
 
-    pub fn written_log(&self, partition: &TopicPartition) -> Option<&WrittenLog> {
+    pub(crate) fn written_log(&self, partition: &TopicPartition) -> Option<&WrittenLog> {
         Some(&self.partitions.get(partition)?.written)
     }
 
@@ -200,7 +200,7 @@ impl Model {
     }
 
     /// The replica that a node has under a name that clients use, such as `orders` rather than `orders~2`.
-    pub fn replica_by_client_name(&self, node: &Node, name: &TopicPartition) -> Option<&Replica> {
+    pub(crate) fn replica_by_client_name(&self, node: &Node, name: &TopicPartition) -> Option<&Replica> {
         self.partitions[*node.partitions.get(name)?].replicas.get(&node.id)
     }
 
@@ -209,7 +209,7 @@ impl Model {
         self.nodes.get(&node).is_some_and(|node| node.started_at == Time::NEVER)
     }
 
-    pub fn disturbed_at(&self, one: &Arc<str>, other: &Arc<str>) -> Option<Time> {
+    pub(crate) fn disturbed_at(&self, one: &Arc<str>, other: &Arc<str>) -> Option<Time> {
         self.disturbed_at.get(&link_key(one, other)).copied()
     }
 
@@ -222,7 +222,7 @@ impl Model {
 
     /// The partition's written batches, and the view of them that this replica holds now. Returns `None` if the
     /// replica's log is not known. The log of a leader is known at least for its own epoch.
-    pub fn current_log_of(&self, replica: &Replica) -> Option<(&WrittenLog, LogView<'_>)> {
+    pub(crate) fn current_log_of(&self, replica: &Replica) -> Option<(&WrittenLog, LogView<'_>)> {
         if replica.damage.has_misread_batches() && !replica.role.now().is_leader() {
             return None;
         }
@@ -232,19 +232,19 @@ impl Model {
 
     /// Whether a topic of this name was deleted, and the node's metadata lacked the recreated topic at some time since
     /// `from`.
-    pub fn has_lacked_recreated_topic(&self, node: &Node, topic: &str, from: Time) -> bool {
+    pub(crate) fn has_lacked_recreated_topic(&self, node: &Node, topic: &str, from: Time) -> bool {
         self.recreated_at.get(topic).is_some_and(|at| node.image_offset.possibly_held(from, |image| image < at))
     }
 
     /// Since when the node's metadata image has had a later leader epoch than the one in which its replica acts.
-    pub fn leader_epoch_outdated_since(&self, node: &Node, replica: &Replica) -> Option<Time> {
+    pub(crate) fn leader_epoch_outdated_since(&self, node: &Node, replica: &Replica) -> Option<Time> {
         let later = (Excluded(replica.role.now().epoch), Unbounded);
         let (_, begins) = self.written_log(&replica.partition)?.epoch_metadata_offsets.range(later).next()?;
         node.image_offset.holds_since(Time::ZERO, |image| image >= begins)
     }
 
     /// Since when the node's metadata image has had a registration of `broker` with a later broker epoch than `epoch`.
-    pub fn broker_epoch_outdated_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<Time> {
+    pub(crate) fn broker_epoch_outdated_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<Time> {
         let (_, later) =
             self.registrations.range((Excluded((broker, epoch)), Unbounded)).next().filter(|it| it.0 == broker)?;
         node.image_offset.holds_since(Time::ZERO, |image| image.0 > *later)
@@ -252,7 +252,7 @@ impl Model {
 
     /// Since when the node's metadata image has shown `broker` as unfenced, so that the broker may join an ISR
     /// (KIP-841, KIP-903). `epoch` is the broker epoch in the broker's Fetch, which is negative in old versions.
-    pub fn isr_eligible_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<Time> {
+    pub(crate) fn isr_eligible_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<Time> {
         let last = self.brokers.get(&broker).filter(|last| last.has_unfenced && (epoch < 0 || epoch == last.epoch))?;
         node.image_offset.holds_since(Time::ZERO, |image| *image >= last.offset)
     }
@@ -263,7 +263,7 @@ impl Model {
     }
 
     /// The exemption for keeping an unfenced broker out of the ISR, if there is one.
-    pub fn isr_ineligibility_reason(&self, broker: NodeId) -> Option<Reason> {
+    pub(crate) fn isr_ineligibility_reason(&self, broker: NodeId) -> Option<Reason> {
         self.brokers.get(&broker)?.is_shutting_down.then_some(FOLLOWER_SHUTTING_DOWN)
     }
 
@@ -282,12 +282,12 @@ impl Model {
     }
 
     /// When a node gave a request the memory that the request had waited for, if it had to wait.
-    pub fn got_memory_at(&self, node: NodeId, request: &WireMessage) -> Option<Time> {
+    pub(crate) fn got_memory_at(&self, node: NodeId, request: &WireMessage) -> Option<Time> {
         self.got_memory_at.get(&request_key(node, request)).copied()
     }
 
     /// Whether this waiting Fetch was woken and found that its fetch session was gone.
-    pub fn has_lost_session(&self, node: NodeId, request: &WireMessage) -> bool {
+    pub(crate) fn has_lost_session(&self, node: NodeId, request: &WireMessage) -> bool {
         let lost_at = self.lost_session_at.get(&request_key(node, request));
         lost_at.is_some_and(|at| Some(*at) >= request.read_at())
     }

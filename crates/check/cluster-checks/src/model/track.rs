@@ -73,7 +73,7 @@ impl<T> TrackedValue<T> {
     }
 
     /// The known values from the time `from` until now, newest first.
-    pub fn values_since(&self, from: Time) -> impl Iterator<Item = &T> {
+    pub(crate) fn values_since(&self, from: Time) -> impl Iterator<Item = &T> {
         std::iter::once(&self.now).chain(self.replaced_since(from).map(|(_, value)| value))
     }
 
@@ -94,7 +94,7 @@ impl<T> TrackedValue<T> {
 
     /// Whether the condition may have held at some moment from `from` until now. This is also true if values of that
     /// window were dropped.
-    pub fn possibly_held(&self, from: Time, holds: impl Fn(&T) -> bool) -> bool {
+    pub(crate) fn possibly_held(&self, from: Time, holds: impl Fn(&T) -> bool) -> bool {
         if holds(&self.now) {
             return true;
         }
@@ -109,13 +109,13 @@ impl<T> TrackedValue<T> {
     }
 
     /// Whether the condition has certainly held from `from` until now.
-    pub fn always_held(&self, from: Time, holds: impl Fn(&T) -> bool) -> bool {
+    pub(crate) fn always_held(&self, from: Time, holds: impl Fn(&T) -> bool) -> bool {
         !self.possibly_held(from, |value| !holds(value))
     }
 
     /// Since when the condition has held without interruption, but no earlier than `from`. Returns `None` if the
     /// condition does not hold now.
-    pub fn holds_since(&self, from: Time, holds: impl Fn(&T) -> bool) -> Option<Time> {
+    pub(crate) fn holds_since(&self, from: Time, holds: impl Fn(&T) -> bool) -> Option<Time> {
         if !holds(&self.now) {
             return None;
         }

@@ -68,7 +68,7 @@ pub enum Guarantee {
     ShareReplay,
 }
 
-pub const GUARANTEE_COUNT: usize = Guarantee::ShareReplay as usize + 1;
+pub(crate) const GUARANTEE_COUNT: usize = Guarantee::ShareReplay as usize + 1;
 
 /// A rule with the check that counts its items.
 #[derive(Clone, Copy)]
@@ -192,12 +192,12 @@ impl<'a> RuleContext<'a> {
     }
 
     /// Makes the failure timeline of a violation show what happened around an earlier time.
-    pub const fn with_timeline_time(self, at: Time) -> Self {
+    pub(crate) const fn with_timeline_time(self, at: Time) -> Self {
         Self { timeline_time: Some(at), ..self }
     }
 
     /// Makes the failure timeline of a violation follow a record of the partition.
-    pub const fn with_timeline_offset(self, offset: Offset) -> Self {
+    pub(crate) const fn with_timeline_offset(self, offset: Offset) -> Self {
         Self { offset: Some(offset), ..self }
     }
 
@@ -220,7 +220,7 @@ impl<'a> RuleContext<'a> {
     }
 
     /// The reading of the node's monotonic clock, which may drift, at a simulated time.
-    pub fn monotonic_time_at(&self, at: Time) -> Time {
+    pub(crate) fn monotonic_time_at(&self, at: Time) -> Time {
         self.clock().monotonic.reading_at(at)
     }
 
@@ -237,7 +237,13 @@ impl<'a> RuleContext<'a> {
 
     /// Like [`Self::require`]. `exemption` names an observed event that allows a violation.
     #[track_caller]
-    pub fn require_unless(&self, holds: bool, exemption: Option<Reason>, rule: ProtocolRule, detail: Arguments<'_>) {
+    pub(crate) fn require_unless(
+        &self,
+        holds: bool,
+        exemption: Option<Reason>,
+        rule: ProtocolRule,
+        detail: Arguments<'_>,
+    ) {
         if holds {
             self.tallies.borrow_mut()[rule.guarantee as usize].checked += 1;
         } else {
@@ -262,7 +268,7 @@ impl<'a> RuleContext<'a> {
 
     /// Like [`Self::require_within`]. `exemption` names an observed event after which the node need not act.
     #[track_caller]
-    pub fn require_within_unless(
+    pub(crate) fn require_within_unless(
         &self,
         since: Time,
         bound: Duration,
@@ -287,7 +293,7 @@ impl<'a> RuleContext<'a> {
     }
 
     /// Whether an action at `at` meets the deadline of a wait that began at `since` and may take `bound`.
-    pub fn is_in_time(&self, at: Time, since: Time, bound: Duration) -> bool {
+    pub(crate) fn is_in_time(&self, at: Time, since: Time, bound: Duration) -> bool {
         at <= since + bound + SLACK || at <= self.deadline(since, bound).at
     }
 
@@ -302,7 +308,7 @@ impl<'a> RuleContext<'a> {
     }
 
     /// Whether a timer that was set at `since` or later may have expired by now, by the node's own clock.
-    pub fn may_have_expired(&self, since: Time, timeout: Duration) -> bool {
+    pub(crate) fn may_have_expired(&self, since: Time, timeout: Duration) -> bool {
         self.clock().may_have_elapsed(since, timeout.saturating_sub(TIMER_STEP), self.now)
     }
 
@@ -310,7 +316,7 @@ impl<'a> RuleContext<'a> {
     /// and then passes it to [`Self::record_violation`].
     #[cold]
     #[track_caller]
-    pub fn build_violation(&self, rule: ProtocolRule, detail: Arguments<'_>) -> Violation {
+    pub(crate) fn build_violation(&self, rule: ProtocolRule, detail: Arguments<'_>) -> Violation {
         let mut violation = Violation::of(rule.declaration);
         violation.partition = self.partition.cloned();
         violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));

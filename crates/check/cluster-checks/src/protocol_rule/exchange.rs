@@ -94,12 +94,12 @@ impl<'a> Exchange<'a> {
     }
 
     /// Converts an error code of a partition API, and checks that such an API may return the error.
-    pub fn check_partition_error(&self, code: i16) -> ErrorCode {
+    pub(crate) fn check_partition_error(&self, code: i16) -> ErrorCode {
         self.check_error_code(code, COORDINATOR_ERRORS, None)
     }
 
     /// Converts an error code of a group or transaction API, and checks that a coordinator may return the error.
-    pub fn check_coordinator_error(&self, code: i16) -> ErrorCode {
+    pub(crate) fn check_coordinator_error(&self, code: i16) -> ErrorCode {
         // As in Kafka, a state change that is too large for the coordinator's log fails with UNKNOWN_SERVER_ERROR.
         let is_too_large =
             code == ErrorCode::UnknownServerError.code() && self.node.write_too_large_at >= Some(self.read_at);
@@ -121,7 +121,7 @@ impl<'a> Exchange<'a> {
 
     /// Checks that the response lists each requested partition exactly once, and pairs the entries of both messages.
     /// A partition that the request lists twice gets no pair.
-    pub fn pair_partitions<A: Partitioned, B: Partitioned>(
+    pub(crate) fn pair_partitions<A: Partitioned, B: Partitioned>(
         &self,
         request: &'a A,
         response: &'a B,
@@ -152,7 +152,7 @@ impl<'a> Exchange<'a> {
     }
 
     /// The log of a replica in the last leader epoch that the replica led between the request and the response.
-    pub fn leader_log(&self, replica: &'a Replica) -> RuleResult<LeaderLog<'a>> {
+    pub(crate) fn leader_log(&self, replica: &'a Replica) -> RuleResult<LeaderLog<'a>> {
         let role = replica.role.values_since(self.read_at).find(|role| role.is_leader()).or_not_applicable()?;
         if role.topic != replica.partition.topic {
             return Err(Skip::Unchecked(Guarantee::ResponsesMatchState, Unknown::StateChangedDuringRequest));
@@ -170,7 +170,11 @@ impl<'a> Exchange<'a> {
 
     /// Checks that the node accepted a group or transaction request only if it led `state_partition`, the partition of
     /// the internal topic that stores the group or transactional id. Returns the log of that partition.
-    pub fn check_coordinator(&self, state_partition: &TopicPartition, is_accepted: bool) -> RuleResult<LeaderLog<'a>> {
+    pub(crate) fn check_coordinator(
+        &self,
+        state_partition: &TopicPartition,
+        is_accepted: bool,
+    ) -> RuleResult<LeaderLog<'a>> {
         let replica = self.replica(state_partition);
         if is_accepted {
             self.require(

@@ -139,7 +139,7 @@ impl<T> OrSkip<T> for Option<T> {
 
 /// Unwraps the value that a record key has in a log. The item is unchecked if the log's contents are unknown (`None`),
 /// and the rule does not apply if the key has no value (`Some(None)`).
-pub fn stored_value<T>(guarantee: Guarantee, state: Option<Option<T>>) -> RuleResult<T> {
+pub(crate) fn stored_value<T>(guarantee: Guarantee, state: Option<Option<T>>) -> RuleResult<T> {
     state.or_unchecked(guarantee, Unknown::LogContents)?.or_not_applicable()
 }
 
@@ -153,7 +153,7 @@ impl<'a> RuleContext<'a> {
     }
 
     /// Counts one item of a check as unchecked.
-    pub fn count_unchecked(&self, guarantee: Guarantee, unknown: Unknown) {
+    pub(crate) fn count_unchecked(&self, guarantee: Guarantee, unknown: Unknown) {
         self.exempt(guarantee, Reason::from(unknown));
     }
 

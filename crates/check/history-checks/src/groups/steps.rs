@@ -19,7 +19,7 @@ pub(crate) fn why_no_final_state(run: &Run<'_>) -> &'static str {
 }
 
 /// The steps of each group's members, in order of time.
-pub fn steps_by_group(history: &History) -> SortedMap<&str, Vec<&GroupStep>> {
+pub(crate) fn steps_by_group(history: &History) -> SortedMap<&str, Vec<&GroupStep>> {
     let mut groups: SortedMap<&str, Vec<&GroupStep>> = SortedMap::new();
     for step in &history.groups {
         if let Some(group) = history.loads.get(usize::from(step.load)).and_then(|load| load.group.as_ref()) {

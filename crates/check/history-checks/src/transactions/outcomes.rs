@@ -46,7 +46,7 @@ reasons! {
 }
 
 /// Runs `txn-atomic` and `producer-fenced` on each transaction, and counts the items of `version-1-hole`.
-pub fn check_atomicity_and_fencing(facts: &Facts<'_>, tallies: &mut Tallies) {
+pub(crate) fn check_atomicity_and_fencing(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
     // The first successful InitProducerId for each producer id and epoch.
     let mut takeovers = SortedMap::new();

@@ -43,7 +43,7 @@ reasons! {
 type CopiedOffsets = SortedMap<Offset, Option<usize>>;
 
 /// Checks the pipeline of each group that commits its offsets in transactions.
-pub fn check_pipelines(facts: &Facts<'_>, tallies: &mut Tallies) {
+pub(crate) fn check_pipelines(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
     let groups = history.transactions.iter().filter_map(|transaction| history.group_of(transaction.load));
     for group in SortedSet::from_iter(groups.map(|group| group.name.as_str())) {

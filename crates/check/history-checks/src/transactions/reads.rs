@@ -34,7 +34,7 @@ rules! {
 const MAX_LISTED_TRANSACTIONS: usize = 8;
 
 /// Runs `read-committed` and `no-cycle`.
-pub fn check_reads(facts: &Facts<'_>, tallies: &mut Tallies) {
+pub(crate) fn check_reads(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
     let mut positions: SortedMap<(ClientId, PartitionIndex), (Offset, Value)> = SortedMap::new();
     let reads = history.reads.iter().enumerate();

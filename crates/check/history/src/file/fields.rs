@@ -17,7 +17,7 @@ use super::error::{ReadError, quoted, suggestion};
 pub type Read<T> = Result<T, ReadError>;
 
 /// The largest time. Sums of three do not overflow.
-pub const TIME_MAX: i64 = 1 << 62;
+pub(crate) const TIME_MAX: i64 = 1 << 62;
 /// The time 0 of a file while it is read. [`Field::instant`] adds it, so that no time is negative, and none is 0.
 pub const ZERO_NS: u64 = TIME_MAX.cast_unsigned() + 1;
 /// The largest offset.
@@ -173,7 +173,7 @@ impl<'a> Field<'a> {
         self.error(format!("{what}`{}` must be {expected}, not {}", self.name, quoted(self.json)))
     }
 
-    pub fn unless_null(self) -> Option<Self> {
+    pub(crate) fn unless_null(self) -> Option<Self> {
         (self.json != "null").then_some(self)
     }
 
@@ -253,12 +253,12 @@ impl<'a> Field<'a> {
     }
 
     /// An offset. Clients have -1 or -1001 for none.
-    pub fn offset_or_none(self) -> Read<Offset> {
+    pub(crate) fn offset_or_none(self) -> Read<Offset> {
         Ok(self.unless_negative().map(Self::offset).transpose()?.unwrap_or(Offset::NONE))
     }
 
     /// `None` for `null` and for a negative number, which in Kafka means none or no limit.
-    pub fn unless_negative(self) -> Option<Self> {
+    pub(crate) fn unless_negative(self) -> Option<Self> {
         let is_negative = self.json.trim_matches('"').parse::<f64>().is_ok_and(|number| number <= -1.0);
         if is_negative { None } else { self.unless_null() }
     }

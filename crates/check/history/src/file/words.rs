@@ -14,9 +14,9 @@ pub const KEEPS: [(&str, Keep); 3] =
 /// Whether a group's coordinator assigns.
 pub const PROTOCOLS: [(&str, bool); 2] = [("classic", false), ("consumer", true)];
 
-pub const UPSETS: [(&str, UpsetBy); 2] = [("late_request", UpsetBy::LateRequest), ("loss", UpsetBy::Loss)];
+pub(crate) const UPSETS: [(&str, UpsetBy); 2] = [("late_request", UpsetBy::LateRequest), ("loss", UpsetBy::Loss)];
 
-pub const CLASSES: [(&str, StuckClass); 5] = [
+pub(crate) const CLASSES: [(&str, StuckClass); 5] = [
     ("no_quorum", StuckClass::NoQuorum),
     ("no_eligible_leader", StuckClass::NoEligibleLeader),
     ("rotten_data", StuckClass::RottenData),
@@ -24,7 +24,7 @@ pub const CLASSES: [(&str, StuckClass); 5] = [
     ("bug", StuckClass::Bug),
 ];
 
-pub const PREMISES: [(&str, Premise); 6] = [
+pub(crate) const PREMISES: [(&str, Premise); 6] = [
     ("timestamp_type", Premise::TimestampType),
     ("newest_lookup", Premise::NewestLookup),
     ("retention", Premise::Retention),
@@ -37,7 +37,7 @@ pub fn word_of<T: PartialEq>(words: &[(&'static str, T)], value: T) -> &'static 
     words.iter().find(|(_, known)| *known == value).expect("every value has a word").0
 }
 
-pub const FORGETTINGS: [(&str, Forgetting); 5] = [
+pub(crate) const FORGETTINGS: [(&str, Forgetting); 5] = [
     ("expiry", Forgetting::Expiry),
     ("log_start", Forgetting::LogStart),
     ("loss", Forgetting::Loss),

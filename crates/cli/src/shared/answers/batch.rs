@@ -78,13 +78,13 @@ fn kafka_risks(runs: &[FinishedRun]) -> io::Result<Vec<String>> {
 }
 
 /// Prints that Ctrl-C ended the command after `done` of its `planned` runs, and returns the error to end with.
-pub fn report_interruption(done: usize, planned: usize, terminal: &mut Terminal) -> CommandError {
+pub(crate) fn report_interruption(done: usize, planned: usize, terminal: &mut Terminal) -> CommandError {
     terminal.print_result(&format!("INTERRUPTED   after {done} of {planned} runs, so there is no answer"));
     CommandError::Failed(io::ErrorKind::Interrupted.into())
 }
 
 /// Refuses a command that would make more than [`RUNS_MAX`] runs.
-pub fn check_run_count(runs: usize) -> Result<(), CommandError> {
+pub(crate) fn check_run_count(runs: usize) -> Result<(), CommandError> {
     if runs <= RUNS_MAX {
         return Ok(());
     }
@@ -92,12 +92,12 @@ pub fn check_run_count(runs: usize) -> Result<(), CommandError> {
 }
 
 /// Creates the folder `name` below `out` for a report, and locks it against other commands.
-pub fn claim_folder(out: &Path, name: &str) -> Result<PathBuf, CommandError> {
+pub(crate) fn claim_folder(out: &Path, name: &str) -> Result<PathBuf, CommandError> {
     folder::claim(out, name).map_err(CommandError::in_folder(out))
 }
 
 /// Reports the warnings about a scenario that was read, and returns the scenario.
-pub fn accept_scenario(reading: Reading, terminal: &mut Terminal) -> Scenario {
+pub(crate) fn accept_scenario(reading: Reading, terminal: &mut Terminal) -> Scenario {
     terminal.warn(&reading.problems, &reading.source);
     terminal.omissions = reading.scenario.omissions();
     reading.scenario
@@ -118,7 +118,7 @@ pub fn conditions(scenario: &Scenario) -> String {
 }
 
 /// The compatibility mode and the timeouts, for the default output.
-pub fn describe_mode(mode: &SimulationMode, timers: &str) -> String {
+pub(crate) fn describe_mode(mode: &SimulationMode, timers: &str) -> String {
     if let Some(traced) = &mode.traced {
         return format!("{} with {timers} timeouts, checked from outside; latencies include no computing", traced.name);
     }

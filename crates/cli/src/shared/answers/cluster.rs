@@ -42,7 +42,7 @@ expect = {}
 
 /// Reads a scenario that `simctl` has generated. The user never saw its text, so problems do not point at its lines.
 /// They point at one of the `sets` only if `are_sets_from_user` says that the user typed those.
-pub fn read_generated(
+pub(crate) fn read_generated(
     name: &str,
     text: &str,
     sets: &[String],
@@ -109,7 +109,10 @@ fn read_default(sets: &[String], has_file: bool, topics: DefaultTopics) -> Resul
 
 /// Refuses a `--set` that would have no effect, because [`with_timeline`] replaces its key. `is_also_replaced` names
 /// further keys that the command replaces.
-pub fn refuse_replaced_keys(sets: &[String], is_also_replaced: impl Fn(&str) -> bool) -> Result<(), CommandError> {
+pub(crate) fn refuse_replaced_keys(
+    sets: &[String],
+    is_also_replaced: impl Fn(&str) -> bool,
+) -> Result<(), CommandError> {
     let is_replaced = |key: &&str| match key.split('.').next() {
         Some("timeline" | "chaos") => true,
         Some("expect") => !["expect.allow", "expect.safety"].contains(key),
@@ -150,7 +153,7 @@ pub fn describe(scenario: &Scenario) -> String {
 }
 
 /// The short form of [`describe`], for the default output.
-pub fn describe_briefly(scenario: &Scenario) -> String {
+pub(crate) fn describe_briefly(scenario: &Scenario) -> String {
     describe_with_topics(scenario, 1)
 }
 

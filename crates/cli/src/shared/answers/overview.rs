@@ -52,7 +52,7 @@ pub fn not_recovered_sentence(name: &str, counts: [NotRecovered; 2], when: [&str
 }
 
 /// Whether any metric of any case has this verdict.
-pub fn has_verdict(all: &[ComparedCase], call: MetricVerdict) -> bool {
+pub(crate) fn has_verdict(all: &[ComparedCase], call: MetricVerdict) -> bool {
     all.iter().flat_map(|it| &it.differences).any(|it| it.call == call)
 }
 
@@ -91,7 +91,7 @@ pub fn list_metrics(case: &str, keys: Vec<&str>) -> Option<String> {
 }
 
 /// Joins results of [`list_metrics`] into a sentence such as `Worse: long pause (outage); slow disk (p99).`
-pub fn join_lists(label: &str, lists: &[String]) -> Option<String> {
+pub(crate) fn join_lists(label: &str, lists: &[String]) -> Option<String> {
     (!lists.is_empty()).then(|| format!("{label}: {}.", lists.join("; ")))
 }
 
@@ -168,7 +168,7 @@ fn interval_cell(interval: Option<[f64; 2]>, unit: Unit) -> Cell {
 }
 
 /// A row in the table of all metrics. `samples` says how many runs or seeds the verdict is based on.
-pub fn metric_row(
+pub(crate) fn metric_row(
     name: &str,
     kind: &Kind,
     means: [Amount; 2],

@@ -34,7 +34,7 @@ pub enum MetricVerdict {
 impl MetricVerdict {
     /// Corrects a verdict that treated both amounts as exact. If one amount is only a lower bound, the verdict stands
     /// only if it says that this amount is the larger one.
-    pub const fn allow_for_lower_bounds(self, kind: &Kind, [before, after]: [Amount; 2]) -> Self {
+    pub(crate) const fn allow_for_lower_bounds(self, kind: &Kind, [before, after]: [Amount; 2]) -> Self {
         let has_risen = match self {
             Self::Better => Some(kind.is_more_better()),
             Self::Worse => Some(!kind.is_more_better()),
@@ -78,7 +78,7 @@ pub struct Difference {
 
 /// The two-sided 99.9 % quantile of Student's t for a sample of this size. The level is so high because a comparison
 /// tests dozens of metrics. The result is infinite for fewer than five values, whose mean is never significant.
-pub fn critical_t(values: usize) -> f64 {
+pub(crate) fn critical_t(values: usize) -> f64 {
     if values < 5 {
         return f64::INFINITY;
     }
@@ -178,18 +178,18 @@ impl Difference {
     }
 
     /// The size of the mean change in standard errors. `None` without a confidence interval.
-    pub fn t_statistic(&self) -> Option<f64> {
+    pub(crate) fn t_statistic(&self) -> Option<f64> {
         let [from, to] = self.interval?;
         let critical = critical_t(self.seeds);
         critical.is_finite().then(|| critical * (from + to).abs() / (to - from))
     }
 
     /// Whether the metric is the number of lost records, and at least one side lost some.
-    pub fn is_loss_of_records(&self) -> bool {
+    pub(crate) fn is_loss_of_records(&self) -> bool {
         self.kind.is(Metric::Lost) && self.means != [Amount::exact(0.0); 2]
     }
 
-    pub fn is_mean_worse(&self) -> bool {
+    pub(crate) fn is_mean_worse(&self) -> bool {
         (self.means[1].value > self.means[0].value) != self.kind.is_more_better()
     }
 

@@ -7,7 +7,7 @@ use scenario::{Cluster, Scenario, quoted};
 const LOST_FOR: &str = "150s";
 
 /// Whether a majority of the controller quorum's voters remains if the hosts in `lost` fail.
-pub fn keeps_quorum(cluster: &Cluster, lost: &[String]) -> bool {
+pub(crate) fn keeps_quorum(cluster: &Cluster, lost: &[String]) -> bool {
     let voters = cluster.first_voters().unwrap_or_else(|| cluster.controller_hosts());
     2 * voters.iter().filter(|voter| !lost.contains(voter)).count() > voters.len()
 }

@@ -70,7 +70,7 @@ pub fn check(program: &OsStr, path: Option<&str>) -> Result<(), StartError> {
 }
 
 /// Checks the first word of a shell command line, unless that word has shell syntax.
-pub fn check_line(line: &str, path: Option<&str>) -> Result<(), StartError> {
+pub(crate) fn check_line(line: &str, path: Option<&str>) -> Result<(), StartError> {
     let first = line.split_whitespace().next().ok_or(StartError::Empty)?;
     if shell_word(first) != first || first.contains('=') {
         return Ok(());

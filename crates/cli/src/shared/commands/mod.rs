@@ -11,7 +11,7 @@ use crate::arguments::commands::CommandArguments;
 use executable::StartError;
 
 /// The name of the program that is added for `-- COMMAND`.
-pub const APP: &str = "app";
+pub(crate) const APP: &str = "app";
 
 /// The option `--prepare` or `--verify`, whose command runs before or after the other programs.
 struct Step<'a> {
@@ -81,7 +81,7 @@ fn first_without_command<'a>(
 }
 
 /// The `--set` options that add a program for each command that matches none of these programs.
-pub fn additions(arguments: &CommandArguments, programs: &[Program]) -> Result<Vec<String>, AssignError> {
+pub(crate) fn additions(arguments: &CommandArguments, programs: &[Program]) -> Result<Vec<String>, AssignError> {
     let named = named(arguments)?;
     let has = |name: &str| programs.iter().any(|program| program.name.value == name);
     let mut sets = Vec::new();

@@ -63,7 +63,7 @@ pub fn describe(estimate: Estimate) -> String {
 }
 
 /// Says that a run is scaled down, or suggests how to scale down a long run.
-pub fn scale_advice(scenario: &Scenario) -> Option<String> {
+pub(crate) fn scale_advice(scenario: &Scenario) -> Option<String> {
     let is_long = || seconds_per_run(scenario) > BUDGETS_WORTH_REDUCING * Seconds(scenario.scale.budget).as_f64();
     match scenario.scale.choice {
         ScaleChoice::Automatic if !scenario.factors().is_full() => {
@@ -78,7 +78,7 @@ pub fn scale_advice(scenario: &Scenario) -> Option<String> {
 }
 
 /// The expected CPU seconds of one run. For a scenario that generates its cluster, this is the mean of the first seeds.
-pub fn seconds_per_run(scenario: &Scenario) -> f64 {
+pub(crate) fn seconds_per_run(scenario: &Scenario) -> f64 {
     const SAMPLES: u32 = 8;
 
     if scenario.swarm.is_empty() {
@@ -88,7 +88,7 @@ pub fn seconds_per_run(scenario: &Scenario) -> f64 {
 }
 
 /// The seconds that the phases of a scenario take at most in real time.
-pub fn real_seconds_per_run(scenario: &Scenario) -> f64 {
+pub(crate) fn real_seconds_per_run(scenario: &Scenario) -> f64 {
     Schedule::new(&scenario.derive(1), Course::Longest).length().as_secs_f64()
 }
 
@@ -129,7 +129,7 @@ fn raised_limit_options() -> Vec<String> {
 }
 
 /// The `--max-run-*` options that a command needs to repeat a run of this scenario without reducing or refusing it.
-pub fn needed_limit_options(scenario: &Scenario) -> Vec<String> {
+pub(crate) fn needed_limit_options(scenario: &Scenario) -> Vec<String> {
     let options = raised_limit_options();
     if options.is_empty() || scenario.exceeds(cost::Limits::DEFAULT) { options } else { Vec::new() }
 }

@@ -42,7 +42,7 @@ pub struct Calm {
 }
 
 impl Calm {
-    pub fn is_in_simulated_time(&self) -> bool {
+    pub(crate) fn is_in_simulated_time(&self) -> bool {
         self.record.line.as_ref().and_then(|line| line.clock.as_ref()).is_some_and(|clock| clock.is_simulated)
     }
 

@@ -41,7 +41,7 @@ pub fn missing(scenario: &Scenario, calm: &TestRun) -> Option<String> {
 }
 
 /// Advises giving a sample record, because effects are usually missing when the program rejects the generated records.
-pub fn sample_advice(run: &TestRun, program: &ProgramRow, separator: &str) -> String {
+pub(crate) fn sample_advice(run: &TestRun, program: &ProgramRow, separator: &str) -> String {
     let advice = "If it rejects the generated records, put a sample record into the load's `value`.";
     let file = run.folder.as_ref().zip(program.hosts.first()).map(|(run, host)| run.join(format!("{host}.log")));
     let log = file.and_then(|file| folder::read(&file).ok()).unwrap_or_default();

@@ -30,16 +30,16 @@ use selection::{Selection, is_selected};
 const BUDGET: Duration = Duration::from_secs(300);
 
 /// The `--set` option that makes each seed try a random selection of the cases.
-pub const RANDOM: &str =
+pub(crate) const RANDOM: &str =
     r#"timeline.phases=[{name="warmup",for="3m",until="working"},{name="cases",for="40s",cases="random"}]"#;
 
 /// Whether a phase of the scenario asks for all fault cases.
-pub fn asks_for_all_cases(scenario: &Scenario) -> bool {
+pub(crate) fn asks_for_all_cases(scenario: &Scenario) -> bool {
     scenario.phases.iter().any(|phase| phase.pacing.cases == Some(Cases::All))
 }
 
 /// Tests a program that no scenario file describes.
-pub fn of_command(arguments: &TestArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
+pub(crate) fn of_command(arguments: &TestArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     if arguments.commands.command.is_empty() {
         return Err(CommandError::usage("without a scenario, give the program's command after `--`"));
     }

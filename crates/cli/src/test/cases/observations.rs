@@ -9,7 +9,7 @@ use super::queue::Run;
 const MAX_NAMES: usize = 3;
 
 /// One note for each allowed rule that was violated, and one for each kind of count.
-pub fn allowed_and_counted(runs: &[&Run]) -> Vec<String> {
+pub(crate) fn allowed_and_counted(runs: &[&Run]) -> Vec<String> {
     let mut allowed: SortedMap<&str, (&str, Vec<&str>)> = SortedMap::new();
     let mut counts: SortedMap<&str, (u64, Vec<&str>)> = SortedMap::new();
     for run in runs {

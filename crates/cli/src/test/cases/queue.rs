@@ -20,7 +20,7 @@ const CONFIRMED_MAX: usize = 2;
 /// A case without a verdict gets this many runs. In the last of them it runs alone.
 const ATTEMPTS: u32 = 2;
 /// With this many parallel runs, a separate run for each case is as fast as shared runs and their repetitions.
-pub const MIN_PARALLEL_RUNS: usize = 4;
+pub(crate) const MIN_PARALLEL_RUNS: usize = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -174,12 +174,12 @@ impl Queue {
         Self { entries, runs: Vec::new(), at_once, prefers_single_cases: false, fails_fast: false, notes: Vec::new() }
     }
 
-    pub fn run_of(&self, entry: &Entry) -> Option<&Run> {
+    pub(crate) fn run_of(&self, entry: &Entry) -> Option<&Run> {
         self.runs.get(entry.run?)
     }
 
     /// The cases with this outcome whose run violated this rule.
-    pub fn violators_of<'a>(&'a self, rule: &'a str, outcome: Outcome) -> impl Iterator<Item = &'a Entry> {
+    pub(crate) fn violators_of<'a>(&'a self, rule: &'a str, outcome: Outcome) -> impl Iterator<Item = &'a Entry> {
         let has_broken =
             move |entry: &Entry| self.run_of(entry).is_some_and(|run| run.failures().any(|it| it.rule == rule));
         self.entries.iter().filter(move |entry| entry.outcome == outcome && has_broken(entry))
@@ -224,7 +224,7 @@ impl Queue {
         Some(CaseBatch { entries, active: active + 1, at_once: self.at_once })
     }
 
-    pub fn has_found_enough(&self) -> bool {
+    pub(crate) fn has_found_enough(&self) -> bool {
         self.fails_fast && self.count(Outcome::Failed) > 0
     }
 

@@ -90,7 +90,7 @@ fn read_history(out: &Path) -> SortedMap<String, u32> {
     serde_json::from_str(&folder::read(&out.join(HISTORY_FILE)).unwrap_or_default()).unwrap_or_default()
 }
 
-pub fn save_history(entries: &[Entry], out: &Path) -> io::Result<()> {
+pub(crate) fn save_history(entries: &[Entry], out: &Path) -> io::Result<()> {
     let mut history = read_history(out);
     for entry in entries {
         let times = history.entry(entry.name()).or_default();

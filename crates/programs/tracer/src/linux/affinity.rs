@@ -21,7 +21,7 @@ impl Affinity {
     }
 
     /// Moves to an idle core if another process uses this one. The kernel does that for a thread that wakes up.
-    pub fn choose_core() {
+    pub(crate) fn choose_core() {
         release();
         std::thread::sleep(Duration::from_micros(1));
         _ = sched_setaffinity(None, &mask_of(sched_getcpu()));

@@ -35,19 +35,19 @@ pub struct Pace {
 
 impl Pace {
     /// For how long the thread may compute without a call.
-    pub const fn time_slice(&self) -> Duration {
+    pub(crate) const fn time_slice(&self) -> Duration {
         if self.was_ever_preempted { LATER_TIME_SLICE } else { FIRST_TIME_SLICE }
     }
 
     /// The thread has used up its time slice. Returns how long it sleeps, which does not depend on the real clock.
-    pub const fn note_preemption(&mut self) -> Duration {
+    pub(crate) const fn note_preemption(&mut self) -> Duration {
         let slice = self.time_slice();
         self.was_ever_preempted = true;
         self.preemptions += 1;
         if self.is_spinning() { BUSY_INTERVAL } else { slice }
     }
 
-    pub const fn note_call(&mut self) {
+    pub(crate) const fn note_call(&mut self) {
         self.preemptions = 0;
     }
 
@@ -57,7 +57,7 @@ impl Pace {
     }
 
     /// Whether the thread has been preempted since its last call, and may yet finish what it computes.
-    pub const fn is_computing(&self) -> bool {
+    pub(crate) const fn is_computing(&self) -> bool {
         self.preemptions > 0 && !self.is_spinning()
     }
 
@@ -66,7 +66,7 @@ impl Pace {
     }
 
     /// The thread has made all calls of a turn without blocking. Returns how long it sleeps.
-    pub fn note_full_turn(&mut self) -> Duration {
+    pub(crate) fn note_full_turn(&mut self) -> Duration {
         self.full_turns = self.full_turns.saturating_add(1);
         if self.is_busy() { BUSY_PENALTY } else { self.raise_penalty() }
     }
@@ -76,7 +76,7 @@ impl Pace {
     }
 
     /// The thread begins a wait that ends after this time at the latest. Returns how much longer the wait takes.
-    pub fn note_wait(&mut self, timeout: Duration) -> Duration {
+    pub(crate) fn note_wait(&mut self, timeout: Duration) -> Duration {
         self.full_turns = 0;
         self.short_timeouts = if timeout <= SHORT_TIMEOUT { self.short_timeouts.saturating_add(1) } else { 0 };
         if self.short_timeouts > MAX_SHORT_TIMEOUTS {

@@ -45,7 +45,7 @@ impl JobClock {
         Offsets { monotonic_ns, date_ns }
     }
 
-    pub const fn end_turn(&mut self, now: Duration, offsets: Offsets) {
+    pub(crate) const fn end_turn(&mut self, now: Duration, offsets: Offsets) {
         self.last_reading_ns = now.as_nanos() as i64 + offsets.monotonic_ns;
     }
 

@@ -24,7 +24,7 @@ use crate::socket::SharedSocket;
 
 /// Locked for writing while any tracer of this process starts a program. Until its `exec`, the child has the copies of
 /// all tracers. A pipe that is closed meanwhile would stay open, and its reader would miss the end.
-pub static SPAWNING: RwLock<()> = RwLock::new(());
+pub(crate) static SPAWNING: RwLock<()> = RwLock::new(());
 
 #[derive(Clone)]
 pub enum Descriptor {
@@ -85,12 +85,12 @@ impl Stream {
         Ok(rustix::fs::fstat(&self.copy)?.st_ino)
     }
 
-    pub fn is_blocking(&self) -> io::Result<bool> {
+    pub(crate) fn is_blocking(&self) -> io::Result<bool> {
         Ok(!fcntl_getfl(&self.copy)?.contains(OFlags::NONBLOCK))
     }
 
     /// The copy shares its flags with the original, so this also affects injected calls.
-    pub fn without_blocking<T>(&self, act: impl FnOnce() -> T) -> io::Result<T> {
+    pub(crate) fn without_blocking<T>(&self, act: impl FnOnce() -> T) -> io::Result<T> {
         let flags = fcntl_getfl(&self.copy)?;
         fcntl_setfl(&self.copy, flags | OFlags::NONBLOCK)?;
         let result = act();
@@ -107,7 +107,7 @@ impl Stream {
 }
 
 /// Returns whether any of the descriptors has an event within the timeout.
-pub fn poll_for(descriptors: &mut [PollFd<'_>], timeout: Duration) -> io::Result<bool> {
+pub(crate) fn poll_for(descriptors: &mut [PollFd<'_>], timeout: Duration) -> io::Result<bool> {
     let timeout = Timespec::try_from(timeout).ok();
     Ok(rustix::io::retry_on_intr(|| poll(descriptors, timeout.as_ref()))? > 0)
 }

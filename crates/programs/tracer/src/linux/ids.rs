@@ -39,7 +39,7 @@ impl Ids {
     }
 
     /// An id outlives its process until now, because the parent may still wait for it.
-    pub fn forget_job(&mut self, job: Job) {
+    pub(crate) fn forget_job(&mut self, job: Job) {
         self.real.retain(|_, (_, of)| *of != Some(job));
         self.shown.retain(|_, shown| self.real.contains_key(shown));
     }

@@ -77,7 +77,7 @@ fn list_rules(has_machine: bool) -> io::Result<Rules> {
 }
 
 /// Writes a `sock_fprog` and its code to the free memory at `header`, and returns that address.
-pub fn write_filter(tracee: &Tracee, header: u64, rules: Rules, action: SeccompAction) -> io::Result<u64> {
+pub(crate) fn write_filter(tracee: &Tracee, header: u64, rules: Rules, action: SeccompAction) -> io::Result<u64> {
     let filter = SeccompFilter::new(rules, SeccompAction::Allow, action, TargetArch::x86_64);
     let program = filter.and_then(BpfProgram::try_from).map_err(io::Error::other)?;
 
@@ -94,7 +94,7 @@ pub fn write_filter(tracee: &Tracee, header: u64, rules: Rules, action: SeccompA
 }
 
 /// Prepares a process that is stopped before the first instruction of a program.
-pub fn prepare_program(
+pub(crate) fn prepare_program(
     system: &mut System,
     process: ProcessId,
     tracee: &Tracee,

@@ -46,11 +46,11 @@ impl Network {
         self.simulated_addresses.contains(&(job, address))
     }
 
-    pub fn forget_job(&mut self, job: Job) {
+    pub(crate) fn forget_job(&mut self, job: Job) {
         self.simulated_addresses.retain(|(of, _)| *of != job);
     }
 
-    pub fn add_simulated(&mut self, inode: u64, socket: &SharedSocket) {
+    pub(crate) fn add_simulated(&mut self, inode: u64, socket: &SharedSocket) {
         if self.simulated.len() >= self.next_cleanup {
             self.simulated.retain(|_, socket| socket.strong_count() > 0);
             self.next_cleanup = 2 * self.simulated.len();
@@ -58,17 +58,17 @@ impl Network {
         self.simulated.insert(inode, Arc::downgrade(&socket.0));
     }
 
-    pub fn find_simulated(&self, inode: u64) -> Option<SharedSocket> {
+    pub(crate) fn find_simulated(&self, inode: u64) -> Option<SharedSocket> {
         self.simulated.get(&inode)?.upgrade().map(SharedSocket)
     }
 
-    pub const fn take_local_port(&mut self) -> u16 {
+    pub(crate) const fn take_local_port(&mut self) -> u16 {
         self.last_local_port = (self.last_local_port + 1) % LOCAL_PORTS;
         FIRST_LOCAL_PORT + self.last_local_port
     }
 
     /// Returns whether the socket is new.
-    pub fn add_outside(&mut self, stream: &Rc<Stream>) -> bool {
+    pub(crate) fn add_outside(&mut self, stream: &Rc<Stream>) -> bool {
         let stream = Rc::downgrade(stream);
         let is_new = !self.outside.iter().any(|known| known.ptr_eq(&stream));
         if is_new {
@@ -77,7 +77,7 @@ impl Network {
         is_new
     }
 
-    pub fn has_outside_peer(&mut self) -> bool {
+    pub(crate) fn has_outside_peer(&mut self) -> bool {
         self.outside.retain(|stream| stream.strong_count() > 0);
         !self.outside.is_empty()
     }

@@ -13,7 +13,7 @@ use crate::linux::sys::page::{PAGE_SIZE, VDSO_ADDRESS};
 const TICK: Duration = Duration::from_millis(10);
 
 /// Sets of signals have one bit for each signal.
-pub const fn signal_bit(signal: i32) -> u64 {
+pub(crate) const fn signal_bit(signal: i32) -> u64 {
     1 << (signal - 1)
 }
 
@@ -66,17 +66,17 @@ impl Activity {
     }
 }
 
-pub fn is_thread_of(pid: Pid, tid: Pid) -> bool {
+pub(crate) fn is_thread_of(pid: Pid, tid: Pid) -> bool {
     fs::exists(format!("/proc/{pid}/task/{tid}")).unwrap_or(false)
 }
 
-pub fn open_descriptors(tid: Pid) -> Vec<i32> {
+pub(crate) fn open_descriptors(tid: Pid) -> Vec<i32> {
     let entries = fs::read_dir(format!("/proc/{tid}/fd")).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
 }
 
 /// What identifies an eventfd among all descriptors of the computer. `None` if the descriptor is something else.
-pub fn counter_id(tid: Pid, fd: i32) -> Option<u32> {
+pub(crate) fn counter_id(tid: Pid, fd: i32) -> Option<u32> {
     let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}")).ok()?;
     info.lines().find_map(|line| line.strip_prefix("eventfd-id:")?.trim().parse().ok())
 }
@@ -114,7 +114,7 @@ impl Mapping {
     }
 
     /// `None` unless the address is in a file that still has its name.
-    pub fn file_at(tid: Pid, address: u64) -> io::Result<Option<PathBuf>> {
+    pub(crate) fn file_at(tid: Pid, address: u64) -> io::Result<Option<PathBuf>> {
         let mapping = Self::all_of(tid)?.into_iter().find(|mapping| mapping.addresses.contains(&address));
         Ok(mapping.map(|mapping| mapping.path).filter(|path| path.is_absolute() && path.exists()))
     }

@@ -35,7 +35,7 @@ impl Readiness {
     }
 
     /// The stream must not have one of the events yet.
-    pub fn add_waiter(&mut self, stream: &Rc<Stream>, thread: ThreadId, events: PollFlags) -> io::Result<()> {
+    pub(crate) fn add_waiter(&mut self, stream: &Rc<Stream>, thread: ThreadId, events: PollFlags) -> io::Result<()> {
         let fd = stream.copy.as_raw_fd();
         if let Some(watched) = self.watched.get_mut(&fd)
             && watched.stream.as_ptr() == Rc::as_ptr(stream)
@@ -54,7 +54,7 @@ impl Readiness {
         Ok(())
     }
 
-    pub fn remove_waiter(&mut self, stream: &Stream, thread: ThreadId) {
+    pub(crate) fn remove_waiter(&mut self, stream: &Stream, thread: ThreadId) {
         if let Some(watched) = self.watched.get_mut(&stream.copy.as_raw_fd()) {
             watched.waiters.retain(|(waiter, _)| *waiter != thread);
         }

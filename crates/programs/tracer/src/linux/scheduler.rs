@@ -148,7 +148,7 @@ impl Scheduler {
     }
 
     /// Wakes at most `limit` threads with this blocker, those that have waited longest. Returns their number.
-    pub fn wake_blocked_by(&mut self, limit: usize, blocker: Blocker) -> usize {
+    pub(crate) fn wake_blocked_by(&mut self, limit: usize, blocker: Blocker) -> usize {
         for woken in 0..limit {
             let Some((_, &thread)) = self.blocked.range((blocker, 0)..=(blocker, u64::MAX)).next() else {
                 return woken;
@@ -159,14 +159,14 @@ impl Scheduler {
     }
 
     /// Wakes all threads with a matching blocker.
-    pub fn wake_where(&mut self, matches: impl Fn(Blocker) -> bool) {
+    pub(crate) fn wake_where(&mut self, matches: impl Fn(Blocker) -> bool) {
         let waiting = self.blocked.iter().filter(|((blocker, _), _)| matches(*blocker));
         for thread in Vec::from_iter(waiting.map(|(_, thread)| *thread)) {
             self.wake(thread);
         }
     }
 
-    pub fn has_ready(&self, now: Duration) -> bool {
+    pub(crate) fn has_ready(&self, now: Duration) -> bool {
         !self.ready.is_empty() || self.next_deadline() <= now
     }
 
@@ -187,7 +187,7 @@ impl Scheduler {
         }
     }
 
-    pub fn next_deadline(&self) -> Duration {
+    pub(crate) fn next_deadline(&self) -> Duration {
         self.deadlines.first().map_or(NEVER, |(deadline, _)| *deadline)
     }
 }

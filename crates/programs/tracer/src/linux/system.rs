@@ -190,7 +190,7 @@ impl System {
         })
     }
 
-    pub fn count_leak(&mut self, leak: Leak) {
+    pub(crate) fn count_leak(&mut self, leak: Leak) {
         if self.leaks.len() < MAX_LEAKS || self.leaks.contains_key(&leak) {
             *self.leaks.entry(leak).or_default() += 1;
         }
@@ -204,15 +204,15 @@ impl System {
         self.processes.get_mut(&process).expect("a process that has not ended")
     }
 
-    pub fn threads_of(&self, process: ProcessId) -> Vec<ThreadId> {
+    pub(crate) fn threads_of(&self, process: ProcessId) -> Vec<ThreadId> {
         self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| *id).collect()
     }
 
-    pub fn processes_where(&self, matches: impl Fn(&Process) -> bool) -> Vec<ProcessId> {
+    pub(crate) fn processes_where(&self, matches: impl Fn(&Process) -> bool) -> Vec<ProcessId> {
         self.processes.iter().filter(|(_, process)| matches(process)).map(|(id, _)| *id).collect()
     }
 
-    pub fn add_job(&mut self, leader: Pid, view: Option<View>) -> Job {
+    pub(crate) fn add_job(&mut self, leader: Pid, view: Option<View>) -> Job {
         self.last_id += 1;
         let job = Job(self.last_id);
         self.jobs.insert(
@@ -231,7 +231,7 @@ impl System {
     }
 
     /// Adds a process with its first thread.
-    pub fn add_process(&mut self, job: Job, pid: Pid) -> ProcessId {
+    pub(crate) fn add_process(&mut self, job: Job, pid: Pid) -> ProcessId {
         self.last_id += 1;
         let process = ProcessId(self.last_id);
         let rng = ChaCha8Rng::from_rng(&mut self.entropy);
@@ -251,7 +251,7 @@ impl System {
         process
     }
 
-    pub fn add_further_thread(&mut self, process: ProcessId, tid: Pid, id_address: u64) {
+    pub(crate) fn add_further_thread(&mut self, process: ProcessId, tid: Pid, id_address: u64) {
         self.add_thread(process, tid, id_address);
         self.reports.set_independent(tid, true);
     }
@@ -277,13 +277,13 @@ impl System {
         self.scheduler.add(id);
     }
 
-    pub fn note_signal(&mut self, process: ProcessId) {
+    pub(crate) fn note_signal(&mut self, process: ProcessId) {
         self.signalled.extend(self.threads_of(process));
         self.notified.insert(process);
     }
 
     /// Ends the wait of a thread, if it has one.
-    pub fn take_wait(&mut self, id: ThreadId) -> Option<Wait> {
+    pub(crate) fn take_wait(&mut self, id: ThreadId) -> Option<Wait> {
         let wait = self.threads.get_mut(&id)?.wait.take()?;
         for interest in &wait.interests {
             self.readiness.remove_waiter(&interest.stream, id);
@@ -291,7 +291,7 @@ impl System {
         Some(wait)
     }
 
-    pub fn remove_thread(&mut self, id: ThreadId) {
+    pub(crate) fn remove_thread(&mut self, id: ThreadId) {
         self.take_wait(id);
         if self.threads.get(&id).is_some_and(|thread| thread.pace.is_computing()) {
             self.count_leak(Leak::Preempted);
@@ -309,7 +309,7 @@ impl System {
     }
 
     /// Returns the answer that the thread has got.
-    pub fn end_disk_request(&mut self, thread: ThreadId) -> Option<DiskAnswer> {
+    pub(crate) fn end_disk_request(&mut self, thread: ThreadId) -> Option<DiskAnswer> {
         if self.disks.changing_names.remove(&thread).is_some() {
             self.scheduler.wake_blocked_by(usize::MAX, Blocker::DiskNames);
         }
@@ -317,7 +317,7 @@ impl System {
     }
 
     /// Forgets what a process loses when it executes a new program in this thread.
-    pub fn reset_after_exec(&mut self, thread: ThreadId) {
+    pub(crate) fn reset_after_exec(&mut self, thread: ThreadId) {
         let process = self.thread(thread).process;
         self.thread(thread).tid = self.process(process).pid;
         for other in self.threads_of(process) {
@@ -343,7 +343,7 @@ impl System {
     }
 
     /// Waits until a dying process is gone, so that nothing else runs while the kernel closes its descriptors.
-    pub fn reap(&mut self, id: ProcessId) -> io::Result<()> {
+    pub(crate) fn reap(&mut self, id: ProcessId) -> io::Result<()> {
         let Process { pid, job, .. } = self.processes.remove(&id).expect("a process is reaped once");
         let status = self.reports.wait_for_end(pid)?;
         for thread in self.threads_of(id) {

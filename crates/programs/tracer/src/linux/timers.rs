@@ -38,7 +38,7 @@ pub struct Timer {
 }
 
 impl Timer {
-    pub const fn disarmed(notification: Notification) -> Self {
+    pub(crate) const fn disarmed(notification: Notification) -> Self {
         Self { due: NEVER, interval: Duration::ZERO, notification }
     }
 }

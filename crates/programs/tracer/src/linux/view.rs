@@ -49,7 +49,7 @@ pub struct View {
 }
 
 /// The real date, by the clock that stamps files.
-pub fn real_date() -> Duration {
+pub(crate) fn real_date() -> Duration {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().saturating_sub(CLOCK_LAG)
 }
 
@@ -74,7 +74,7 @@ impl View {
     }
 
     /// The name under which the job knows a real path.
-    pub fn show_path(&self, real: &Path) -> PathBuf {
+    pub(crate) fn show_path(&self, real: &Path) -> PathBuf {
         for mount in &self.machine.mounts {
             if let Ok(rest) = real.strip_prefix(&mount.real) {
                 return join(&mount.shown, rest);
@@ -108,25 +108,25 @@ impl View {
     }
 
     /// Returns whether a mapped file has changed since the last call.
-    pub fn note_synchronized(&mut self, real: &Stat, content: Vec<u8>) -> bool {
+    pub(crate) fn note_synchronized(&mut self, real: &Stat, content: Vec<u8>) -> bool {
         let key = (real.st_dev, real.st_ino);
         let earlier = self.synchronized.insert(key, (real.st_size, content));
         earlier.as_ref() != self.synchronized.get(&key)
     }
 
     /// Forgets all files. The next ones get numbers above this one.
-    pub fn renumber_files_after(&mut self, inode: u64) {
+    pub(crate) fn renumber_files_after(&mut self, inode: u64) {
         self.files.clear();
         self.last_inode = inode;
     }
 
     /// `date` is as in [`Self::show_file`].
-    pub fn set_inode(&mut self, real: &Stat, inode: u64, date: Duration) {
+    pub(crate) fn set_inode(&mut self, real: &Stat, inode: u64, date: Duration) {
         self.files.insert((real.st_dev, real.st_ino), ShownFile { inode, modified: date, size: real.st_size });
     }
 
     /// The file system may give the inode of a deleted file to the next one.
-    pub fn forget_file(&mut self, real: &Stat) {
+    pub(crate) fn forget_file(&mut self, real: &Stat) {
         self.files.remove(&(real.st_dev, real.st_ino));
         self.synchronized.remove(&(real.st_dev, real.st_ino));
     }

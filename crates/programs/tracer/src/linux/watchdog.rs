@@ -50,16 +50,16 @@ impl Watchdog {
         Ok(Self { shared, stretches: 0, _alive: alive })
     }
 
-    pub fn note_resumed(&mut self, pid: Pid, tid: Pid, time_slice: Duration) {
+    pub(crate) fn note_resumed(&mut self, pid: Pid, tid: Pid, time_slice: Duration) {
         self.stretches += 1;
         lock(&self.shared).running = Some(Stretch { pid, tid, number: self.stretches, time_slice });
     }
 
-    pub fn note_stopped(&self) {
+    pub(crate) fn note_stopped(&self) {
         lock(&self.shared).running = None;
     }
 
-    pub fn take_alarm(&self) -> Option<Alarm> {
+    pub(crate) fn take_alarm(&self) -> Option<Alarm> {
         lock(&self.shared).alarm.take()
     }
 }

@@ -73,7 +73,7 @@ impl Command {
     }
 
     /// The properties file with which the command starts Kafka directly.
-    pub fn server_file(&self) -> Option<&str> {
+    pub(crate) fn server_file(&self) -> Option<&str> {
         self.words().skip_while(|word| program_name(word) != SERVER).skip(1).find(|word| *word != "-daemon")
     }
 
@@ -86,14 +86,14 @@ impl Command {
     }
 
     /// Whether the command runs a client, and no script that could start Kafka.
-    pub fn is_of_client(&self) -> bool {
+    pub(crate) fn is_of_client(&self) -> bool {
         let is_client = |word: &str| CLIENT_PROGRAMS.iter().any(|program| program_name(word).starts_with(program));
         let is_script = |program: &str| !is_client(program) && (program.contains('/') || program.ends_with(".sh"));
         self.words().any(is_client) && !self.programs().any(is_script)
     }
 
     /// Whether a statement other than the image's `scripts` could change a property.
-    pub fn has_unknown_statement(&self, scripts: &[&str]) -> bool {
+    pub(crate) fn has_unknown_statement(&self, scripts: &[&str]) -> bool {
         let is_known = |program: &str| scripts.contains(&program) || HARMLESS.contains(&program_name(program));
         let writes_file = self.words().any(|word| word.contains('>'));
         writes_file || !self.programs().all(is_known)
@@ -106,7 +106,7 @@ impl Command {
     }
 
     /// The topics of each `kafka-topics --create`.
-    pub fn created_topics(&self) -> Vec<DeployedTopic> {
+    pub(crate) fn created_topics(&self) -> Vec<DeployedTopic> {
         let mut topics = Vec::new();
         // Folded YAML can put several calls into one line.
         let calls =

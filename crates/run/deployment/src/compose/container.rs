@@ -80,7 +80,7 @@ impl<'a> Container<'a> {
     }
 
     /// The number of servers that a ZooKeeper container lists as its ensemble, or 0.
-    pub fn ensemble_size(&self) -> usize {
+    pub(crate) fn ensemble_size(&self) -> usize {
         let list = self.variables.get("ZOOKEEPER_SERVERS").or(self.variables.get("ZOO_SERVERS"));
         let entries = list.map_or("", |it| &it.text).split([';', ',', ' ', '\n']);
 
@@ -113,7 +113,11 @@ impl<'a> Container<'a> {
     }
 
     /// The node with its effective properties, and its version of Kafka. `None` after an error.
-    pub fn read_node(&self, loader: &mut Loader<'_>, remarks: &mut Remarks) -> Option<(DeployedNode, Option<Version>)> {
+    pub(crate) fn read_node(
+        &self,
+        loader: &mut Loader<'_>,
+        remarks: &mut Remarks,
+    ) -> Option<(DeployedNode, Option<Version>)> {
         let mut version = self.image.kafka_version(self.tag);
         let mut settings = match self.command.server_file() {
             Some(file) if !self.command.runs(self.image.scripts) => {
@@ -419,7 +423,7 @@ fn topic_of(item: &str) -> DeployedTopic {
 }
 
 /// Records that a file which could configure a node cannot be read.
-pub fn assume_empty(path: &str, remarks: &mut Remarks) {
+pub(crate) fn assume_empty(path: &str, remarks: &mut Remarks) {
     let name = file_name(path);
     remarks.assume(name, format!("{name}, which cannot be read, changes nothing"));
 }

@@ -5,7 +5,7 @@ use scenario::deployed::{LAST_WITH_ZOOKEEPER, Version};
 
 use crate::values::parse_version;
 
-pub const TOPICS_SEPARATOR: &str = "KAFKA_CREATE_TOPICS_SEPARATOR";
+pub(crate) const TOPICS_SEPARATOR: &str = "KAFKA_CREATE_TOPICS_SEPARATOR";
 /// Variables that look like properties, and that only scripts read.
 const SCRIPT_VARIABLES: [&str; 5] =
     ["KAFKA_VERSION", "KAFKA_HOME", "KAFKA_DEBUG", "KAFKA_JMX_HOSTNAME", TOPICS_SEPARATOR];
@@ -216,7 +216,7 @@ static IMAGES: [Image; 8] = [
 ];
 
 /// The properties in which Kafka's sample file differs from Kafka's defaults.
-pub fn sample_properties(version: Option<Version>) -> Vec<(&'static str, &'static str)> {
+pub(crate) fn sample_properties(version: Option<Version>) -> Vec<(&'static str, &'static str)> {
     let mut properties = vec![
         ("offsets.topic.replication.factor", "1"),
         ("transaction.state.log.replication.factor", "1"),
@@ -230,7 +230,7 @@ pub fn sample_properties(version: Option<Version>) -> Vec<(&'static str, &'stati
 }
 
 /// The repository and the tag in `registry:5000/apache/kafka:4.1.0@sha256:..`.
-pub fn split_reference(reference: &str) -> (&str, &str) {
+pub(crate) fn split_reference(reference: &str) -> (&str, &str) {
     let reference = reference.split('@').next().unwrap_or(reference);
     match reference.rsplit_once(':') {
         Some((repository, tag)) if !tag.contains('/') => (repository, tag),
@@ -239,7 +239,7 @@ pub fn split_reference(reference: &str) -> (&str, &str) {
 }
 
 /// The property that a variable names after its prefix. `__` stands for `_`, and `___` for `-`.
-pub fn property_name(rest: &str) -> String {
+pub(crate) fn property_name(rest: &str) -> String {
     rest.to_ascii_lowercase().replace('_', ".").replace("...", "-").replace("..", "_")
 }
 
@@ -277,14 +277,14 @@ impl Image {
     }
 
     /// The property that a variable sets by the image's prefix.
-    pub fn prefixed_property(&self, variable: &str) -> Option<String> {
+    pub(crate) fn prefixed_property(&self, variable: &str) -> Option<String> {
         let is_of_script = Some(variable) == self.topics_variable || SCRIPT_VARIABLES.contains(&variable);
         let is_of_jvm = variable.ends_with("_OPTS") || variable.contains("_LOG4J_");
         if is_of_script || is_of_jvm { None } else { variable.strip_prefix(self.prefix).map(property_name) }
     }
 
     /// The property that a variable sets without the image's prefix.
-    pub fn aliased_property(&self, variable: &str) -> Option<String> {
+    pub(crate) fn aliased_property(&self, variable: &str) -> Option<String> {
         if let Some((_, property)) = self.aliases.iter().find(|(alias, _)| *alias == variable) {
             return Some((*property).to_owned());
         }

@@ -84,7 +84,7 @@ impl Loader<'_> {
         Some(Source::new(path, problem::decode_text(&bytes).ok()?.text))
     }
 
-    pub fn check_budget(&mut self) -> Option<()> {
+    pub(crate) fn check_budget(&mut self) -> Option<()> {
         if self.budget.is_exhausted() {
             let title = format!("this Compose project expands to more than {} MiB", Budget::MAX_MIB);
             self.problems.whole(code::OUT_OF_RANGE, title).label("pass a file with only the Kafka services");

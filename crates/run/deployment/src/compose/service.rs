@@ -183,7 +183,7 @@ impl Service {
     }
 
     /// The innermost mount that holds a path of the container.
-    pub fn mount_at(&self, path: &str) -> Option<&Mount> {
+    pub(crate) fn mount_at(&self, path: &str) -> Option<&Mount> {
         self.mounts().filter(|mount| mount.remainder(path).is_some()).max_by_key(|mount| mount.target.len())
     }
 }

@@ -17,7 +17,7 @@ pub struct Budget {
 }
 
 impl Budget {
-    pub const MAX_MIB: usize = 16;
+    pub(crate) const MAX_MIB: usize = 16;
 
     pub const fn new() -> Self {
         Self { bytes_left: Self::MAX_MIB << 20 }
@@ -29,13 +29,13 @@ impl Budget {
         !self.is_exhausted()
     }
 
-    pub const fn is_exhausted(&self) -> bool {
+    pub(crate) const fn is_exhausted(&self) -> bool {
         self.bytes_left == 0
     }
 }
 
 /// Replaces `$NAME`, `${NAME}` with any operator, and `$$`. An earlier scope wins over a later one.
-pub fn interpolate(text: &str, scopes: &[&Variables], budget: &mut Budget) -> Expanded {
+pub(crate) fn interpolate(text: &str, scopes: &[&Variables], budget: &mut Budget) -> Expanded {
     interpolate_nested(text, scopes, budget, 0)
 }
 

@@ -147,7 +147,7 @@ pub async fn update_features(caller: &mut Caller) -> Option<()> {
 }
 
 /// Sends a request that every cluster refuses which has no authorizer, no SASL and a static quorum.
-pub async fn ask_in_vain(caller: &mut Caller) -> Option<()> {
+pub(crate) async fn ask_in_vain(caller: &mut Caller) -> Option<()> {
     use ErrorCode as E;
     // The voters are fixed, and the requests name no cluster. Either may be noticed first.
     const OF_VOTERS: &[ErrorCode] = &[E::UnsupportedVersion, E::InconsistentClusterId];
@@ -211,7 +211,7 @@ pub async fn ask_in_vain(caller: &mut Caller) -> Option<()> {
 }
 
 /// Asks for the metadata of a topic that does not exist.
-pub async fn ask_for_unknown(caller: &mut Caller) -> Option<()> {
+pub(crate) async fn ask_for_unknown(caller: &mut Caller) -> Option<()> {
     use ErrorCode as E;
     // A topic with fewer replicas than the others would let the fault budget allow fewer faults.
     let may_create =
@@ -231,7 +231,7 @@ pub async fn ask_for_unknown(caller: &mut Caller) -> Option<()> {
 }
 
 /// Sends what a broker cannot read or does not serve.
-pub async fn send_garbage(caller: &mut Caller) -> Option<()> {
+pub(crate) async fn send_garbage(caller: &mut Caller) -> Option<()> {
     let unreadable = caller.pick(&[
         (ApiKey::Produce, 2),
         (ApiKey::Metadata, 99),
@@ -245,7 +245,11 @@ pub async fn send_garbage(caller: &mut Caller) -> Option<()> {
 }
 
 /// The node must close the connection without a response.
-pub async fn send_unreadable(caller: &mut Caller, node: NodeId, (api_key, api_version): (ApiKey, i16)) -> Option<()> {
+pub(crate) async fn send_unreadable(
+    caller: &mut Caller,
+    node: NodeId,
+    (api_key, api_version): (ApiKey, i16),
+) -> Option<()> {
     let request = EncodedRequest { api_key, api_version, body: vec![0x7f; 3].into(), answered: true };
     let outcome = caller.connect(node, None).await?.send_encoded(request).await;
     caller.judge(demand(

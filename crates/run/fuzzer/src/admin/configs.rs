@@ -201,7 +201,7 @@ impl ManagedTopic {
 
 /// Changes a number that does no harm, for a group, a broker or all brokers. Values that are refused or only validated
 /// are larger than the others, so any description can be checked.
-pub async fn alter_others(caller: &mut Caller) -> Option<()> {
+pub(crate) async fn alter_others(caller: &mut Caller) -> Option<()> {
     const NEVER: u32 = 1_000;
     let node = caller.route(To::Anybody).await?;
     let to = To::Node(node);
@@ -228,7 +228,7 @@ pub async fn alter_others(caller: &mut Caller) -> Option<()> {
 }
 
 /// Asks for resources that cannot be described or changed, and for the list of those that can.
-pub async fn ask_for_resources(caller: &mut Caller) -> Option<()> {
+pub(crate) async fn ask_for_resources(caller: &mut Caller) -> Option<()> {
     use ErrorCode as E;
     let absent = NO_BROKER.to_string();
     let (kind, name, error) = caller.pick(&[

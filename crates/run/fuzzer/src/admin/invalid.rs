@@ -1,6 +1,6 @@
 //! Properties with values that they cannot have.
 
-pub const INVALID_OF_TOPICS: &[(&str, &str)] = &[
+pub(crate) const INVALID_OF_TOPICS: &[(&str, &str)] = &[
     ("no.such.key", "1"),
     ("cleanup.policy", "sweep"),
     ("compression.type", "zip"),
@@ -13,7 +13,7 @@ pub const INVALID_OF_TOPICS: &[(&str, &str)] = &[
     ("segment.ms", "0"),
 ];
 
-pub const INVALID_OF_BROKERS: &[(&str, &str)] = &[
+pub(crate) const INVALID_OF_BROKERS: &[(&str, &str)] = &[
     ("compression.type", "zip"),
     ("log.cleanup.policy", "sweep"),
     ("log.retention.ms", "long"),
@@ -23,7 +23,7 @@ pub const INVALID_OF_BROKERS: &[(&str, &str)] = &[
     ("ssl.key.password", "open"),
 ];
 
-pub const INVALID_OF_GROUPS: &[(&str, &str)] = &[
+pub(crate) const INVALID_OF_GROUPS: &[(&str, &str)] = &[
     ("no.such.key", "1"),
     ("consumer.heartbeat.interval.ms", "2000000000"),
     ("consumer.session.timeout.ms", "0"),

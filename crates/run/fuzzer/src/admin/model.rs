@@ -22,7 +22,7 @@ pub const STAMP: &str = "retention.bytes";
 const FIRST_STAMP: usize = 1 << 30;
 
 /// What may let a controller do or say something else than the order of the requests demands.
-pub const DECIDED: &[Excuse] = &[Excuse::RepeatedForward, Excuse::LateRequest, Excuse::FormerLeader];
+pub(crate) const DECIDED: &[Excuse] = &[Excuse::RepeatedForward, Excuse::LateRequest, Excuse::FormerLeader];
 
 /// The operations of IncrementalAlterConfigs.
 pub const SET: i8 = 0;

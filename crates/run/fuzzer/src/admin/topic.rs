@@ -42,7 +42,7 @@ history_checks::rules! {
 const GROWN: i32 = 3;
 
 /// The id of a broker that no cluster has.
-pub const NO_BROKER: i32 = 9_999;
+pub(crate) const NO_BROKER: i32 = 9_999;
 
 /// What the names of the client's topics have in them, and the names of those that must never exist.
 pub const OWN: &str = "managed";
@@ -145,12 +145,12 @@ pub async fn listed(caller: &mut Caller) -> Option<Vec<Topic>> {
 
 impl ManagedTopic {
     /// Adds what may let a controller say something else of this topic.
-    pub fn unless_repeated(&self, verdict: Verdict) -> Verdict {
+    pub(crate) fn unless_repeated(&self, verdict: Verdict) -> Verdict {
         verdict.unless(DECIDED, self.model.since)
     }
 
     /// The controller knows the topic, whatever the brokers have heard.
-    pub async fn create_again(&self, caller: &mut Caller) -> Option<()> {
+    pub(crate) async fn create_again(&self, caller: &mut Caller) -> Option<()> {
         let topics = vec![creatable(&self.topic.name, 2, replicas(caller), &[])];
         let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: true, ..default() };
         let response = caller.ask(To::Anybody, request).await?;
@@ -202,7 +202,7 @@ impl ManagedTopic {
     }
 
     /// The number of partitions that a broker has, by Metadata or page by page. `None` if it does not know the topic.
-    pub async fn count_partitions(&self, caller: &mut Caller, node: NodeId) -> Option<i32> {
+    pub(crate) async fn count_partitions(&self, caller: &mut Caller, node: NodeId) -> Option<i32> {
         let name = self.topic.name.clone();
         let mut indexes = Vec::new();
         if caller.one_in(2) {

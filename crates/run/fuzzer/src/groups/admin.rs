@@ -47,7 +47,7 @@ pub enum Operation {
     Invalid,
 }
 
-pub const ACTS: &[Operation] = &[
+pub(crate) const ACTS: &[Operation] = &[
     Operation::Commit,
     Operation::Commit,
     Operation::DeleteOffset,

@@ -219,7 +219,7 @@ impl Member {
         assignments
     }
 
-    pub async fn heartbeat_as(&mut self, who: &Identity) -> Option<ErrorCode> {
+    pub(crate) async fn heartbeat_as(&mut self, who: &Identity) -> Option<ErrorCode> {
         let request = HeartbeatRequest {
             group_id: self.group.name.clone(),
             generation_id: who.epoch,

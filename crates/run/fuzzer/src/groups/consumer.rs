@@ -37,7 +37,7 @@ fn meaning(code: ErrorCode, epoch: i32) -> ErrorCode {
 
 impl Member {
     /// A heartbeat without news.
-    pub fn bare_heartbeat(&self, who: &Identity) -> ConsumerGroupHeartbeatRequest {
+    pub(crate) fn bare_heartbeat(&self, who: &Identity) -> ConsumerGroupHeartbeatRequest {
         ConsumerGroupHeartbeatRequest {
             group_id: self.group.name.clone(),
             member_id: who.id.clone(),
@@ -47,7 +47,7 @@ impl Member {
         }
     }
 
-    pub fn full_heartbeat(&self) -> ConsumerGroupHeartbeatRequest {
+    pub(crate) fn full_heartbeat(&self) -> ConsumerGroupHeartbeatRequest {
         let life = &self.life;
         let owned = self.group.topics.iter().map(|topic| {
             let partitions = life.owned.iter().filter(|it| it.topic == topic.name).map(|it| it.partition).collect();
@@ -64,13 +64,13 @@ impl Member {
         }
     }
 
-    pub async fn consumer_heartbeat_as(&mut self, who: &Identity) -> Option<ErrorCode> {
+    pub(crate) async fn consumer_heartbeat_as(&mut self, who: &Identity) -> Option<ErrorCode> {
         let code = self.ask(ANY_VERSION, self.bare_heartbeat(who), |it| it.error_code).await?.0;
         Some(meaning(code, who.epoch))
     }
 
     /// Sends a heartbeat, with which it joins if its epoch is 0. If it is deaf, it acts as if no response had come.
-    pub async fn consumer_heartbeat(&mut self, ignores_response: bool) -> Option<()> {
+    pub(crate) async fn consumer_heartbeat(&mut self, ignores_response: bool) -> Option<()> {
         let joins = self.life.who.epoch == 0;
         // A static member inherits the pattern of its predecessor, unless it names one or an empty one.
         if joins && self.life.who.instance.is_some() && *lock(&self.group.has_had_pattern) {

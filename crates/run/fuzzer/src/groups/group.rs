@@ -98,11 +98,11 @@ impl Group {
         self.model(|model| model.partitions.values().copied().collect())
     }
 
-    pub fn take_offsets(&self) -> Option<Offsets> {
+    pub(crate) fn take_offsets(&self) -> Option<Offsets> {
         lock(&self.offsets).take()
     }
 
-    pub fn put_offsets(&self, offsets: Offsets) {
+    pub(crate) fn put_offsets(&self, offsets: Offsets) {
         *lock(&self.offsets) = Some(offsets);
     }
 
@@ -112,7 +112,7 @@ impl Group {
     }
 
     /// How long a member may stay of which nobody knows: a classic one waits for a join, a sync and its session.
-    pub fn unknown_member_hold(&self) -> Duration {
+    pub(crate) fn unknown_member_hold(&self) -> Duration {
         (3 * self.longest()).max(self.session + self.timeout)
     }
 

@@ -21,11 +21,11 @@ history_checks::rules! {
 }
 
 /// The errors that tell a member that it is none.
-pub const NO_MEMBER: [ErrorCode; 3] =
+pub(crate) const NO_MEMBER: [ErrorCode; 3] =
     [ErrorCode::UnknownMemberId, ErrorCode::FencedInstanceId, ErrorCode::GroupIdNotFound];
 
 /// The errors that tell a member that its generation or epoch is not the present one.
-pub const OTHER_EPOCH: [ErrorCode; 3] =
+pub(crate) const OTHER_EPOCH: [ErrorCode; 3] =
     [ErrorCode::IllegalGeneration, ErrorCode::StaleMemberEpoch, ErrorCode::FencedMemberEpoch];
 
 /// Kafka resolves the patterns of a group at most once in this time.
@@ -130,7 +130,7 @@ impl Member {
     }
 
     /// The member is about to tell its coordinator of a pattern. Only the first one of a group is resolved at once.
-    pub fn sends_pattern(&self) {
+    pub(crate) fn sends_pattern(&self) {
         let is_further = std::mem::replace(&mut *lock(&self.group.has_had_pattern), true);
         self.disturb(if is_further { RESOLUTIONS } else { Duration::ZERO });
     }
@@ -140,7 +140,7 @@ impl Member {
     }
 
     /// The group may have a member of which nobody knows.
-    pub fn note_unknown_member(&self) {
+    pub(crate) fn note_unknown_member(&self) {
         self.group.model(|model| model.note_unknown_member(self.caller.now(), self.group.unknown_member_hold()));
     }
 
@@ -189,7 +189,7 @@ impl Member {
     }
 
     /// The coordinator has acknowledged the subscription.
-    pub fn confirm_subscription(&mut self) {
+    pub(crate) fn confirm_subscription(&mut self) {
         let Subscription { topics, pattern, .. } = &self.life.subscription;
         let is_by_name = pattern.as_ref().is_none_or(|it| it.is_empty());
         self.membership(|membership| {
@@ -219,13 +219,13 @@ impl Member {
     }
 
     /// The member ends without a word.
-    pub fn vanish(&mut self) {
+    pub(crate) fn vanish(&mut self) {
         self.group.model(|model| model.members.remove(&self.life.who.id));
         self.life.is_admitted = false;
         self.note_unknown_member();
     }
 
-    pub fn is_stalling(&self) -> bool {
+    pub(crate) fn is_stalling(&self) -> bool {
         self.life.stalls_until > Time::ZERO
     }
 
@@ -239,7 +239,7 @@ impl Member {
         self.life.stalls_until = due + 2 * self.group.timeout;
     }
 
-    pub fn end_stall(&mut self) {
+    pub(crate) fn end_stall(&mut self) {
         self.membership(|membership| membership.due = None);
         self.life.stalls_until = Time::ZERO;
         self.life.has_news = true;

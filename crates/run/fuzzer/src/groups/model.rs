@@ -47,7 +47,7 @@ history_checks::rules! {
 pub type Partitions = SortedSet<TopicPartition>;
 
 /// What every instance id has in it.
-pub const INSTANCE: &str = "instance";
+pub(crate) const INSTANCE: &str = "instance";
 
 /// After so many heartbeats of each member without a disturbance, a group has settled.
 pub const ROUNDS: u32 = 7;
@@ -102,7 +102,7 @@ impl Membership {
     }
 
     /// Adds what may have taken its place away by `seen`.
-    pub fn unless_moved(&self, seen: Time, verdict: Verdict) -> Verdict {
+    pub(crate) fn unless_moved(&self, seen: Time, verdict: Verdict) -> Verdict {
         let moved = if self.is_durable { &[Excuse::FormerLeaderEarlier] } else { IN_MEMORY };
         // The member may have hung up before the response to its JoinGroup, or may not have read it yet.
         let unheard = Excuse::turned_away(&self.id);
@@ -165,7 +165,7 @@ impl GroupModel {
     }
 
     /// The group may have a member of which nobody knows, for `hold` more.
-    pub fn note_unknown_member(&mut self, now: Time, hold: Duration) {
+    pub(crate) fn note_unknown_member(&mut self, now: Time, hold: Duration) {
         self.unknown_member = Some((now, hold));
         self.disturb(now, hold);
     }
@@ -202,7 +202,7 @@ impl GroupModel {
     }
 
     /// A member's request to leave was acknowledged. A classic group writes that only with its next assignment.
-    pub fn record_leave(&mut self, id: &Str, span: Span) {
+    pub(crate) fn record_leave(&mut self, id: &Str, span: Span) {
         let membership = self.members.remove(id);
         self.unwritten.extend(
             membership
@@ -264,14 +264,14 @@ impl GroupModel {
     }
 
     /// The members that were certain from the sending of a request until its response.
-    pub fn certain_members(&self, span: Span) -> impl Iterator<Item = (&Str, &Membership)> {
+    pub(crate) fn certain_members(&self, span: Span) -> impl Iterator<Item = (&Str, &Membership)> {
         self.members.iter().filter(move |(_, membership)| {
             membership.admitted.heard <= span.sent && membership.is_certain_at(span.heard)
         })
     }
 
     /// Checks a response that says whether the group has members.
-    pub fn found_empty(&mut self, is_empty: bool, span: Span) -> Verdict {
+    pub(crate) fn found_empty(&mut self, is_empty: bool, span: Span) -> Verdict {
         if let Some((id, membership)) = self.certain_members(span).next() {
             let verdict = demand(!is_empty, GROUP_TAKEN_FOR_EMPTY, format_args!("an error, because {id} is a member"));
             return membership.unless_moved(span.heard, verdict);
@@ -303,7 +303,7 @@ impl GroupModel {
     }
 
     /// Checks a response which says that no member is subscribed to a topic.
-    pub fn found_unsubscribed(&self, topic: &Str, span: Span) -> Verdict {
+    pub(crate) fn found_unsubscribed(&self, topic: &Str, span: Span) -> Verdict {
         for (id, membership) in self.certain_members(span) {
             let is_subscribed =
                 membership.subscribed.is_some_and(|since| since <= span.sent) && membership.topics.contains(topic);
@@ -345,7 +345,7 @@ impl GroupModel {
 
     /// Whether the leader of a generation has assigned to the instance of a member already. An id that a group of
     /// KIP-848 has made does not show its instance, and stays when the group becomes classic.
-    pub fn has_given(&self, generation: i32, id: &Str) -> bool {
+    pub(crate) fn has_given(&self, generation: i32, id: &Str) -> bool {
         let own = self.instances.get(id);
         let mut holders = self.instances.iter().filter(|(_, instance)| Some(*instance) == own);
         holders.any(|(holder, _)| self.given.contains_key(&(generation, assignment_key(holder))))

@@ -43,7 +43,7 @@ pub enum Operation {
     Pattern,
 }
 
-pub const ACTS: &[Operation] = &[
+pub(crate) const ACTS: &[Operation] = &[
     Operation::Leave,
     Operation::Vanish,
     Operation::MissSession,

@@ -61,7 +61,7 @@ impl OffsetModel {
         register.values.push(value);
     }
 
-    pub fn is_written_since(&self, partition: &TopicPartition, time: Time) -> bool {
+    pub(crate) fn is_written_since(&self, partition: &TopicPartition, time: Time) -> bool {
         self.0.get(partition).is_some_and(|register| register.since >= time)
     }
 
@@ -83,7 +83,7 @@ impl OffsetModel {
     }
 
     /// The same for a fetch, sent at this time, that does not wait for the high watermark of a new leader.
-    pub fn read_unstable(&mut self, partition: &TopicPartition, got: Option<&Stored>, sent: Time) -> Verdict {
+    pub(crate) fn read_unstable(&mut self, partition: &TopicPartition, got: Option<&Stored>, sent: Time) -> Verdict {
         if got.is_none() {
             let Register { values, doubtful, .. } = self.register(partition);
             let deleted = values.iter().position(Option::is_none).unwrap_or(0);

@@ -276,7 +276,7 @@ impl Session {
     }
 
     /// Sends a request that does not belong to the session, which goes on, or one that closes it.
-    pub async fn misuse(&self, caller: &mut Caller) -> Option<()> {
+    pub(crate) async fn misuse(&self, caller: &mut Caller) -> Option<()> {
         use ErrorCode as E;
         let (id, epoch, uses_ids, error) = match caller.rng.random_range(0..5) {
             0 => (self.id, self.epoch + 1, self.uses_ids, E::InvalidFetchSessionEpoch),

@@ -7,7 +7,7 @@ use rand::RngExt;
 use crate::caller::Caller;
 
 /// `max.message.bytes` of the client's topic.
-pub const BATCH_MAX: usize = 1_500;
+pub(crate) const BATCH_MAX: usize = 1_500;
 
 /// The bytes of a batch with another header, and with the checksum that this needs.
 pub fn with_header(batch: &Batch, change: impl FnOnce(&mut BatchHeader)) -> Chunks {
@@ -19,7 +19,11 @@ pub fn with_header(batch: &Batch, change: impl FnOnce(&mut BatchHeader)) -> Chun
 }
 
 /// Invalid records with one record of this number, and the error that they get.
-pub fn invalid_records(caller: &mut Caller, number: u64, timestamps: TimestampType) -> (Option<Chunks>, ErrorCode) {
+pub(crate) fn invalid_records(
+    caller: &mut Caller,
+    number: u64,
+    timestamps: TimestampType,
+) -> (Option<Chunks>, ErrorCode) {
     use ErrorCode as E;
     const YEAR_MS: i64 = 365 * 24 * 3_600_000;
     let now = caller.cluster().env().now().wall.0;

@@ -29,7 +29,7 @@ history_checks::rules! {
 const REMEMBERED: usize = 200;
 
 /// What explains a response that contradicts the model's records or its end.
-pub const TAKEN: &[Excuse] = &[Excuse::Loss, Excuse::FormerLeader];
+pub(crate) const TAKEN: &[Excuse] = &[Excuse::Loss, Excuse::FormerLeader];
 
 /// A record that is committed.
 #[derive(Clone, Copy)]
@@ -65,7 +65,7 @@ pub struct Log {
 
 impl Log {
     /// A model that knows only what may have been deleted.
-    pub fn anew(&self, now: Time) -> Self {
+    pub(crate) fn anew(&self, now: Time) -> Self {
         Self { deleted_below: self.deleted_below, since: now, ..Self::default() }
     }
 
@@ -124,7 +124,7 @@ impl Log {
         self.known.get(&offset)?.epoch
     }
 
-    pub fn timestamp_at(&self, offset: i64) -> Option<i64> {
+    pub(crate) fn timestamp_at(&self, offset: i64) -> Option<i64> {
         Some(self.known.get(&offset)?.written.timestamp)
     }
 
@@ -145,7 +145,7 @@ impl Log {
     }
 
     /// Checks the record with the largest timestamp. One above the high watermark hides it.
-    pub fn found_newest(&self, (offset, timestamp): (i64, i64)) -> Verdict {
+    pub(crate) fn found_newest(&self, (offset, timestamp): (i64, i64)) -> Verdict {
         let newest = self.present().map(|known| known.written.timestamp).max().unwrap_or(-1);
         if offset < 0 { Ok(()) } else { self.found(newest.max(timestamp), (offset, timestamp)) }
     }

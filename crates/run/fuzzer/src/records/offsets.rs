@@ -143,7 +143,7 @@ impl Partition {
     }
 
     /// Asks the replica that has just acknowledged a batch how far its producer has come.
-    pub async fn describe_producer(&mut self, caller: &mut Caller) -> Option<()> {
+    pub(crate) async fn describe_producer(&mut self, caller: &mut Caller) -> Option<()> {
         self.produce_in_order(caller, 1).await?;
         let writer = self.writer.as_ref().filter(|writer| writer.unanswered.is_none())?;
         let topics = vec![TopicRequest {

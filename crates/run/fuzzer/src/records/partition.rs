@@ -44,7 +44,7 @@ pub struct Partition {
 }
 
 impl Partition {
-    pub fn to_leader(&self) -> To<'_> {
+    pub(crate) fn to_leader(&self) -> To<'_> {
         To::Leader(&self.topic.name, self.index)
     }
 

@@ -42,7 +42,7 @@ impl Partition {
     }
 
     /// Sends a valid batch without a producer. Beside it stand unknown partitions, or invalid records for `other`.
-    pub async fn produce_beside(&mut self, caller: &mut Caller, mut other: Option<&mut Self>) -> Option<()> {
+    pub(crate) async fn produce_beside(&mut self, caller: &mut Caller, mut other: Option<&mut Self>) -> Option<()> {
         let batch = self.batch(caller, None);
         let mut records = batch.bytes.clone();
         if caller.one_in(4) && !caller.is_set("wavetank.record.validation") {
@@ -77,7 +77,7 @@ impl Partition {
     }
 
     /// Sends a request that is invalid as a whole, or with which the producer does not wait for the followers.
-    pub async fn produce_oddly(&mut self, caller: &mut Caller) -> Option<()> {
+    pub(crate) async fn produce_oddly(&mut self, caller: &mut Caller) -> Option<()> {
         let numbers = self.numbers(1);
         let is_transactional = caller.one_in(4);
         let producer = is_transactional.then_some(Producer { id: i64::MAX, epoch: 0, sequence: 0 });
@@ -115,7 +115,7 @@ impl Partition {
     }
 
     /// Sends the producer's next batches without waiting between them, or the one without an outcome again.
-    pub async fn produce_in_order(&mut self, caller: &mut Caller, depth: usize) -> Option<()> {
+    pub(crate) async fn produce_in_order(&mut self, caller: &mut Caller, depth: usize) -> Option<()> {
         let mut writer = match self.writer.take() {
             Some(writer) => writer,
             None => Self::new_writer(caller).await?,
@@ -205,7 +205,7 @@ impl Partition {
     }
 
     /// Sends a batch with a gap before it, or with a wrong epoch.
-    pub async fn produce_out_of_order(&mut self, caller: &mut Caller) -> Option<()> {
+    pub(crate) async fn produce_out_of_order(&mut self, caller: &mut Caller) -> Option<()> {
         let Writer { next, since, .. } = *self.known_writer(caller)?;
         let out_of_order = ErrorCode::OutOfOrderSequenceNumber;
         let (producer, error) = match caller.rng.random_range(0..4) {
@@ -231,7 +231,7 @@ impl Partition {
     }
 
     /// Begins a new epoch, or lets the next batch take a new id.
-    pub fn renew_writer(&mut self, caller: &mut Caller) {
+    pub(crate) fn renew_writer(&mut self, caller: &mut Caller) {
         self.writer.take_if(|writer| writer.next.epoch == i16::MAX || caller.one_in(3));
         if let Some(writer) = self.writer.as_mut().filter(|writer| writer.unanswered.is_none()) {
             writer.next = Producer { epoch: writer.next.epoch + 1, sequence: 0, ..writer.next };

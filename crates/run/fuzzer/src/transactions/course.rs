@@ -34,7 +34,7 @@ history_checks::rules! {
         "EndTxn with the opposite outcome did not return the expected error code";
 }
 
-pub const NO_IDENTITY: Identity = (-1, -1);
+pub(crate) const NO_IDENTITY: Identity = (-1, -1);
 
 /// A producer gets a new id instead of an epoch above this one.
 const LAST_EPOCH: i16 = i16::MAX - 1;
@@ -60,7 +60,7 @@ impl Transactor {
     }
 
     /// Adds what may end a transaction without its producer. Nothing is owed once its timeout may have passed.
-    pub fn unless_aborted(&self, open: &Open, verdict: Verdict) -> Verdict {
+    pub(crate) fn unless_aborted(&self, open: &Open, verdict: Verdict) -> Verdict {
         let from_ns = open.began.0;
         let seen_ns = self.caller.span.heard.0;
         let due_ns = (open.began + self.timeout()).0;
@@ -173,7 +173,7 @@ impl Transactor {
         if has_gap { None } else { Some(()) }
     }
 
-    pub async fn write_offsets(&mut self, open: &mut Open) -> Option<()> {
+    pub(crate) async fn write_offsets(&mut self, open: &mut Open) -> Option<()> {
         if !self.is_version_2 && !open.has_offsets {
             let code = self.add_offsets_as(self.identity).await?;
             self.goes_on(open, code)?;
@@ -241,7 +241,7 @@ impl Transactor {
     }
 
     /// Sends the EndTxn of a transaction that has ended again, with the same outcome or with the other one.
-    pub async fn end_again(&mut self, before: Identity, committed: bool) -> Option<()> {
+    pub(crate) async fn end_again(&mut self, before: Identity, committed: bool) -> Option<()> {
         let commits = self.caller.one_in(2);
         let (code, next) = self.end_as(before, commits).await?;
         let verdict = if commits == committed {

@@ -85,7 +85,7 @@ impl TransactionModel {
         ((transaction as u64) << WITHIN) | (self.numbered % (1 << WITHIN))
     }
 
-    pub fn record_acknowledgement(&mut self, partition: i32, offset: i64, number: u64) {
+    pub(crate) fn record_acknowledgement(&mut self, partition: i32, offset: i64, number: u64) {
         self.unread.insert((partition, offset), number);
     }
 

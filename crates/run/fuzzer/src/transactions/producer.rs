@@ -65,7 +65,7 @@ impl Transactor {
     }
 
     /// Returns a definite code with the identity in the response.
-    pub async fn init_as(
+    pub(crate) async fn init_as(
         &mut self,
         (producer_id, producer_epoch): Identity,
         timeout_ms: i32,
@@ -101,7 +101,7 @@ impl Transactor {
         partitions.iter().map(code).collect()
     }
 
-    pub async fn add_offsets_as(&mut self, (producer_id, producer_epoch): Identity) -> Option<ErrorCode> {
+    pub(crate) async fn add_offsets_as(&mut self, (producer_id, producer_epoch): Identity) -> Option<ErrorCode> {
         let group_id = self.offsets.group.clone();
         // The coordinator of the transaction needs the topic of the groups, which a search for the group creates.
         self.caller.route(To::Group(&group_id)).await?;
@@ -117,7 +117,7 @@ impl Transactor {
     }
 
     /// Commits offsets, some of which may be invalid. Returns the code of the valid ones, with those.
-    pub async fn commit_offsets_as(
+    pub(crate) async fn commit_offsets_as(
         &mut self,
         (producer_id, producer_epoch): Identity,
     ) -> Option<(ErrorCode, Vec<(TopicPartition, Stored)>)> {
@@ -155,7 +155,7 @@ impl Transactor {
     }
 
     /// Returns a definite code with the identity for the next transaction.
-    pub async fn end_as(&mut self, identity: Identity, committed: bool) -> Option<(ErrorCode, Identity)> {
+    pub(crate) async fn end_as(&mut self, identity: Identity, committed: bool) -> Option<(ErrorCode, Identity)> {
         let (producer_id, producer_epoch) = identity;
         let request =
             EndTxnRequest { transactional_id: self.id.clone(), producer_id, producer_epoch, committed, ..default() };

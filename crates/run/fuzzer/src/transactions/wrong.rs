@@ -32,7 +32,7 @@ impl Transactor {
     }
 
     /// Sends any request under a wrong identity. `open` is the transaction that goes on meanwhile.
-    pub async fn impersonate(&mut self, open: Option<&Open>) -> Option<()> {
+    pub(crate) async fn impersonate(&mut self, open: Option<&Open>) -> Option<()> {
         let wrong = self.wrong_identity();
         let partition = self.caller.rng.random_range(0..2);
         let is_verified = self.is_version_2 || !self.caller.is_set(VERIFICATION);
@@ -69,7 +69,7 @@ impl Transactor {
     }
 
     /// Writes to a partition that has not joined the transaction, with a gap, or outside the transaction.
-    pub async fn write_wrongly(&mut self, open: &Open) -> Option<()> {
+    pub(crate) async fn write_wrongly(&mut self, open: &Open) -> Option<()> {
         let partition = self.caller.rng.random_range(0..2);
         let sequence = open.joined.get(&partition).copied().unwrap_or(0);
         let producer = Producer { id: self.identity.0, epoch: self.identity.1, sequence };
@@ -90,7 +90,7 @@ impl Transactor {
     }
 
     /// Sends a request that is invalid while no transaction has begun in this epoch.
-    pub async fn ask_in_vain(&mut self) -> Option<()> {
+    pub(crate) async fn ask_in_vain(&mut self) -> Option<()> {
         let (code, error) = match self.caller.rng.random_range(0..4) {
             0 => {
                 let timeout_ms = self.caller.pick(&[0, -1, i32::MAX]);

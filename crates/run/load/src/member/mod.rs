@@ -70,7 +70,7 @@ pub(crate) async fn sleep_while_absent(worker: &Worker, client: u16, env: &Env) 
 }
 
 /// What the history needs to know of a group.
-pub fn group_info(scenario: &Scenario, group: &Group) -> GroupInfo {
+pub(crate) fn group_info(scenario: &Scenario, group: &Group) -> GroupInfo {
     let is_modern = group.protocol == GroupProtocol::Consumer;
     GroupInfo { name: group.name.clone(), is_modern, session_ns: timers::session_of(scenario, group) }
 }

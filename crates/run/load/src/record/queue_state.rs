@@ -81,13 +81,13 @@ impl Progress {
     }
 
     /// How many acknowledged records at these offsets are still to be done.
-    pub fn waiting_in(&self, offsets: Range<Offset>) -> u64 {
+    pub(crate) fn waiting_in(&self, offsets: Range<Offset>) -> u64 {
         let before = self.waiting.range(..offsets.start.min(offsets.end)).count();
         (self.waiting.len() - before - self.waiting.range(offsets.end..).count()) as u64
     }
 
     /// How many of these offsets may still have to be done. Markers and aborted records are among them.
-    pub fn open_in(&self, offsets: Range<Offset>) -> u64 {
+    pub(crate) fn open_in(&self, offsets: Range<Offset>) -> u64 {
         let from = offsets.start.max(self.start).min(offsets.end);
         (offsets.end.0 - from.0).cast_unsigned() - self.finished.range(from..offsets.end).count() as u64
     }

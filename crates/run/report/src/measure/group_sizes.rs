@@ -36,7 +36,7 @@ impl GroupSize {
     }
 
     /// Derives the sizes for a result of an earlier release, which stored only the members after each rebalance.
-    pub fn of_rebalances(groups: &[GroupRow]) -> Vec<Self> {
+    pub(crate) fn of_rebalances(groups: &[GroupRow]) -> Vec<Self> {
         let mut sizes = Vec::new();
         for row in groups {
             // A rebalance that did not end has no generation.

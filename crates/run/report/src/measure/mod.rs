@@ -96,7 +96,7 @@ pub use aborted::AbortedSends;
 pub use consumption::Consumption;
 pub use groups::groups_of;
 pub use logs::Logs;
-pub use sources::from_sources;
+pub(crate) use sources::from_sources;
 
 pub(crate) use consumption::RecordOutcome;
 pub(crate) use gaps::Period;
@@ -144,7 +144,11 @@ pub fn measure(input: &Input<'_>) -> Measured {
 }
 
 /// Measures a history, given the outcome of each record for each reader.
-pub fn measure_with(input: &Input<'_>, consumption: &Consumption, aborted: &AbortedSends) -> (Measured, Delivery) {
+pub(crate) fn measure_with(
+    input: &Input<'_>,
+    consumption: &Consumption,
+    aborted: &AbortedSends,
+) -> (Measured, Delivery) {
     let arrived = &consumption.arrivals(&consumption.readers, input.history);
     let bins = series::bins(input, arrived, consumption, aborted);
     let context = PhaseContext::new(input, &consumption.readers, arrived, &bins, aborted);

@@ -27,7 +27,7 @@ pub(crate) const fn is_owed(send: SendRef<'_>) -> bool {
 
 /// Returns the history in which each pipeline output has the intended send time of its input, also through several
 /// pipelines. Placeholders ([`is_owed`]) are added for missing outputs, or a stopped pipeline would look fast.
-pub fn from_sources<'a>(history: &'a History, logs: &Logs, end_ns: u64) -> Cow<'a, History> {
+pub(crate) fn from_sources<'a>(history: &'a History, logs: &Logs, end_ns: u64) -> Cow<'a, History> {
     let mut adjusted = Cow::Borrowed(history);
     // An input is written before the transaction that copies it begins, so its own time is already adjusted.
     for transaction in &history.transactions {

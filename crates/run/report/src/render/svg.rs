@@ -28,7 +28,7 @@ const fn rgb(hex: u32) -> RGBColor {
 const CARD: RGBColor = rgb(0xffffff);
 pub const TEXT: RGBColor = rgb(0x1b2230);
 pub const DIM: RGBColor = rgb(0x596377);
-pub const GRID: RGBColor = rgb(0xdde1e8);
+pub(crate) const GRID: RGBColor = rgb(0xdde1e8);
 pub const WARN: RGBColor = rgb(0xa36200);
 pub const BAD: RGBColor = rgb(0xc2252d);
 /// A grey for curves and spans of minor importance.
@@ -226,7 +226,7 @@ impl Canvas<'_> {
         }
     }
 
-    pub fn polygon(&self, colour: RGBColor, corners: &[Pixel]) {
+    pub(crate) fn polygon(&self, colour: RGBColor, corners: &[Pixel]) {
         self.0.draw(&Polygon::new(corners, colour.filled())).expect(INFALLIBLE);
     }
 

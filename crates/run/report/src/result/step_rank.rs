@@ -18,7 +18,7 @@ pub enum StepRank {
 
 impl StepRank {
     /// The ranks of a timeline that was not ranked when it was built. Steps near the first violation come first.
-    pub fn by_distance(steps: &[StoryRow]) -> Vec<Self> {
+    pub(crate) fn by_distance(steps: &[StoryRow]) -> Vec<Self> {
         let first_violation = steps.iter().position(|step| step.first_wrong).unwrap_or(steps.len().saturating_sub(1));
 
         let mut ranks = Vec::new();

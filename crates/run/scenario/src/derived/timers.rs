@@ -51,7 +51,7 @@ pub struct ClientTimers {
     pub backoff_max: u64,
 }
 
-pub fn client_timers(timers: Timers) -> ClientTimers {
+pub(crate) fn client_timers(timers: Timers) -> ClientTimers {
     match timers {
         Timers::Fast => ClientTimers { connect: 500, request: 1_000, backoff: 50, backoff_max: 500 },
         Timers::Kafka => ClientTimers { connect: 10_000, request: 30_000, backoff: 100, backoff_max: 1_000 },
@@ -98,7 +98,7 @@ pub fn fencing_delay(scenario: &Scenario) -> u64 {
 }
 
 /// The timeouts of a load's clients.
-pub fn client_of(scenario: &Scenario, load: &Load) -> ClientConfig {
+pub(crate) fn client_of(scenario: &Scenario, load: &Load) -> ClientConfig {
     let mut config = client_config(scenario.cluster.timers, "", Vec::new());
     load.options.shape.configure(&mut config);
     config
@@ -121,7 +121,7 @@ pub fn session_of(scenario: &Scenario, group: &Group) -> u64 {
 }
 
 /// How long a member of any group may be silent before it is removed, in ns.
-pub fn group_session(scenario: &Scenario, protocol: GroupProtocol) -> u64 {
+pub(crate) fn group_session(scenario: &Scenario, protocol: GroupProtocol) -> u64 {
     match protocol {
         GroupProtocol::Classic => longest(scenario, |client| client.session_timeout),
         GroupProtocol::Consumer => ms(scenario, "group.consumer.session.timeout.ms"),

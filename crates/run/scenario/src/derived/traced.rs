@@ -67,7 +67,7 @@ pub fn needs_simulated_disks(plan: &Scenario) -> bool {
     plan.faults.iter().any(is_of_disk) || !plan.programs.is_empty()
 }
 
-pub fn check_fault(line: &FaultLine, has_next_broker: bool) -> Result<(), UnsupportedFault> {
+pub(crate) fn check_fault(line: &FaultLine, has_next_broker: bool) -> Result<(), UnsupportedFault> {
     check_kind(line.action.kind())?;
     if line.details.dir.is_some() {
         return Err(UnsupportedFault::Directories);

@@ -27,7 +27,7 @@ type Parser<T> = fn(&str) -> Result<T, ParseError>;
 
 impl Keys<'_> {
     /// An optional value with its position in the file.
-    pub fn spanned<T>(&mut self, key: &'static str, parse: Parser<T>) -> Option<Spanned<T>> {
+    pub(crate) fn spanned<T>(&mut self, key: &'static str, parse: Parser<T>) -> Option<Spanned<T>> {
         self.fields.read(key, self.problems, self.source, parse)
     }
 
@@ -45,7 +45,7 @@ impl Keys<'_> {
         self.fields.require(key, value, self.problems)
     }
 
-    pub fn integer<T: TryFrom<i64>>(&mut self, key: &'static str, range: RangeInclusive<i64>) -> Option<T> {
+    pub(crate) fn integer<T: TryFrom<i64>>(&mut self, key: &'static str, range: RangeInclusive<i64>) -> Option<T> {
         self.fields.integer(key, range, self.problems)?.value.try_into().ok()
     }
 
@@ -64,7 +64,7 @@ impl Keys<'_> {
     }
 
     /// A required duration that is not zero, in ns.
-    pub fn positive_duration(&mut self, key: &'static str) -> Option<u64> {
+    pub(crate) fn positive_duration(&mut self, key: &'static str) -> Option<u64> {
         let duration = self.required(key, units::duration)?;
         if duration == 0 {
             let title = format!("`{key}` of the fault `{}` must not be zero", self.name);
@@ -80,7 +80,7 @@ impl Keys<'_> {
         None
     }
 
-    pub fn has_any(&self, keys: &[&str]) -> bool {
+    pub(crate) fn has_any(&self, keys: &[&str]) -> bool {
         keys.iter().any(|key| self.fields.has(key))
     }
 

@@ -8,7 +8,7 @@ use crate::syntax::diagnostic::Spanned;
 use crate::syntax::term::is_host;
 
 /// The profile without costs.
-pub const IDEAL: &str = "ideal";
+pub(crate) const IDEAL: &str = "ideal";
 
 /// The hardware of a scenario, with the values of its profile. The default costs nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

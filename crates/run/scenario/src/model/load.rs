@@ -203,7 +203,7 @@ impl Produce {
 }
 
 /// The most requests in flight that an idempotent producer may have.
-pub const IDEMPOTENT_IN_FLIGHT: u32 = 5;
+pub(crate) const IDEMPOTENT_IN_FLIGHT: u32 = 5;
 
 /// `group = "name"`: the clients of a load are members of a consumer group.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -273,7 +273,7 @@ impl GroupAssignor {
 }
 
 /// The protocols of groups with their words.
-pub const GROUP_PROTOCOLS: &[(&str, GroupProtocol)] =
+pub(crate) const GROUP_PROTOCOLS: &[(&str, GroupProtocol)] =
     &[("classic", GroupProtocol::Classic), ("consumer", GroupProtocol::Consumer)];
 
 /// When a load sends.

@@ -40,9 +40,8 @@ use crate::syntax::reach::ReachKind;
 use assignment::Assignment;
 use chaos::Chaos;
 use input_notes::{InputNotes, Phrases};
-pub use load::{
-    Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
-};
+pub use load::{Arrivals, Group, GroupAssignor, Keys, Load, Pace, Produce, Work};
+pub(crate) use load::{GROUP_PROTOCOLS, IDEMPOTENT_IN_FLIGHT};
 pub use phase::Phase;
 use program::{Life, Program};
 use queue::Queue;
@@ -130,7 +129,7 @@ impl Timers {
     }
 
     /// The timeouts of a file that does not name any.
-    pub const fn of_schema(schema: u32) -> Self {
+    pub(crate) const fn of_schema(schema: u32) -> Self {
         if schema < 2 { Self::Fast } else { Self::Kafka }
     }
 }
@@ -341,7 +340,7 @@ impl Scenario {
     }
 
     /// The instances of the services under test.
-    pub fn service_hosts(&self) -> Vec<String> {
+    pub(crate) fn service_hosts(&self) -> Vec<String> {
         self.programs.iter().filter(|program| program.life == Life::Service).flat_map(Program::hosts).collect()
     }
 
@@ -353,7 +352,7 @@ impl Scenario {
     }
 
     /// The hosts of the clients that can be killed and started again.
-    pub fn mortal_hosts(&self) -> Vec<String> {
+    pub(crate) fn mortal_hosts(&self) -> Vec<String> {
         let of_loads = self.hosts_of(|load| matches!(load.work, Work::Produce(_) | Work::Consume { .. }));
         [of_loads, self.server_hosts()].concat()
     }
@@ -365,7 +364,7 @@ impl Scenario {
     }
 
     /// The hosts of the clients that a rolling deployment can replace: members of groups, and services.
-    pub fn rollable_hosts(&self) -> Vec<String> {
+    pub(crate) fn rollable_hosts(&self) -> Vec<String> {
         [self.hosts_of(|load| load.group_name().is_some()), self.service_hosts()].concat()
     }
 

@@ -57,7 +57,7 @@ impl Scale {
         self.records == 1 && self.brokers == 1 && !self.is_automatic()
     }
 
-    pub const fn is_automatic(&self) -> bool {
+    pub(crate) const fn is_automatic(&self) -> bool {
         matches!(self.choice, ScaleChoice::Automatic)
     }
 }

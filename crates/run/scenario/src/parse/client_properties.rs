@@ -83,6 +83,6 @@ pub fn is_known(name: &str) -> bool {
 }
 
 /// Whether Kafka's consumers lack a property that no load takes.
-pub fn is_only_of_producers(name: &str) -> bool {
+pub(crate) fn is_only_of_producers(name: &str) -> bool {
     ["compression.", "partitioner.", "transaction", "metadata.max.idle.ms"].iter().any(|start| name.starts_with(start))
 }

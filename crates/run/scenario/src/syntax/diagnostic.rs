@@ -31,7 +31,7 @@ pub mod code {
     /// Error: A required key is missing.
     pub const MISSING_KEY: &str = "S010";
     /// Error: A value has the wrong type, such as a number instead of a string.
-    pub const WRONG_TYPE: &str = "S011";
+    pub(crate) const WRONG_TYPE: &str = "S011";
     /// Error: A table contains an unknown key.
     pub const UNKNOWN_KEY: &str = "S012";
     /// Error: This version does not support what the file asks for.
@@ -42,40 +42,40 @@ pub mod code {
     /// Warning: The run may become too large, if a ramp never saturates or an `until` is never met.
     pub const OUT_OF_RANGE: &str = "S015";
     /// Error: A name or label is used twice.
-    pub const NAMED_TWICE: &str = "S016";
+    pub(crate) const NAMED_TWICE: &str = "S016";
     /// Error: A duration is invalid. Write durations like `250ms` or `30s`.
-    pub const BAD_DURATION: &str = "S020";
+    pub(crate) const BAD_DURATION: &str = "S020";
     /// Error: A rate or a rate file is invalid. Write rates like `500/s` or `2k/s`.
     /// Warning: A rate file has gaps, or some of its rows are ignored.
-    pub const BAD_RATE: &str = "S021";
+    pub(crate) const BAD_RATE: &str = "S021";
     /// Error: A size is invalid. Write sizes like `100B` or `1MiB`.
-    pub const BAD_SIZE: &str = "S022";
+    pub(crate) const BAD_SIZE: &str = "S022";
     /// Error: A fault's target (a host, link, partition, disk, file or request type) cannot be parsed.
-    pub const BAD_TERM: &str = "S023";
+    pub(crate) const BAD_TERM: &str = "S023";
     /// Error: An SLO is invalid: its metric is unknown, or its limit has the wrong unit for the metric.
-    pub const BAD_SLO: &str = "S024";
+    pub(crate) const BAD_SLO: &str = "S024";
     /// Error: An event in `reach` or in a fault's `on` trigger is malformed or unknown.
-    pub const BAD_REACH: &str = "S025";
+    pub(crate) const BAD_REACH: &str = "S025";
     /// Error: A percentage is invalid. Write percentages like `5%`.
-    pub const BAD_SHARE: &str = "S026";
+    pub(crate) const BAD_SHARE: &str = "S026";
     /// Error: A Kafka property is unknown, or cannot be set in this table.
     /// Warning: A property is ignored, because this version does not support or recognize it.
     pub const UNKNOWN_PROPERTY: &str = "S030";
     /// Error: No phase has this name.
-    pub const NO_SUCH_PHASE: &str = "S031";
+    pub(crate) const NO_SUCH_PHASE: &str = "S031";
     /// Error: No host or rack has this name.
-    pub const NO_SUCH_HOST: &str = "S032";
+    pub(crate) const NO_SUCH_HOST: &str = "S032";
     /// Error: No load, group or user has this name.
-    pub const NO_SUCH_LOAD: &str = "S033";
+    pub(crate) const NO_SUCH_LOAD: &str = "S033";
     /// Error: No fault has this label.
-    pub const NO_SUCH_LABEL: &str = "S034";
+    pub(crate) const NO_SUCH_LABEL: &str = "S034";
     /// Error: No topic or partition has this name.
     /// Warning: The name of a topic is probably a misspelling of another one.
-    pub const NO_SUCH_TOPIC: &str = "S044";
+    pub(crate) const NO_SUCH_TOPIC: &str = "S044";
     /// Error: There are too few brokers, for example for the replicas of a topic.
-    pub const TOO_FEW_BROKERS: &str = "S040";
+    pub(crate) const TOO_FEW_BROKERS: &str = "S040";
     /// Error: An SLO or a condition could never be evaluated, for example because no load generates its metric.
-    pub const VACUOUS_SLO: &str = "S041";
+    pub(crate) const VACUOUS_SLO: &str = "S041";
     /// Error: The faults take down a majority of the controller quorum, and `allow` does not include `quorum-loss`.
     pub const QUORUM_LOSS: &str = "S042";
     /// Error: Two settings conflict, or the command cannot run this kind of scenario. For example, a scenario with a
@@ -85,36 +85,36 @@ pub mod code {
     /// replica to be in sync.
     pub const NEVER_ACKNOWLEDGED: &str = "S045";
     /// Error: No check has this name, or the name is not valid in `allow`.
-    pub const NOT_A_CHECK: &str = "S046";
+    pub(crate) const NOT_A_CHECK: &str = "S046";
     /// Error: The cluster cannot work as configured. The message names the property.
     /// Warning: A feature would fail if it were used, for example because `offsets.topic.replication.factor` exceeds
     /// the broker count. Also reported for settings that fail under load, such as a `batch` above `max.message.bytes`.
     pub const CANNOT_WORK: &str = "S050";
     /// Error: A fault begins after the last phase has ended.
-    pub const AFTER_THE_END: &str = "S101";
+    pub(crate) const AFTER_THE_END: &str = "S101";
     /// Warning: A fault begins after the last measured phase.
-    pub const AFTER_THE_LAST_MEASURED: &str = "S102";
+    pub(crate) const AFTER_THE_LAST_MEASURED: &str = "S102";
     /// Warning: The workload exceeds the bandwidth of a network link.
-    pub const LINK_TOO_SLOW: &str = "S104";
+    pub(crate) const LINK_TOO_SLOW: &str = "S104";
     /// Warning: Something has no effect, such as a fault on a host that is down, a `heal` without an active fault, or a
     /// consumer of a topic without producers. Also reported for easily missed risks, such as committing offsets before
     /// processing the records.
-    pub const IN_VAIN: &str = "S105";
+    pub(crate) const IN_VAIN: &str = "S105";
     /// Warning: A fault would end, or a host would restart, after the end of the run.
-    pub const BEYOND_THE_END: &str = "S106";
+    pub(crate) const BEYOND_THE_END: &str = "S106";
     /// Warning: A latency SLO is checked on the `ideal` hardware profile, which is faster than real hardware.
     pub const IDEAL_HARDWARE: &str = "S107";
     /// Warning: An SLO can never be met: it requires a latency below the network latency, or more throughput than the
     /// producers send.
-    pub const NEVER_MET: &str = "S108";
+    pub(crate) const NEVER_MET: &str = "S108";
     /// Warning: A topic tolerates no broker failure, because its replication factor equals `min.insync.replicas`.
     pub const NO_RESERVE: &str = "S109";
     /// Warning: A properties file does not describe the whole cluster. The message lists the assumed values.
-    pub const ASSUMED: &str = "S120";
+    pub(crate) const ASSUMED: &str = "S120";
     /// Warning: One setting overrides another.
     pub const REPLACED: &str = "S121";
     /// Warning: Java's client refuses this value of a client property, or treats it differently than the load does.
-    pub const UNLIKE_JAVA: &str = "S125";
+    pub(crate) const UNLIKE_JAVA: &str = "S125";
 }
 
 /// A value with its place in the source.

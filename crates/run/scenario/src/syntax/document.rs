@@ -65,7 +65,7 @@ impl TomlValue {
     }
 
     /// The value as that of a property, if it can be one.
-    pub fn as_property(&self) -> Option<String> {
+    pub(crate) fn as_property(&self) -> Option<String> {
         match self {
             Self::Text(text) => Some(text.clone()),
             Self::Integer(number) => Some(number.to_string()),
@@ -82,7 +82,7 @@ pub fn parse(source: &Source, problems: &mut Problems) -> Vec<Entry> {
 }
 
 /// Parses a text that begins at `offset` of the source.
-pub fn parse_piece(text: &str, offset: usize, problems: &mut Problems) -> Vec<Entry> {
+pub(crate) fn parse_piece(text: &str, offset: usize, problems: &mut Problems) -> Vec<Entry> {
     let (table, errors) = DeTable::parse_recoverable(text);
     // One more error than is shown lets the rendered text say that there are more.
     for error in errors.into_iter().take(SHOWN_MAX + 1) {
@@ -219,7 +219,7 @@ impl<'a> Fields<'a> {
     }
 
     /// The place of a key's value, without asking for it.
-    pub fn place_of(&self, key: &str) -> Option<Range<usize>> {
+    pub(crate) fn place_of(&self, key: &str) -> Option<Range<usize>> {
         self.entries.iter().find(|entry| entry.key == key).map(|entry| entry.node.span.clone())
     }
 
@@ -265,7 +265,7 @@ impl<'a> Fields<'a> {
     }
 
     /// The whole number of a key, which must be within `range`.
-    pub fn integer(
+    pub(crate) fn integer(
         &mut self,
         key: &'static str,
         range: std::ops::RangeInclusive<i64>,
@@ -370,7 +370,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Reports every key that has not been asked for and that `known` does not accept.
-    pub fn finish_except(&self, problems: &mut Problems, known: impl Fn(&str) -> bool) {
+    pub(crate) fn finish_except(&self, problems: &mut Problems, known: impl Fn(&str) -> bool) {
         for entry in self.entries {
             let key = entry.key.as_str();
             if self.taken.contains(&key) || known(key) {
@@ -395,7 +395,7 @@ impl<'a> Fields<'a> {
 }
 
 /// Reports a word of the format that this version does not support.
-pub fn comes_later(problems: &mut Problems, span: Range<usize>, what: &str) {
+pub(crate) fn comes_later(problems: &mut Problems, span: Range<usize>, what: &str) {
     problems.error(code::LATER, span, format!("{what} is not supported by this version"));
 }
 

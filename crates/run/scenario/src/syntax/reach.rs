@@ -85,7 +85,7 @@ impl ReachKind {
     }
 
     /// Whether it happens on a host that is known.
-    pub const fn has_host(self) -> bool {
+    pub(crate) const fn has_host(self) -> bool {
         !matches!(self, Self::Probe(_))
     }
 }

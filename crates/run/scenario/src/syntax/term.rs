@@ -256,7 +256,7 @@ pub fn is_host(text: &str) -> bool {
 }
 
 /// Whether a text means a link, not a host or a name.
-pub fn is_link(text: &str) -> bool {
+pub(crate) fn is_link(text: &str) -> bool {
     text.contains("->") || text.contains('|')
 }
 

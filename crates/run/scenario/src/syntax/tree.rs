@@ -14,7 +14,7 @@ pub fn table<'a>(root: &'a [Entry], path: &[&str]) -> Option<&'a [Entry]> {
     })
 }
 
-pub fn table_mut<'a>(root: &'a mut Vec<Entry>, path: &[&str]) -> Option<&'a mut Vec<Entry>> {
+pub(crate) fn table_mut<'a>(root: &'a mut Vec<Entry>, path: &[&str]) -> Option<&'a mut Vec<Entry>> {
     path.iter().try_fold(root, |entries, key| {
         match &mut entries.iter_mut().find(|entry| entry.key == *key)?.node.value {
             TomlValue::Table(inner) => Some(inner),

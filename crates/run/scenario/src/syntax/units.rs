@@ -319,12 +319,12 @@ pub fn share(text: &str) -> Result<u32, ParseError> {
 }
 
 /// Like [`share`], or `0%`.
-pub fn share_or_none(text: &str) -> Result<u32, ParseError> {
+pub(crate) fn share_or_none(text: &str) -> Result<u32, ParseError> {
     if percent(text) == Some(0) { Ok(0) } else { share(text) }
 }
 
 /// `5s`, `-250ms` in ns; never 0.
-pub fn signed_duration(text: &str) -> Result<i64, ParseError> {
+pub(crate) fn signed_duration(text: &str) -> Result<i64, ParseError> {
     let (back, rest) = text.strip_prefix(['-', '−']).map_or((false, text), |rest| (true, rest));
     let shift = text.len() - rest.len();
     let nanos = duration(rest).map_err(|error| error.shifted(shift))?;
@@ -418,7 +418,7 @@ pub fn show_share(parts_per_million: u32) -> String {
 }
 
 /// A positive or negative duration in the form of a scenario. It is exact.
-pub fn show_signed_duration(nanos: i64) -> String {
+pub(crate) fn show_signed_duration(nanos: i64) -> String {
     format!("{}{}", if nanos < 0 { "-" } else { "" }, show_duration(nanos.unsigned_abs()))
 }
 

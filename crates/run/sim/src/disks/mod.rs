@@ -65,7 +65,7 @@ impl NodeDisks {
         }
     }
 
-    pub fn set_layout(&self, host: HostId, layout: Layout) {
+    pub(crate) fn set_layout(&self, host: HostId, layout: Layout) {
         self.change(host, |broker| broker.layout = layout);
     }
 
@@ -93,7 +93,7 @@ impl NodeDisks {
         }
     }
 
-    pub fn process_starts(&self, host: HostId) {
+    pub(crate) fn process_starts(&self, host: HostId) {
         self.change(host, |broker| broker.offline.clear());
     }
 
@@ -102,7 +102,7 @@ impl NodeDisks {
     }
 
     /// The hosts whose last process keeps a directory offline that is repaired.
-    pub fn to_restart(&self) -> Vec<HostId> {
+    pub(crate) fn to_restart(&self) -> Vec<HostId> {
         let brokers = lock(&self.brokers);
         brokers.iter().filter(|(_, it)| it.is_repaired && !it.offline.is_empty()).map(|(host, _)| *host).collect()
     }
@@ -160,7 +160,7 @@ impl NodeDisks {
     }
 
     /// A fault has changed bytes, which a move or a repair may copy before the next survey.
-    pub fn note_damage(&self, world: &World, host: HostId) {
+    pub(crate) fn note_damage(&self, world: &World, host: HostId) {
         self.damage(world, host);
     }
 

@@ -33,7 +33,7 @@ impl Secure {
     }
 
     /// A process has started. A node replaces its credentials by those of its properties.
-    pub fn equip(&self, host: &str, env: &Env) {
+    pub(crate) fn equip(&self, host: &str, env: &Env) {
         let Self { security, expired, .. } = self;
         let tls = Model { env: env.clone(), security: Arc::clone(security), expired: Arc::clone(expired) };
         let user = security.user_on(host);

@@ -50,7 +50,7 @@ impl StuckFacts<'_> {
     }
 
     /// Every partition has recovered, but the controller has not unfenced a broker.
-    pub fn not_counted_in(&self, place: HealPhase) -> Stuck {
+    pub(crate) fn not_counted_in(&self, place: HealPhase) -> Stuck {
         let (class, why) = self.no_quorum().unwrap_or_else(|| {
             let out = self.setup.nodes.iter().filter(|node| node.broker && self.acts(node.id));
             let out = out.filter(|node| !self.watch.cluster.unfenced.get(&node.id).copied().unwrap_or(false));

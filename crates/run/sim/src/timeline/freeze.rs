@@ -50,7 +50,7 @@ impl Driver<'_> {
     }
 
     /// Freezes the running hosts outside the core, then heals the core. Returns the state of the other hosts.
-    pub fn heal_core(&mut self, core: &SortedSet<String>, rng: &mut impl Rng) -> Vec<(String, &'static str)> {
+    pub(crate) fn heal_core(&mut self, core: &SortedSet<String>, rng: &mut impl Rng) -> Vec<(String, &'static str)> {
         let rest: Vec<String> = self.cluster.names().filter(|host| !core.contains(*host)).cloned().collect();
         // A duplicate broker would take the id of a frozen node, which would exit after everything is healed. The end
         // of a bad start would restart one.
@@ -93,7 +93,7 @@ impl Driver<'_> {
     }
 
     /// Adds a host to the core.
-    pub fn thaw(&mut self, host: &str) {
+    pub(crate) fn thaw(&mut self, host: &str) {
         let now = self.now();
         for (number, (of, id)) in self.frozen.iter_mut().enumerate() {
             if of == host

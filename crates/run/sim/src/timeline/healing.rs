@@ -7,7 +7,7 @@ use crate::timeline::driver::Driver;
 
 impl Driver<'_> {
     /// Ends every fault and starts every host that is down. Returns when no host is stopping any more.
-    pub async fn heal_all(&mut self) {
+    pub(crate) async fn heal_all(&mut self) {
         self.timeline.cancel();
         self.stop_waiting();
         self.thaw_all();

@@ -256,7 +256,7 @@ impl Driver<'_> {
     }
 
     /// Reports how far the run has come, ends processes that cannot go on, and undoes late changes of properties.
-    pub fn report_progress(&mut self) {
+    pub(crate) fn report_progress(&mut self) {
         self.reap_failed();
         self.restore_properties();
         self.accept_losses();

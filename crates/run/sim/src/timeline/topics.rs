@@ -86,7 +86,7 @@ impl Driver<'_> {
     }
 
     /// Lets the administrator put the replicas of a partition into this order, and elect the first one.
-    pub fn prefer_leader(&mut self, partition: &TopicPartition, replicas: Vec<NodeId>) {
+    pub(crate) fn prefer_leader(&mut self, partition: &TopicPartition, replicas: Vec<NodeId>) {
         let order = JobKind::PreferLeader(partition.partition, replicas);
         self.topics.jobs.push(Job { index: None, topic: partition.topic.to_string(), order, begun: None });
     }
@@ -163,12 +163,12 @@ impl Driver<'_> {
     }
 
     /// Topics with unfinished jobs.
-    pub fn busy_topics(&self) -> SortedSet<String> {
+    pub(crate) fn busy_topics(&self) -> SortedSet<String> {
         self.topics.jobs.iter().map(|job| job.topic.clone()).collect()
     }
 
     /// Waits until every job is done, for at most this number of ticks.
-    pub async fn await_topics(&mut self, ticks: u32) {
+    pub(crate) async fn await_topics(&mut self, ticks: u32) {
         for _ in 0..ticks {
             self.topics_go_on();
             if !self.topics.are_busy() && !self.timeline.reassignments.is_running() {

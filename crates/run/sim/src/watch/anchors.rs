@@ -39,7 +39,7 @@ impl AnchorRecorder {
     }
 
     /// Records the circumstances of a fault that has just begun, unless it has begun before.
-    pub fn record_fault(&mut self, span: &FaultSpan, cluster: &ClusterState) {
+    pub(crate) fn record_fault(&mut self, span: &FaultSpan, cluster: &ClusterState) {
         if self.faults.iter().any(|fault| fault.label == span.label) {
             return;
         }

@@ -72,7 +72,7 @@ impl Changes {
     }
 
     /// Whether a running broker has yet to apply the deletion of a topic.
-    pub fn is_deletion_pending(&self) -> bool {
+    pub(crate) fn is_deletion_pending(&self) -> bool {
         self.images.values().any(|image| Some(*image) < self.last_deletion)
     }
 
@@ -86,7 +86,7 @@ impl Changes {
         self.deletion_applied_at >= Some(since) || self.last.get(partition).is_some_and(|at| *at >= since)
     }
 
-    pub fn have_groups_changed(&self, since: Time) -> bool {
+    pub(crate) fn have_groups_changed(&self, since: Time) -> bool {
         self.last.iter().any(|(partition, at)| partition.topic == OFFSETS_TOPIC && *at >= since)
     }
 }

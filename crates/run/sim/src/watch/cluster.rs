@@ -46,7 +46,7 @@ pub struct ClusterState {
 impl ClusterState {
     /// A share group reports no states, so its first record tells where it lives.
     #[inline]
-    pub fn find_share_groups(&mut self, fact: &Fact) -> Option<()> {
+    pub(crate) fn find_share_groups(&mut self, fact: &Fact) -> Option<()> {
         match fact {
             Fact::MessageRead(it) if it.frame.api == ApiKey::ShareGroupHeartbeat && !it.frame.is_answer => {
                 let group = &it.decode::<ShareGroupHeartbeatRequest>()?.group_id;
@@ -81,7 +81,7 @@ impl ClusterState {
     }
 
     /// Whether a node has begun to serve since then: a broker was unfenced, another node has a leader of the quorum.
-    pub fn serves_since(&self, node: NodeId, broker: bool, since: Time) -> bool {
+    pub(crate) fn serves_since(&self, node: NodeId, broker: bool, since: Time) -> bool {
         let has_begun = self.serves.get(&(node, broker)).is_some_and(|at| *at >= since);
         has_begun && (!broker || self.unfenced.get(&node).copied().unwrap_or(false))
     }

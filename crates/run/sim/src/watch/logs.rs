@@ -84,7 +84,7 @@ impl LogEnds {
     }
 
     /// Whether the in-sync replicas have all records of their leaders. With acks=1 they may be far behind.
-    pub fn is_all_copied(&self, cluster: &ClusterState) -> bool {
+    pub(crate) fn is_all_copied(&self, cluster: &ClusterState) -> bool {
         cluster.partitions.iter().filter(|(partition, _)| !is_internal(partition)).all(|(partition, state)| {
             let end = |node: NodeId| self.ends.get(&(node, partition.clone()));
             state.isr.iter().all(|node| end(*node) >= end(state.leader))

@@ -51,7 +51,7 @@ impl MissingReplicas {
     }
 
     /// The partitions that have no leader although all their brokers serve, because the last copy is missing.
-    pub fn lost_partitions(&self, cluster: &ClusterState, budget: &Budget) -> SortedSet<TopicPartition> {
+    pub(crate) fn lost_partitions(&self, cluster: &ClusterState, budget: &Budget) -> SortedSet<TopicPartition> {
         let mut lost = SortedSet::new();
         for (partition, _) in self.replicas.iter() {
             if let Some(state) = cluster.partitions.get(partition)

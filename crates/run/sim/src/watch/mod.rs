@@ -147,7 +147,7 @@ impl Watch {
     }
 
     /// Sets the name and the node id of a host.
-    pub fn name_host(&mut self, number: u32, name: &str, node: NodeId) {
+    pub(crate) fn name_host(&mut self, number: u32, name: &str, node: NodeId) {
         self.hosts.insert(number, (Arc::from(name), node));
     }
 
@@ -176,7 +176,7 @@ impl Watch {
     }
 
     /// The host with this number is about to delete the beginning of its metadata log.
-    pub fn before_trim(&mut self, number: u32, files: BTreeMap<String, Chunks>, damage: Vec<Damage>) {
+    pub(crate) fn before_trim(&mut self, number: u32, files: BTreeMap<String, Chunks>, damage: Vec<Damage>) {
         let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
         let disk = HostDisk { host, node, files, damage };
         self.audit(|auditor| auditor.inspect(Inspection::BeforeTrim(&disk)));
@@ -213,12 +213,12 @@ impl Watch {
     }
 
     /// Takes the lines of the trace out.
-    pub fn take_trace(&mut self) -> Vec<String> {
+    pub(crate) fn take_trace(&mut self) -> Vec<String> {
         self.trace.take().map_or_else(Vec::new, |(_, lines)| lines)
     }
 
     /// A second process with the id of `host` will run on the host with this number.
-    pub fn add_twin(&mut self, number: u32, host: &str, node: NodeId) {
+    pub(crate) fn add_twin(&mut self, number: u32, host: &str, node: NodeId) {
         let name = twin_of(host);
         self.name_host(number, &name, NodeId::NONE);
         self.duplicates.add(number, host, name, node);

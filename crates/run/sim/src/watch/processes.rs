@@ -72,11 +72,11 @@ pub struct Processes {
 }
 
 impl Processes {
-    pub const fn fault_begins(&mut self) {
+    pub(crate) const fn fault_begins(&mut self) {
         self.faults_in_force += 1;
     }
 
-    pub const fn fault_ends(&mut self, now: Time) {
+    pub(crate) const fn fault_ends(&mut self, now: Time) {
         self.faults_in_force = self.faults_in_force.saturating_sub(1);
         self.calm_since = Some(now);
     }
@@ -99,7 +99,7 @@ impl Processes {
         if self.faults_in_force > 0 { Some(Duration::ZERO) } else { self.calm_since.map(|since| now - since) }
     }
 
-    pub fn has_damage(&self, node: NodeId) -> bool {
+    pub(crate) fn has_damage(&self, node: NodeId) -> bool {
         self.damaged.contains_key(&node)
     }
 
@@ -110,7 +110,7 @@ impl Processes {
     }
 
     /// Whether the last process of a node has given up after its disk was full.
-    pub fn has_lacked_room(&self, node: NodeId) -> bool {
+    pub(crate) fn has_lacked_room(&self, node: NodeId) -> bool {
         self.lives.get(host_of(node).as_str()).is_some_and(|life| life.full && life.given_up)
     }
 

@@ -33,7 +33,7 @@ pub struct Registrations {
 }
 
 impl Registrations {
-    pub fn set_timeouts(&mut self, scenario: &Scenario) {
+    pub(crate) fn set_timeouts(&mut self, scenario: &Scenario) {
         let length = |name: &str| Duration::from_millis(u64::try_from(timers::number(scenario, name)).unwrap_or(0));
         self.timeout = length("initial.broker.registration.timeout.ms");
         self.session = length("broker.session.timeout.ms");
@@ -76,7 +76,7 @@ impl Registrations {
     }
 
     /// The same for a traced broker, which names no reason. It may have given up if it has never served.
-    pub fn cause_without_reason(&self, broker: NodeId, now: Time, calm: Duration) -> Option<&'static str> {
+    pub(crate) fn cause_without_reason(&self, broker: NodeId, now: Time, calm: Duration) -> Option<&'static str> {
         self.cause_of_timeout(self.lives.get(&broker).filter(|life| !life.has_served)?, now, calm)
     }
 

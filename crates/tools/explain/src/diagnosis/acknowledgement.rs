@@ -10,7 +10,7 @@ use crate::ACKS_ALL;
 ///
 /// If `step` shortened a log, this is the earlier acknowledgement of the first record that was lost. If `step` advanced
 /// the high watermark, it is the later acknowledgement of the last record that was committed.
-pub fn find_contradicted<'a>(events: &[&'a Stamped], step: &Stamped) -> Option<(&'a Stamped, String)> {
+pub(crate) fn find_contradicted<'a>(events: &[&'a Stamped], step: &Stamped) -> Option<(&'a Stamped, String)> {
     let (offset, ack_follows_step) = match &step.what {
         Observation::Truncated { to: end, .. }
         | Observation::LogOpened { end, .. }

@@ -74,7 +74,7 @@ impl Affected {
     }
 
     /// Describes the faults that were active at `at_ns`, and the earlier faults on each affected node.
-    pub fn describe_faults(&self, run: &RunIndex<'_>, at_ns: u64) -> String {
+    pub(crate) fn describe_faults(&self, run: &RunIndex<'_>, at_ns: u64) -> String {
         let spans = run.result.measurements.measured.faults.iter().map(|row| &row.span);
         let (active, ended): (Vec<&FaultSpan>, Vec<&FaultSpan>) = spans
             .filter(|span| span.start_ns <= at_ns && span.hits > 0)

@@ -25,7 +25,7 @@ const MAX_STALL_ANCHORS: usize = 2;
 /// If no other anchor is known, this many of the pinned lines serve as anchors.
 const MAX_PINNED_ANCHORS: usize = 3;
 /// The time of a client's failure may be the time of its request. The response is assumed to follow within this time.
-pub const MAX_RESPONSE_TIME: Duration = Duration::from_secs(1);
+pub(crate) const MAX_RESPONSE_TIME: Duration = Duration::from_secs(1);
 
 /// The state of the analysis of one failure.
 pub struct Analysis<'a> {
@@ -67,7 +67,7 @@ impl<'a> Analysis<'a> {
 
     /// Takes the response that one of the subject's hosts read at `read_at` as a possible first violation. `why` says
     /// what is wrong with the response. Returns whether there is such a response.
-    pub fn blame_response(&mut self, read_at: Time, why: &str) -> bool {
+    pub(crate) fn blame_response(&mut self, read_at: Time, why: &str) -> bool {
         for exchange in &self.run.transcript.exchanges {
             if let Some(response) = &exchange.response
                 && response.read.is_some_and(|read| time(read) == read_at)
@@ -83,7 +83,7 @@ impl<'a> Analysis<'a> {
 
     /// Finds which hosts wait for what. With `follows_lagging`, a replica that lags behind becomes the subject, because
     /// the other hosts may only be waiting for that replica.
-    pub fn analyze_stall(&mut self, follows_lagging: bool) {
+    pub(crate) fn analyze_stall(&mut self, follows_lagging: bool) {
         let partition = self.subject.partition.clone().map(Focus::partition);
         let stuck: Vec<&Focus> = self.group.iter().chain(&self.transaction).chain(&partition).collect();
         self.stall = Stall::of(self.run, &stuck, self.visible_at());
@@ -95,7 +95,7 @@ impl<'a> Analysis<'a> {
 
     /// Determines the logs and nodes that the failure affects at the moment `at`. `extra_hosts` are affected in
     /// addition to the subject's hosts.
-    pub fn find_affected(&mut self, extra_hosts: &[&str], at: Moment) -> Affected {
+    pub(crate) fn find_affected(&mut self, extra_hosts: &[&str], at: Moment) -> Affected {
         let coordinator_focuses = self.group.take().into_iter().chain(self.transaction.take()).collect();
         Affected::of(self.run, &self.subject, coordinator_focuses, extra_hosts, at)
     }

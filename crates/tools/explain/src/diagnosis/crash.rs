@@ -12,7 +12,7 @@ const NO_SYMBOLS: &str =
     "this binary has no symbols; `cargo simctl replay` or a build with `--profile dist` shows the backtrace";
 
 /// Describes a crash in the form of a violation, for a run in which the crash came before any violated guarantee.
-pub fn describe_as_violation(crash: &Crash, symptom: &Symptom) -> ViolationRow {
+pub(crate) fn describe_as_violation(crash: &Crash, symptom: &Symptom) -> ViolationRow {
     let Crash { kind, at_ns, host, message } = crash.clone();
     let text = match kind {
         CrashKind::Panic => "panicked",

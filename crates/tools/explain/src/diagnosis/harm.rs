@@ -32,7 +32,7 @@ pub struct TaggedViolation<'a> {
 impl<'a> TaggedViolation<'a> {
     /// Finds the violation that harmed a client. Of several, it prefers that of the check `headline_check`, which heads
     /// the report, and then the earliest.
-    pub fn find_harm(result: &'a RunResult, headline_check: &str) -> Option<Self> {
+    pub(crate) fn find_harm(result: &'a RunResult, headline_check: &str) -> Option<Self> {
         let harms = Self::find_all(result, Tag::ClientHarm).into_iter();
         harms
             .min_by_key(|harm| (harm.violation.is_none(), harm.check != headline_check, harm.at_ns.unwrap_or(u64::MAX)))
@@ -59,7 +59,7 @@ impl<'a> TaggedViolation<'a> {
     }
 
     /// When the harm happened, or else the end of the run.
-    pub fn latest_time(&self, result: &RunResult) -> u64 {
+    pub(crate) fn latest_time(&self, result: &RunResult) -> u64 {
         self.at_ns.unwrap_or(result.measurements.counters.virtual_ns)
     }
 

@@ -63,7 +63,7 @@ impl Line {
         Self::new(moment(event), &event.host, describe(&event.what), class)
     }
 
-    pub fn of_written(record: &Written, class: LineClass) -> Self {
+    pub(crate) fn of_written(record: &Written, class: LineClass) -> Self {
         let mut text = record.text();
         if let Some(committed) = record.committed.filter(|at| time(*at) - time(record.at) > SLOW_THRESHOLD) {
             text += &format!("; committed only at {}", story_time(committed.at_ns));
@@ -71,7 +71,7 @@ impl Line {
         Self::new(record.at, &record.host, text, class)
     }
 
-    pub fn of_cleaning(cleaning: &Cleaning, offsets: &[i64], class: LineClass) -> Self {
+    pub(crate) fn of_cleaning(cleaning: &Cleaning, offsets: &[i64], class: LineClass) -> Self {
         Self::new(cleaning.at, &cleaning.host, cleaning.text(offsets), class)
     }
 
@@ -83,7 +83,7 @@ impl Line {
 
     /// Describes a request with its response, at the time of the response. If `only` is not empty, other partitions are
     /// left out.
-    pub fn of_exchange(exchange: &Exchange, only: &[TopicPartition], class: LineClass) -> Self {
+    pub(crate) fn of_exchange(exchange: &Exchange, only: &[TopicPartition], class: LineClass) -> Self {
         let Exchange { api, from, to, request, response, .. } = exchange;
         let request_text = request.content.brief(only);
         let request_text = if request_text.is_empty() { request_text } else { format!(" ({request_text})") };
@@ -128,7 +128,7 @@ impl Line {
     }
 
     /// Removes a field, such as `group billing`, from the text, together with its punctuation.
-    pub fn omit_field(&mut self, field: &str) {
+    pub(crate) fn omit_field(&mut self, field: &str) {
         for pattern in [format!("{field}, "), format!("{field}; "), format!(" ({field})")] {
             self.text = self.text.replace(&pattern, "");
         }
@@ -144,7 +144,7 @@ impl Line {
 }
 
 /// Whether the response to a Fetch has the record at `offset`, or takes the fetcher past that offset.
-pub fn fetches_offset(fetch: &Exchange, partition: &TopicPartition, offset: i64) -> bool {
+pub(crate) fn fetches_offset(fetch: &Exchange, partition: &TopicPartition, offset: i64) -> bool {
     let Some(response) = fetch.response.as_ref().and_then(|it| it.content.part(partition)) else { return false };
     let batches @ [.., last] = response.batches() else { return false };
     let requested = fetch.request.content.part(partition).and_then(|it| it.number("offset"));

@@ -17,7 +17,7 @@ use crate::focus::{Focus, log_of};
 use crate::played::RecordedRun;
 
 /// A moment later than everything in a run.
-pub const END_OF_RUN: Moment = Moment::end_of(u64::MAX);
+pub(crate) const END_OF_RUN: Moment = Moment::end_of(u64::MAX);
 
 /// A failed run, with its events and transaction markers indexed by partition.
 pub struct RunIndex<'a> {
@@ -105,24 +105,24 @@ impl<'a> RunIndex<'a> {
     }
 
     /// The events of one partition, in the order in which they happened.
-    pub fn events_of(&self, partition: &TopicPartition) -> &[&'a Stamped] {
+    pub(crate) fn events_of(&self, partition: &TopicPartition) -> &[&'a Stamped] {
         self.logs.get(partition).map_or(&[], Vec::as_slice)
     }
 
     /// Whether `host` is the leader with the highest epoch of a partition at a moment.
-    pub fn is_leader_at(&self, host: &str, partition: &TopicPartition, at: Moment) -> bool {
+    pub(crate) fn is_leader_at(&self, host: &str, partition: &TopicPartition, at: Moment) -> bool {
         let leaders = self.leaders.get(partition).into_iter().flatten();
         leaders.rev().find(|event| moment(event) <= at).is_some_and(|event| *event.host == *host)
     }
 
     /// The actions of the scenario's faults that have the same label and kind as `span`.
-    pub fn actions_of(&self, span: &FaultSpan) -> Vec<&'a Action> {
+    pub(crate) fn actions_of(&self, span: &FaultSpan) -> Vec<&'a Action> {
         let lines = self.plan.faults.iter().filter(|line| line.label == span.label);
         lines.map(|line| &line.action).filter(|action| action.word() == span.kind).collect()
     }
 
     /// Whether the run has an event that names a file which this disk fault hit.
-    pub fn has_event_with_file(&self, span: &FaultSpan) -> bool {
+    pub(crate) fn has_event_with_file(&self, span: &FaultSpan) -> bool {
         self.events.iter().any(|event| {
             matches!(&event.what, Observation::DiskFault { fault, .. } if fault.word() == span.kind)
                 && (span.start_ns..=span.end_ns).contains(&event.at_ns)
@@ -142,7 +142,7 @@ impl<'a> RunIndex<'a> {
     }
 
     /// The marker that commits or aborts a producer's record: the next marker after its offset that exists at `at`.
-    pub fn marker_after<'b>(
+    pub(crate) fn marker_after<'b>(
         &'b self,
         producer: i64,
         (partition, offset): (&'b TopicPartition, i64),
@@ -152,12 +152,12 @@ impl<'a> RunIndex<'a> {
     }
 
     /// Whether the transaction of a producer's record has a COMMIT marker at the moment `at`.
-    pub fn is_committed_at(&self, producer: i64, place: (&TopicPartition, i64), at: Moment) -> bool {
+    pub(crate) fn is_committed_at(&self, producer: i64, place: (&TopicPartition, i64), at: Moment) -> bool {
         self.marker_after(producer, place, at).is_some_and(|it| it.marker == Some(true))
     }
 
     /// The marker that has committed or aborted a transactional record by the end of the run.
-    pub fn marker_of<'b>(&'b self, record: &'b Written) -> Option<&'b Written> {
+    pub(crate) fn marker_of<'b>(&'b self, record: &'b Written) -> Option<&'b Written> {
         if record.marker.is_some() {
             return None;
         }

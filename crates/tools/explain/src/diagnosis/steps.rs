@@ -10,7 +10,7 @@ use super::line::Line;
 /// The text in the host column for a step that no process took, such as a fault.
 pub const NO_HOST: &str = "world";
 /// The text in the host column for a violation of which a check knows only when some client saw it.
-pub const UNKNOWN_CLIENT: &str = "client";
+pub(crate) const UNKNOWN_CLIENT: &str = "client";
 
 struct Step {
     at: Moment,
@@ -56,12 +56,12 @@ impl Steps {
     }
 
     /// Whether a step says that a fault began at this time.
-    pub fn has_fault_at(&self, at_ns: u64) -> bool {
+    pub(crate) fn has_fault_at(&self, at_ns: u64) -> bool {
         self.0.iter().any(|step| step.row.host == NO_HOST && step.row.at_ns == at_ns)
     }
 
     /// Makes the step at this moment the first violation, in place of the one that the check named.
-    pub fn move_first_violation(&mut self, to: Moment) {
+    pub(crate) fn move_first_violation(&mut self, to: Moment) {
         for step in &mut self.0 {
             step.row.first_wrong = step.at == to;
         }
@@ -86,6 +86,6 @@ impl Steps {
 
 /// The moment by which a row is sorted. Among rows without an event, a fault comes before all events of the same time,
 /// and any other row comes after them.
-pub fn moment_of(row: &StoryRow) -> Moment {
+pub(crate) fn moment_of(row: &StoryRow) -> Moment {
     if row.id == 0 && row.host != NO_HOST { Moment::end_of(row.at_ns) } else { Moment::of_event(row.at_ns, row.id) }
 }

@@ -26,7 +26,7 @@ use super::steps::UNKNOWN_CLIENT;
 use crate::focus::{GROUP, TRANSACTION, log_of, metadata_log, names, parse_partition, parse_partition_or_path};
 
 /// The precision of the times in evidence texts.
-pub const EVIDENCE_TIME_PRECISION: Duration = Duration::from_millis(1);
+pub(crate) const EVIDENCE_TIME_PRECISION: Duration = Duration::from_millis(1);
 
 /// How much a check knows about its failure.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -158,13 +158,13 @@ impl Subject {
     }
 
     /// Whether the failure timeline shows the subject's whole history, and not only what led to one event.
-    pub fn needs_history(&self) -> bool {
+    pub(crate) fn needs_history(&self) -> bool {
         self.kind != Kind::Step || self.group.is_some() || self.transaction.is_some()
     }
 
     /// Whether the actions of `host` may matter to the failure. They do if the failure names this host, or no node at
     /// all.
-    pub fn may_involve(&self, host: &str) -> bool {
+    pub(crate) fn may_involve(&self, host: &str) -> bool {
         self.hosts.iter().all(|it| node_id(it).is_none()) || self.hosts.iter().any(|it| it == host)
     }
 
@@ -318,7 +318,7 @@ impl Subject {
 
     /// If the failure mentions a record in a compacted log, returns all acknowledged records with the same key in that
     /// partition, sorted by offset.
-    pub fn records_with_same_key<'a>(&self, run: &RunIndex<'a>) -> Vec<(i64, SendRef<'a>)> {
+    pub(crate) fn records_with_same_key<'a>(&self, run: &RunIndex<'a>) -> Vec<(i64, SendRef<'a>)> {
         let acknowledged = run.history.sends.iter().filter_map(|send| match send.outcome {
             SendOutcome::Ok(offset) if offset != Offset::NONE && send.key.is_some() => Some((offset.0, send)),
             _ => None,
@@ -339,7 +339,7 @@ impl Subject {
 
     /// For a check whose offsets refer to the metadata log: finds the last committed change of the partition up to the
     /// first offset that the failure mentions. Returns `None` if the check already knows the first violation.
-    pub fn find_metadata_commit<'a>(&self, run: &RunIndex<'a>) -> Option<&'a Stamped> {
+    pub(crate) fn find_metadata_commit<'a>(&self, run: &RunIndex<'a>) -> Option<&'a Stamped> {
         if self.kind != Kind::Result {
             return None;
         }
@@ -350,7 +350,7 @@ impl Subject {
     }
 
     /// If the partition is still unknown, takes the partition of the last event that the first host reported at `at`.
-    pub fn guess_partition(&mut self, run: &RunIndex<'_>, at: Time) {
+    pub(crate) fn guess_partition(&mut self, run: &RunIndex<'_>, at: Time) {
         if self.partition.is_none()
             && let Some(host) = self.hosts.first()
         {

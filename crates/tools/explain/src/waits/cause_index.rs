@@ -22,13 +22,13 @@ use crate::played::RecordedRun;
 use crate::waits::reason::Reason;
 
 /// Two instants that differ by at most this much count as equal. Converting from a host's drifting clock rounds them.
-pub const CLOCK_ROUNDING: Duration = Duration::from_micros(1);
+pub(crate) const CLOCK_ROUNDING: Duration = Duration::from_micros(1);
 /// A fault drops a TCP segment when it is sent, but the loss takes effect when the segment should have arrived. This
 /// is the longest time between the two that is considered.
 const MAX_LOSS_DELAY: Duration = Duration::from_secs(1);
 
 /// Whether the recorded causes cover this whole time range.
-pub fn are_causes_kept(causes: &Causes, time: &Range<Time>) -> bool {
+pub(crate) fn are_causes_kept(causes: &Causes, time: &Range<Time>) -> bool {
     match causes.events.as_slice() {
         [first, .., last] => first.at <= time.start && time.end <= last.at,
         _ => false,
@@ -67,28 +67,28 @@ impl<'a> CauseIndex<'a> {
     }
 
     /// The timer that expired in an event. If several did, this is the one that explains most.
-    pub fn expired_timer(&self, event: Cause) -> Option<&'a EndedTimer> {
+    pub(crate) fn expired_timer(&self, event: Cause) -> Option<&'a EndedTimer> {
         let end = self.timers.partition_point(|ended| ended.event <= event);
         self.timers[..end].last().copied().filter(|ended| ended.event == event)
     }
 
     /// The periodic timer for the same node that expired in the same event as the failure detection `silence`. It
     /// exists if the decision had to wait for the node's next request after the timeout was over.
-    pub fn periodic_timer_expired_with(&self, silence: &EndedTimer) -> Option<&'a EndedTimer> {
+    pub(crate) fn periodic_timer_expired_with(&self, silence: &EndedTimer) -> Option<&'a EndedTimer> {
         let first = self.timers.partition_point(|ended| ended.event < silence.event);
         let mut same = self.timers[first..].iter().take_while(|ended| ended.event == silence.event);
         same.find(|it| it.timer.kind == TimerKind::Repeat && it.node.is_some() && it.node == silence.node).copied()
     }
 
     /// The events from `from` to `to`, both included, the last one first.
-    pub fn events_backwards(&self, from: Time, to: Time) -> impl Iterator<Item = &'a CausedEvent> + use<'a> {
+    pub(crate) fn events_backwards(&self, from: Time, to: Time) -> impl Iterator<Item = &'a CausedEvent> + use<'a> {
         let events = &self.causes.events;
         let events = &events[..events.partition_point(|event| event.at <= to)];
         events.iter().rev().take_while(move |event| event.at >= from)
     }
 
     /// The event that a host was handling at an instant. If there were several at that instant, a timeout is preferred.
-    pub fn event_handled_at(&self, host: HostId, at: Time) -> Option<&'a CausedEvent> {
+    pub(crate) fn event_handled_at(&self, host: HostId, at: Time) -> Option<&'a CausedEvent> {
         let polls = &self.causes.late_polls;
         let polls = polls[..polls.partition_point(|poll| poll.at <= at + CLOCK_ROUNDING)].iter().rev();
         if let Some(poll) = polls.take_while(|poll| poll.at + CLOCK_ROUNDING >= at).find(|poll| poll.host == host) {
@@ -113,7 +113,7 @@ impl<'a> CauseIndex<'a> {
     /// A controller batches records for `controller.quorum.append.linger.ms`, so the event that started the timer may
     /// be unrelated. The relevant event is the expiry of a broker session, if there was one. Otherwise, if a periodic
     /// record started the timer, it is a broker's request. Returns `None` in all other cases, and for other timers.
-    pub fn find_lingering_decision(&self, ended: &EndedTimer, until: Time) -> Option<&'a CausedEvent> {
+    pub(crate) fn find_lingering_decision(&self, ended: &EndedTimer, until: Time) -> Option<&'a CausedEvent> {
         if ended.timer.property != Some("controller.quorum.append.linger.ms") {
             return None;
         }
@@ -141,7 +141,7 @@ impl<'a> CauseIndex<'a> {
     }
 
     /// The effects of faults from `from` to `to`, both included.
-    pub fn fault_effects(&self, from: Time, to: Time) -> &'a [FaultEffect] {
+    pub(crate) fn fault_effects(&self, from: Time, to: Time) -> &'a [FaultEffect] {
         let effects = &self.causes.effects;
         let effects = &effects[..effects.partition_point(|effect| effect.at <= to)];
         &effects[effects.partition_point(|effect| effect.at < from)..]
@@ -170,7 +170,7 @@ impl<'a> CauseIndex<'a> {
 
     /// When the CPU work that a task of `host` began exactly at `from` ended. Returns `None` for short work, which is
     /// not recorded. `until` bounds the search.
-    pub fn end_of_cpu_work(&self, host: HostId, from: Time, until: Time) -> Option<Time> {
+    pub(crate) fn end_of_cpu_work(&self, host: HostId, from: Time, until: Time) -> Option<Time> {
         let all = self.core_times.get(&host)?;
         let mut later = all[all.partition_point(|it| it.until <= from)..].iter();
         let longest = until + (until - from);
@@ -192,7 +192,7 @@ impl<'a> CauseIndex<'a> {
     }
 
     /// The workload to which a client host belongs. Returns `None` for a broker or a controller.
-    pub fn workload_of(&self, host: HostId) -> Option<&'a LoadInfo> {
+    pub(crate) fn workload_of(&self, host: HostId) -> Option<&'a LoadInfo> {
         let name = self.host_name(host);
         let (load, _) = original_of(&name).unwrap_or(&name).rsplit_once('-')?;
         self.recorded.evidence.history.loads.iter().find(|known| known.name == load)
@@ -200,7 +200,7 @@ impl<'a> CauseIndex<'a> {
 
     /// The fault on a host that began before `at` and lasted at least until then. Of several, the one that ended first
     /// is returned: if a later end had mattered, the host would have stayed down longer.
-    pub fn active_fault_on(&self, host: HostId, at: Time) -> Option<&'a FaultSpan> {
+    pub(crate) fn active_fault_on(&self, host: HostId, at: Time) -> Option<&'a FaultSpan> {
         let name = self.host_name(host);
         let spans = self.recorded.result.measurements.measured.faults.iter().map(|row| &row.span);
         let own = spans.filter(|span| span.hosts.iter().any(|it| **it == *name));
@@ -208,7 +208,7 @@ impl<'a> CauseIndex<'a> {
     }
 
     /// The label of the fault that dropped a TCP segment or its acknowledgement at this instant, if a fault did.
-    pub fn find_dropping_fault(&self, way: Way, at: Time) -> Option<String> {
+    pub(crate) fn find_dropping_fault(&self, way: Way, at: Time) -> Option<String> {
         for effect in self.fault_effects(at - MAX_LOSS_DELAY, at).iter().rev() {
             let involves_endpoint = [(way.from, way.to), (way.to, way.from)].contains(&(effect.from, effect.to));
             if involves_endpoint && effect.harm != Harm::Delays {
@@ -228,17 +228,17 @@ impl<'a> CauseIndex<'a> {
     }
 
     /// The fault that delayed a TCP segment or a disk operation, if one did. For a disk, `from` and `to` are the same.
-    pub fn find_delaying_fault(&self, event: &CausedEvent, from: HostId, to: HostId) -> Option<Reason> {
+    pub(crate) fn find_delaying_fault(&self, event: &CausedEvent, from: HostId, to: HostId) -> Option<Reason> {
         let mut effects = self.fault_effects(event.since, event.at).iter();
         let effect = effects.find(|effect| effect.harm == Harm::Delays && effect.from == from && effect.to == to)?;
         Some(self.fault_reason(effect.fault))
     }
 
-    pub fn fault_reason(&self, id: FaultId) -> Reason {
+    pub(crate) fn fault_reason(&self, id: FaultId) -> Reason {
         self.fault_reason_by_label(&self.causes.faults[id.0 as usize].label)
     }
 
-    pub fn fault_reason_by_label(&self, label: &str) -> Reason {
+    pub(crate) fn fault_reason_by_label(&self, label: &str) -> Reason {
         let what = self.fault_span(label).map_or_else(|| label.to_owned(), FaultSpan::describe);
         Reason::Fault { label: label.to_owned(), what }
     }

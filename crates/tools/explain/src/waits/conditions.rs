@@ -90,7 +90,7 @@ impl ChainMessage {
 }
 
 /// Whether any broker could have answered a request of this API.
-pub const fn any_broker_can_answer(api: ApiKey) -> bool {
+pub(crate) const fn any_broker_can_answer(api: ApiKey) -> bool {
     matches!(
         api,
         ApiKey::ApiVersions
@@ -270,7 +270,7 @@ impl<'a> Conditions<'a> {
 
     /// Finds the latest obstacle in a time range that no chain of causes explains. An obstacle is a condition that was
     /// not yet met, or a fault that was blocking something the partition needed. Conditions in `followed` are skipped.
-    pub fn last_obstacle(&self, time: Range<Time>, followed: &SortedSet<Condition>) -> Option<Condition> {
+    pub(crate) fn last_obstacle(&self, time: Range<Time>, followed: &SortedSet<Condition>) -> Option<Condition> {
         let mut obstacles = Vec::new();
         for (hosts, faults) in &self.blocked {
             for (fault, effects) in faults {
@@ -318,7 +318,7 @@ impl<'a> Conditions<'a> {
 
     /// The conditions that had to be met before the last attempt of `host` could succeed. `messages` are the messages
     /// that followed from that attempt, and `until` is the time at which it succeeded.
-    pub fn for_attempt(&self, host: HostId, messages: &[ChainMessage], until: Time) -> Vec<Condition> {
+    pub(crate) fn for_attempt(&self, host: HostId, messages: &[ChainMessage], until: Time) -> Vec<Condition> {
         let mut conditions = self.interval_conditions.clone();
         for message in messages {
             if let Some(peer) = message.peer(host) {
@@ -391,7 +391,7 @@ impl<'a> Conditions<'a> {
 
     /// The conditions that had to be met before a message could pass from `host` to `peer` at the time `until`: faults
     /// on either host or on their link stopped blocking, and the peer's process started.
-    pub fn for_link(&self, host: HostId, peer: HostId, until: Time) -> Vec<Condition> {
+    pub(crate) fn for_link(&self, host: HostId, peer: HostId, until: Time) -> Vec<Condition> {
         let mut conditions = Vec::new();
         for hosts in [ordered_pair(host, peer), ordered_pair(host, host), ordered_pair(peer, peer)] {
             for (fault, times) in self.blocked.get(&hosts).into_iter().flatten() {

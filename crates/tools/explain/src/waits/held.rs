@@ -25,7 +25,7 @@ const REPLICA_LAG_TIMER: Timer =
 
 /// If the producer's request timed out while the leader was waiting for a replica outside the ISR, replaces that part
 /// of the timeout with the leader's wait in the breakdown.
-pub fn reattribute_request_timeouts(run: &CauseIndex<'_>, partition: &TopicPartition, account: &mut Account) {
+pub(crate) fn reattribute_request_timeouts(run: &CauseIndex<'_>, partition: &TopicPartition, account: &mut Account) {
     if !account.waits.iter().any(is_request_timeout) {
         return;
     }

@@ -20,7 +20,7 @@ pub fn mechanisms_of(recorded: &RecordedRun, interval: &Interval) -> Vec<Mechani
 
 /// Adds a mechanism to each notable share whose reason is a fault, a client's timeout, or unknown. The longest wait of
 /// a share is examined on behalf of the whole share.
-pub fn add_to_shares(recorded: &RecordedRun, interval: &Interval, account: &mut Account) {
+pub(crate) fn add_to_shares(recorded: &RecordedRun, interval: &Interval, account: &mut Account) {
     let mut longest = Vec::new();
     for share in account.shares().iter().filter(|share| account.is_notable(share.length)) {
         let waits = account.waits.iter().filter(|wait| needs_mechanism(&wait.reason));

@@ -22,7 +22,7 @@ use crate::waits::cause_index::{CLOCK_ROUNDING, CauseIndex};
 const ROLE_STARTUP_TIME: Duration = Duration::from_secs(1);
 
 /// The event in which the timer's host started or became a leader, if that happened just before the timer began.
-pub fn find_new_role_before_timer<'a>(run: &CauseIndex<'a>, ended: &EndedTimer) -> Option<&'a Stamped> {
+pub(crate) fn find_new_role_before_timer<'a>(run: &CauseIndex<'a>, ended: &EndedTimer) -> Option<&'a Stamped> {
     let name = run.host_name(ended.host);
     run.milestones(ended.began - ROLE_STARTUP_TIME, ended.began + CLOCK_ROUNDING).iter().rfind(|event| {
         let is_role = match event.what {
@@ -37,7 +37,7 @@ pub fn find_new_role_before_timer<'a>(run: &CauseIndex<'a>, ended: &EndedTimer) 
 
 /// The fault that was shutting a broker down, if the broker's process exited by itself just after the timer began. In
 /// that case the broker's last sign of life was part of its shutdown.
-pub fn find_shutdown_fault<'a>(run: &CauseIndex<'a>, ended: &EndedTimer) -> Option<&'a FaultSpan> {
+pub(crate) fn find_shutdown_fault<'a>(run: &CauseIndex<'a>, ended: &EndedTimer) -> Option<&'a FaultSpan> {
     let name = host_of(NodeId(ended.node?));
     let mut events = run.milestones(ended.began, ended.began + ROLE_STARTUP_TIME).iter().filter(|it| *it.host == *name);
     if events.any(|it| matches!(it.what, Observation::ProcessEnded { how: ProcessEnd::Exited, .. })) {
@@ -48,7 +48,7 @@ pub fn find_shutdown_fault<'a>(run: &CauseIndex<'a>, ended: &EndedTimer) -> Opti
 
 /// The last instant in `time` at which `host`, before its `election`, heard from the previous controller. Returns the
 /// start of `time` if there is no such instant, or if `host` itself was the previous controller.
-pub fn last_heard_from_previous_controller(
+pub(crate) fn last_heard_from_previous_controller(
     run: &CauseIndex<'_>,
     election: &Stamped,
     host: HostId,
@@ -63,7 +63,7 @@ pub fn last_heard_from_previous_controller(
 }
 
 /// The last instant in `time` at which a controller received a heartbeat from `broker`, or else the start of `time`.
-pub fn last_heartbeat_time(run: &CauseIndex<'_>, broker: NodeId, time: Range<Time>) -> Time {
+pub(crate) fn last_heartbeat_time(run: &CauseIndex<'_>, broker: NodeId, time: Range<Time>) -> Time {
     let host = run.find_host(&host_of(broker));
     last_controller_message_time(run, time, |way, api| Some(way.from) == host && api == ApiKey::BrokerHeartbeat)
 }

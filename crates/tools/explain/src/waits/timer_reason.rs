@@ -13,7 +13,7 @@ const SENT_BY_CLIENTS: [&str; 3] = ["session.timeout.ms", "max.poll.interval.ms"
 
 /// Builds the reason for the time in which a timer was running. `messages` are the messages that followed from the
 /// timer, the last one first. `waiting` is the workload whose interval is being explained.
-pub fn reason_for_timer<'a>(
+pub(crate) fn reason_for_timer<'a>(
     run: &CauseIndex<'a>,
     ended: &EndedTimer,
     messages: &[ChainMessage],

@@ -34,7 +34,7 @@ pub struct Handshakes {
 }
 
 impl Handshakes {
-    pub fn add_attempt(&mut self, host: &str, attempt: ConnectionAttempt, now: Duration) {
+    pub(crate) fn add_attempt(&mut self, host: &str, attempt: ConnectionAttempt, now: Duration) {
         self.waiting.push(Waiting { host: host.to_owned(), attempt, due: now, timeout: FIRST_SYN_TIMEOUT });
     }
 

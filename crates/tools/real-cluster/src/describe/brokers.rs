@@ -137,7 +137,7 @@ impl<'a> Brokers<'a> {
     }
 
     /// The replies are in the order of the requests.
-    pub async fn ask_all<R: Reads>(&self, requests: &[Addressed<R>]) -> Vec<Reply<R::Response>> {
+    pub(crate) async fn ask_all<R: Reads>(&self, requests: &[Addressed<R>]) -> Vec<Reply<R::Response>> {
         let replies = requests.iter().map(async |Addressed { broker, request }| {
             let response = self.ask(*broker, request).await;
             Reply { broker: *broker, at: self.now(), response }

@@ -28,7 +28,7 @@ pub struct Document {
 }
 
 impl Document {
-    pub fn write_comment(&mut self, text: &str) {
+    pub(crate) fn write_comment(&mut self, text: &str) {
         self.text.push_str(&format!("# {}\n", printable(text)));
     }
 
@@ -62,12 +62,12 @@ impl Document {
         self.text.push_str(&format!("{key} = {}\n", value.to_string()));
     }
 
-    pub fn write_explained(&mut self, key: &str, value: impl ToString, comment: &str) {
+    pub(crate) fn write_explained(&mut self, key: &str, value: impl ToString, comment: &str) {
         let line = format!("{key} = {}", value.to_string());
         self.text.push_str(&format!("{line:<COLUMN$} # {}\n", printable(comment)));
     }
 
-    pub fn write_assumed(&mut self, key: &str, value: impl ToString, why: &str) {
+    pub(crate) fn write_assumed(&mut self, key: &str, value: impl ToString, why: &str) {
         let value = value.to_string();
         self.write_explained(key, &value, &format!("assumed: {why}"));
         self.assumptions.push(Assumption {
@@ -80,13 +80,13 @@ impl Document {
 
     /// An assumed value that is the key's default. It is commented out, because a key would override the user's
     /// properties file.
-    pub fn write_assumed_default(&mut self, key: &str, value: impl ToString, why: &str) {
+    pub(crate) fn write_assumed_default(&mut self, key: &str, value: impl ToString, why: &str) {
         self.text.push_str("# ");
         self.write_assumed(key, value, why);
     }
 
     /// A value that is assumed if there is a reason for that.
-    pub fn assumed_if(&mut self, key: &str, value: impl ToString, why: Option<&str>) {
+    pub(crate) fn assumed_if(&mut self, key: &str, value: impl ToString, why: Option<&str>) {
         match why {
             Some(why) => self.write_assumed(key, value, why),
             None => self.write_value(key, value),
@@ -95,7 +95,7 @@ impl Document {
 }
 
 /// The names of groups and racks may have any letters, and must not end a comment or steer a terminal.
-pub fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     text.chars().map(|letter| if letter.is_control() { '?' } else { letter }).collect()
 }
 
@@ -105,7 +105,7 @@ pub fn list<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
 }
 
 /// The first names, and how many follow.
-pub fn some_of(names: &[&str]) -> String {
+pub(crate) fn some_of(names: &[&str]) -> String {
     const SHOWN: usize = 5;
     if names.len() <= SHOWN {
         return names.join(", ");

@@ -101,7 +101,7 @@ impl WatchedGroup {
         self.has_new_tracks = true;
     }
 
-    pub fn note_members(&mut self, at: Duration, mut membership: Membership) {
+    pub(crate) fn note_members(&mut self, at: Duration, mut membership: Membership) {
         let mut owned: Vec<_> = membership.members.iter().map(|member| member.partitions.clone()).collect();
         owned.retain(|partitions| !partitions.is_empty());
         owned.stable_sort();
@@ -124,7 +124,7 @@ impl WatchedGroup {
     }
 
     /// `ends` were read before the offsets.
-    pub fn note_offsets(
+    pub(crate) fn note_offsets(
         &mut self,
         at: Duration,
         now: SortedMap<Partition, i64>,

@@ -72,7 +72,7 @@ fn topic_of(topic: &MetadataResponseTopic) -> Option<Topic> {
 }
 
 /// How many partitions of `__consumer_offsets` have no leader. ListGroups omits their groups without an error.
-pub fn offline_coordinators(metadata: &MetadataResponse) -> usize {
+pub(crate) fn offline_coordinators(metadata: &MetadataResponse) -> usize {
     let offsets = metadata.topics.iter().filter(|topic| topic.name.as_deref() == Some(OFFSETS_TOPIC));
     offsets.flat_map(|topic| &topic.partitions).filter(|partition| partition.leader_id < 0).count()
 }
@@ -83,7 +83,7 @@ fn replicas_of(topic: &MetadataResponseTopic) -> Option<u32> {
 }
 
 /// The settings of each broker, by its id. Adds those that a simulation ignores to `ignored`.
-pub async fn broker_settings(
+pub(crate) async fn broker_settings(
     brokers: &Brokers<'_>,
     ignored: &mut SortedSet<String>,
 ) -> SortedMap<i32, Result<Settings, Unread>> {
@@ -99,7 +99,7 @@ pub async fn broker_settings(
     all
 }
 
-pub async fn read_topic_settings(brokers: &Brokers<'_>, topics: &mut [Topic], ignored: &mut SortedSet<String>) {
+pub(crate) async fn read_topic_settings(brokers: &Brokers<'_>, topics: &mut [Topic], ignored: &mut SortedSet<String>) {
     let known = scenario::property_names(true);
     let mut requests = Vec::new();
     for (some, broker) in topics.chunks(RESOURCES_PER_REQUEST).zip(brokers.ids().into_iter().cycle()) {
@@ -120,7 +120,7 @@ pub async fn read_topic_settings(brokers: &Brokers<'_>, topics: &mut [Topic], ig
 
 /// Adds the quotas and group configs that the cluster shows to `ignored`. Only clusters with one of the new group
 /// protocols know group configs, so `groups` must be of those protocols.
-pub async fn find_client_overrides(brokers: &Brokers<'_>, groups: &[&str], ignored: &mut SortedSet<String>) {
+pub(crate) async fn find_client_overrides(brokers: &Brokers<'_>, groups: &[&str], ignored: &mut SortedSet<String>) {
     let Some(broker) = brokers.ids().first().copied() else { return };
     let quotas = brokers.ask(broker, &DescribeClientQuotasRequest::default()).await;
     if quotas.is_ok_and(|response| response.entries.is_some_and(|entries| !entries.is_empty())) {

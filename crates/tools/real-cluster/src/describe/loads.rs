@@ -104,7 +104,7 @@ impl Loads<'_> {
     }
 
     /// Readers that only make the brokers work.
-    pub fn plain_reader(&mut self, topic: &str, per_second: f64) {
+    pub(crate) fn plain_reader(&mut self, topic: &str, per_second: f64) {
         let name = self.document.load("read", topic);
         if self.is_quiet(per_second) {
             self.quiet.push(name);

@@ -42,7 +42,7 @@ pub fn of(topic: &Topic, partitions: usize, observed: &Observed, hosts: &Hosts) 
 }
 
 /// The most replicas of a partition that the loss of one rack takes.
-pub fn most_in_one_rack(replicas: &[i32], observed: &Observed) -> usize {
+pub(crate) fn most_in_one_rack(replicas: &[i32], observed: &Observed) -> usize {
     let rack_of = |id: &i32| {
         let index = observed.brokers.binary_search_by_key(id, |broker| broker.id).ok()?;
         observed.brokers[index].rack.as_ref()

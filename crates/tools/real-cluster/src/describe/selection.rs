@@ -13,7 +13,7 @@ const OF_A_TOPIC_MAX: usize = 200;
 /// So many further topics are kept for their numbers of replicas.
 const KINDS_MAX: usize = 5;
 const GROUPS_MAX: usize = 20;
-pub const MEMBERS_MAX: usize = 100;
+pub(crate) const MEMBERS_MAX: usize = 100;
 
 /// The records per second that a run has without scaling, if their topics have few partitions and no group.
 const RATE_MAX: f64 = 500.0;

@@ -13,7 +13,7 @@ const BATCH_SIZE: f64 = 16_384.0;
 const LINGER_S: f64 = 0.005;
 
 /// The size of a record of which nothing is known.
-pub const USUAL_SIZE: f64 = 1_024.0;
+pub(crate) const USUAL_SIZE: f64 = 1_024.0;
 
 #[derive(Clone, Debug)]
 pub struct Traffic {

@@ -25,7 +25,7 @@ use super::budget::RealBudget;
 use super::kills::StandingConnection;
 
 /// The goals of `reach` that a client can see.
-pub const VISIBLE_GOALS: [ReachKind; 6] = [
+pub(crate) const VISIBLE_GOALS: [ReachKind; 6] = [
     ReachKind::LeaderChanged,
     ReachKind::IsrShrunk,
     ReachKind::IsrExpanded,

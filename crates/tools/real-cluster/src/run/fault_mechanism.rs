@@ -90,7 +90,7 @@ pub enum UnsupportedPlan {
 }
 
 /// The kind under which the machines know a fault.
-pub fn machine_kind(action: &Action) -> FaultKind {
+pub(crate) fn machine_kind(action: &Action) -> FaultKind {
     if let Support::HookOf(other) = action.traits().on_real_cluster { other } else { action.kind() }
 }
 
@@ -212,7 +212,7 @@ impl Abilities {
         Ok(FaultMechanism::Administrator)
     }
 
-    pub fn needs_proxy(&self, plan: &Scenario) -> bool {
+    pub(crate) fn needs_proxy(&self, plan: &Scenario) -> bool {
         plan.faults.iter().any(|fault| self.means(plan, fault) == Ok(FaultMechanism::Proxy))
     }
 }
@@ -230,7 +230,7 @@ const fn request_of(order: &TopicOrder, is_unclean: bool) -> (ApiKey, i16) {
 }
 
 /// Checks all of a plan but its faults.
-pub fn check_plan(plan: &Scenario, abilities: &Abilities) -> Result<(), UnsupportedPlan> {
+pub(crate) fn check_plan(plan: &Scenario, abilities: &Abilities) -> Result<(), UnsupportedPlan> {
     let has_fuzzer = plan.fuzzer().next().is_some();
     if !plan.needs_cluster() {
         Err(UnsupportedPlan::EchoLoad)

@@ -81,7 +81,7 @@ impl Settings {
         self.shown.insert(topic.to_owned(), values);
     }
 
-    pub fn note_unknown(&mut self, plan: &Scenario, broker_properties: &BTreeMap<String, String>) {
+    pub(crate) fn note_unknown(&mut self, plan: &Scenario, broker_properties: &BTreeMap<String, String>) {
         for topic in &plan.topics {
             for (key, property) in TOPIC_KEYS {
                 let is_known = self.shown_value(topic, key).is_some()
@@ -112,7 +112,7 @@ impl Settings {
     }
 
     /// The plan whose topics have the values that they have shown.
-    pub fn applied_to(&self, plan: &Scenario) -> Scenario {
+    pub(crate) fn applied_to(&self, plan: &Scenario) -> Scenario {
         let mut applied = plan.clone();
         for topic in &mut applied.topics {
             topic.config.extend(self.shown.get(&topic.name.value).cloned().unwrap_or_default());

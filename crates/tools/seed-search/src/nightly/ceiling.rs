@@ -14,9 +14,9 @@ pub struct MaxFailureRate {
 
 impl MaxFailureRate {
     /// The highest for a guarantee of the cluster.
-    pub const OF_CLUSTER: Self = Self { runs: 5, of: 10_000 };
+    pub(crate) const OF_CLUSTER: Self = Self { runs: 5, of: 10_000 };
     /// The highest for programs and SLOs, whose sweeps are much smaller.
-    pub const OF_USER: Self = Self { runs: 5, of: 100 };
+    pub(crate) const OF_USER: Self = Self { runs: 5, of: 100 };
     /// The highest for the suspects of one rule in one scenario. One more is 10 in 10,000 runs, or 2 in 100. That lies
     /// between the most frequent false positive (2 in 10,000) and the rarest injected bug (24 in 10,000) that we saw.
     pub(super) const OF_SUSPECTS: Self = Self { runs: 9, of: 10_000 };

@@ -47,7 +47,7 @@ impl Status {
         }
     }
 
-    pub fn is_red(self) -> bool {
+    pub(crate) fn is_red(self) -> bool {
         self < Self::Suspect
     }
 }

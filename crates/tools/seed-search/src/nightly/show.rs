@@ -53,7 +53,7 @@ impl FailureGroup<'_> {
     }
 
     /// Whether it is a suspect that has occurred more than once.
-    pub const fn needs_triage(&self) -> bool {
+    pub(crate) const fn needs_triage(&self) -> bool {
         self.recurrence.runs > 1
     }
 

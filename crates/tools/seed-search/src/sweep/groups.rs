@@ -104,13 +104,13 @@ impl<'a> Group<'a> {
     }
 
     /// The kinds of faults that every run had before its first violation.
-    pub fn common_faults(&self) -> Vec<&'a str> {
+    pub(crate) fn common_faults(&self) -> Vec<&'a str> {
         let is_common = |kind: &&str| self.members.iter().all(|member| member.faults().any(|own| own == *kind));
         distinct(self.members[0].faults()).into_iter().filter(is_common).collect()
     }
 
     /// The checks that broke later in some run.
-    pub fn later_checks(&self) -> Vec<&'a str> {
+    pub(crate) fn later_checks(&self) -> Vec<&'a str> {
         distinct(self.members.iter().flat_map(|it| it.symptoms().iter().skip(1)).map(|symptom| symptom.check.as_str()))
     }
 }

@@ -82,7 +82,7 @@ impl Spread {
     }
 
     /// The same with `percentiles`, and the percentages at which they are lower bounds.
-    pub fn json_with_percentiles(&self) -> Value {
+    pub(crate) fn json_with_percentiles(&self) -> Value {
         let mut json = self.json();
         json["percentiles"] = self.percentiles.iter().map(|amount| amount.value).collect();
         let bounded = (1..=100).zip(&self.percentiles).filter(|(_, amount)| amount.is_lower_bound);

@@ -89,7 +89,7 @@ impl Order {
     }
 
     /// The same with further options, each after a space. They precede the commands of programs, which must be last.
-    pub fn command_with(&self, options: &str) -> String {
+    pub(crate) fn command_with(&self, options: &str) -> String {
         let word = if self.command_places.is_some() { "test" } else { "sweep" };
         let mut text = format!("simctl {word} {}{options} --seeds {}{}", self.file_words(), self.seeds, self.options());
         if self.double_run > 0 {

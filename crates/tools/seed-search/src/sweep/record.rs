@@ -86,7 +86,7 @@ impl Record {
     }
 
     /// Leaves out what differs between two runs of a seed.
-    pub fn forget_cost(&mut self) {
+    pub(crate) fn forget_cost(&mut self) {
         self.wall_ms = None;
         if let Some(line) = &mut self.line {
             line.cpu_s = 0.0;

@@ -61,7 +61,7 @@ impl SweepCost {
 }
 
 /// The verdict that belongs to an exit code.
-pub fn verdict_word(code: u8) -> &'static str {
+pub(crate) fn verdict_word(code: u8) -> &'static str {
     match code {
         0 => "PASS",
         4 => "INCONCLUSIVE",

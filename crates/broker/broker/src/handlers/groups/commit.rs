@@ -36,7 +36,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, mut request: Offs
 
 /// Removes unknown topics and partitions from the request, and returns their error responses. Fills in both the name
 /// and the ID of each remaining topic.
-pub fn remove_unknown_partitions(
+pub(crate) fn remove_unknown_partitions(
     image: &Image,
     request: &mut OffsetCommitRequest,
     by_id: bool,

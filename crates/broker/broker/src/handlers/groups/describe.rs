@@ -103,7 +103,7 @@ pub fn describe(broker: &HandlerContext, context: &RequestContext, request: Desc
     })
 }
 
-pub fn describe_consumers(
+pub(crate) fn describe_consumers(
     broker: &HandlerContext,
     context: &RequestContext,
     request: ConsumerGroupDescribeRequest,

@@ -19,7 +19,7 @@ const MAX_REPEATS: usize = 8;
 ///
 /// The first chunk is sent before this function returns, so a request of ordinary size keeps its order among the
 /// requests of its connection.
-pub fn submit_in_chunks<T, R, F>(
+pub(crate) fn submit_in_chunks<T, R, F>(
     broker: &HandlerContext,
     parts: Vec<T>,
     submit: F,
@@ -67,7 +67,7 @@ impl RepeatLimiter {
 }
 
 /// Removes the duplicate names that exceed the limit.
-pub fn without_excess_repeats<K: Ord + Clone>(mut names: Vec<K>) -> Vec<K> {
+pub(crate) fn without_excess_repeats<K: Ord + Clone>(mut names: Vec<K>) -> Vec<K> {
     let mut repeats = RepeatLimiter::default();
     let mut seen = SortedSet::new();
     names.retain(|name| repeats.admit(&mut seen, name.clone()));

@@ -64,7 +64,7 @@ fn submit_with_principal(
 }
 
 /// Passes a request to the coordinator of one partition of `__consumer_offsets`.
-pub fn submit_to_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted {
+pub(crate) fn submit_to_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted {
     submit(broker, partition, Box::new(request).into())
 }
 

@@ -22,7 +22,7 @@ use crate::shard::{GroupReplyTo, GroupRequest, OFFSETS_TOPIC};
 use crate::share_state::StateClient;
 
 /// How many requests to share coordinators one client request may have outstanding.
-pub const MAX_CONCURRENT_STATE_REQUESTS: usize = 64;
+pub(crate) const MAX_CONCURRENT_STATE_REQUESTS: usize = 64;
 
 /// Access to the group coordinators on this broker and to the share coordinators. Clones are cheap.
 #[derive(Clone)]
@@ -45,7 +45,7 @@ impl Coordinators {
 
     /// Submits an operation that may start a job. The job runs in its own task, so it finishes even if the client
     /// disconnects. A heartbeat is answered at once; every other operation waits for its job.
-    pub fn submit_change(&self, group: Str, operation: Operation) -> Submitted<Outcome> {
+    pub(crate) fn submit_change(&self, group: Str, operation: Operation) -> Submitted<Outcome> {
         let waits_for_job = !matches!(operation, Operation::Heartbeat(..));
         let submitted = submit_to_group(&self.broker, &group, operation);
         let (reply, outcome) = oneshot::channel();

@@ -39,7 +39,7 @@ pub fn partition(image: &Image, id: &str) -> Option<TopicIdPartition> {
 ///
 /// If `joins` is set, the write itself adds the partition to the transaction. Otherwise the partition verifies that the
 /// producer has added it. Returns `None` if that verification is disabled.
-pub fn to_verify(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -> Option<Transactional> {
+pub(crate) fn to_verify(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -> Option<Transactional> {
     let is_verification_enabled = || {
         inject!(late_produce_hangs_txn, return false);
         let value = BrokerValues::new(image, &broker.config).value("transaction.partition.verification.enable");

@@ -64,7 +64,7 @@ pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartit
     })
 }
 
-pub fn add_offsets(
+pub(crate) fn add_offsets(
     broker: &HandlerContext,
     context: &RequestContext,
     request: AddOffsetsToTxnRequest,

@@ -11,7 +11,7 @@ impl Driver {
     /// Filters an event while this node is catching up with an existing cluster from an empty log. It rejects Vote
     /// requests, and turns votes for this node into rejections. Returns the event for the state machine, or `None` if
     /// the request has been answered here.
-    pub fn abstain_until_caught_up(&mut self, mut event: Event) -> Option<Event> {
+    pub(crate) fn abstain_until_caught_up(&mut self, mut event: Event) -> Option<Event> {
         if !self.is_catching_up(&event) {
             return Some(event);
         }

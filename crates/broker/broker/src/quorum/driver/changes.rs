@@ -12,7 +12,7 @@ use crate::quorum::handle::Status;
 impl Driver {
     /// Reports whatever has changed in the state machine since the last call: in the shared [`Status`], as an
     /// observation, and to the controller.
-    pub fn report_state_changes(&mut self) {
+    pub(crate) fn report_state_changes(&mut self) {
         let view = self.machine.view();
         let previous = self.reported_view.replace(view);
         if previous == Some(view) {

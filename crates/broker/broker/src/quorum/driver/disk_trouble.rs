@@ -28,7 +28,7 @@ const STALLED_DISK_TIMER: Timer =
     Timer::of(TimerKind::Silence, "controller.quorum.fetch.timeout.ms", "a controller with a stalled disk to resign");
 
 /// The time between two attempts to write to a full disk.
-pub const FULL_DISK_RETRY_BACKOFF: Duration = Duration::from_millis(250);
+pub(crate) const FULL_DISK_RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The time between two attempts while the node is freeing reserved disk space.
 const RESERVE_RETRY_BACKOFF: Duration = Duration::from_millis(20);
@@ -102,7 +102,7 @@ impl Driver {
     }
 
     /// Marks the append or flush `ticket` for a retry, after it has failed on a full disk.
-    pub fn on_disk_full(&mut self, ticket: Ticket, generation: u64) {
+    pub(crate) fn on_disk_full(&mut self, ticket: Ticket, generation: u64) {
         instrument::sometimes!("quorum_disk_full");
         instrument::guards::acted("full-metadata-disk", &"");
         match self.pending_appends.iter_mut().find(|pending| pending.ticket == Some(ticket)) {
@@ -112,12 +112,12 @@ impl Driver {
     }
 
     /// Whether an append or a flush has failed on a full disk and awaits its retry.
-    pub fn needs_disk_space(&self) -> bool {
+    pub(crate) fn needs_disk_space(&self) -> bool {
         self.failed_flush.is_some() || self.pending_appends.iter().any(|pending| pending.ticket.is_none())
     }
 
     /// Waits until the log accepts appends again, then retries all operations that failed on the full disk.
-    pub async fn retry_when_disk_has_space(&mut self) {
+    pub(crate) async fn retry_when_disk_has_space(&mut self) {
         // Unless space is about to be freed, the wait may be long, so another node should lead.
         let is_freeing_reserve = std::mem::take(&mut self.is_freeing_reserve);
         if !is_freeing_reserve {
@@ -158,7 +158,7 @@ impl Driver {
     }
 
     /// Writes the election state to `quorum-state`. If the disk is full, it retries for as long as it takes.
-    pub async fn persist_election(&mut self, state: &QuorumState) {
+    pub(crate) async fn persist_election(&mut self, state: &QuorumState) {
         while self.ended.is_none() {
             match self.quorum_state_file.write(state).await {
                 Ok(()) => return,
@@ -202,7 +202,7 @@ impl Driver {
 
     /// The time at which this leader resigns unless its oldest pending append completes. `None` if this node does not
     /// lead or has no pending append.
-    pub fn stalled_disk_deadline(&self) -> Option<Monotonic> {
+    pub(crate) fn stalled_disk_deadline(&self) -> Option<Monotonic> {
         let first = self.pending_appends.front()?;
         if self.machine.view().role != RoleName::Leader {
             return None;
@@ -211,7 +211,7 @@ impl Driver {
     }
 
     /// Resigns if this node leads and an append has been pending for longer than the fetch timeout.
-    pub fn resign_if_disk_stalled(&mut self) {
+    pub(crate) fn resign_if_disk_stalled(&mut self) {
         if self.stalled_disk_deadline().is_some_and(|at| at <= self.env.mono()) {
             instrument::sometimes!("quorum_disk_stalled");
             STALLED_DISK_TIMER.ran_out(self.stalled_disk_timeout);

@@ -17,7 +17,7 @@ use crate::quorum::records;
 const COMMITTED_READ_BYTES_MAX: u64 = 1 << 20;
 
 impl Driver {
-    pub fn process_log_events(&mut self) {
+    pub(crate) fn process_log_events(&mut self) {
         while let Some(event) = self.log.next_event() {
             self.process_log_event(event);
         }
@@ -76,7 +76,7 @@ impl Driver {
 
     /// Handles a failed read, append or flush. The node survives only a write to a full disk, and a read for another
     /// node's Fetch that has found no corruption.
-    pub fn on_log_operation_failed(&mut self, ticket: Ticket, error: &LogError) {
+    pub(crate) fn on_log_operation_failed(&mut self, ticket: Ticket, error: &LogError) {
         if self.fetch_reads.remove(&ticket).is_some() {
             // Dropping the reply closes the other node's connection, and it retries its Fetch. If the log is corrupt,
             // every retry would fail in the same way.
@@ -98,7 +98,7 @@ impl Driver {
 
     /// Waits for a particular event of the log, and defers all messages except disk completions meanwhile. `done`
     /// recognizes that event, and returns the event that the state machine must get next.
-    pub async fn wait_for_log_event(&mut self, done: impl Fn(&LogEvent) -> Option<Event>) {
+    pub(crate) async fn wait_for_log_event(&mut self, done: impl Fn(&LogEvent) -> Option<Event>) {
         while self.ended.is_none() {
             while let Some(event) = self.log.next_event() {
                 let next_event = done(&event);
@@ -131,7 +131,7 @@ impl Driver {
 
     /// Delivers a committed snapshot, or reads the next committed batches, for the controller and the metadata image.
     /// Returns whether there was anything to do.
-    pub fn deliver_committed(&mut self) -> bool {
+    pub(crate) fn deliver_committed(&mut self) -> bool {
         if self.feed.deliver_snapshot() {
             self.events.push_back(Event::Replayed { end: self.feed.replayed_offset(), bytes: 0 });
             return true;

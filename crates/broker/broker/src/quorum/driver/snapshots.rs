@@ -46,7 +46,7 @@ impl Driver {
     }
 
     /// Starts a task that stores a chunk of the leader's snapshot.
-    pub fn store_snapshot_chunk(&self, id: SnapshotId, position: u64, bytes: Chunks, last: bool) {
+    pub(crate) fn store_snapshot_chunk(&self, id: SnapshotId, position: u64, bytes: Chunks, last: bool) {
         let files = self.snapshots.files.clone();
         let post = self.post.clone();
         self.env.spawn_detached("snapshot-piece", async move {
@@ -54,7 +54,7 @@ impl Driver {
         });
     }
 
-    pub fn on_snapshot_chunk_stored(&mut self, stored: Result<ChunkOutcome, DiskError>) {
+    pub(crate) fn on_snapshot_chunk_stored(&mut self, stored: Result<ChunkOutcome, DiskError>) {
         let event = match stored {
             Ok(ChunkOutcome::Partial) => Event::PieceStored { whole: None },
             Ok(ChunkOutcome::Abandoned) => Event::PieceRefused,
@@ -80,7 +80,7 @@ impl Driver {
     }
 
     /// Empties the log, so that it starts at the end offset of a snapshot from the leader.
-    pub async fn reset_log_to_snapshot(&mut self, start: SnapshotId) {
+    pub(crate) async fn reset_log_to_snapshot(&mut self, start: SnapshotId) {
         tracing::info!(%start, "a snapshot replaces the metadata log");
 
         self.committed_read = None; // the reset removes the records that this read would return
@@ -103,7 +103,7 @@ impl Driver {
 
     /// Advances the log start offset to the end of a snapshot, and deletes the older snapshots and the segments that
     /// lie entirely below it.
-    pub fn advance_log_start(&mut self, start: SnapshotId) {
+    pub(crate) fn advance_log_start(&mut self, start: SnapshotId) {
         // This comes first, so that the simulator's checks can examine the disk before any file is deleted.
         self.env.observe(Observation::QuorumTrimmed { start: start.end });
         self.log.raise_log_start(start.end);
@@ -127,19 +127,19 @@ impl Driver {
         });
     }
 
-    pub fn remove_segments(&self, files: Vec<String>) {
+    pub(crate) fn remove_segments(&self, files: Vec<String>) {
         remove_files(&self.env, self.quorum_state_file.disk(), files, self.snapshots.delete_delay);
     }
 
     /// Gives the segment sizes to the state machine, which decides whether retention removes any segments.
-    pub fn request_retention_check(&mut self) {
+    pub(crate) fn request_retention_check(&mut self) {
         self.snapshots.next_retention_check_at = self.env.mono() + Scale::UpkeepMs.limit_time(RETENTION_CHECK_INTERVAL);
         self.events.push_back(Event::Clean { segments: self.log.segment_sizes().collect() });
     }
 
     /// Responds to FetchSnapshot with a chunk that a separate task reads. If the snapshot has been deleted meanwhile,
     /// the reply is dropped. That closes the other node's connection, and it retries its request.
-    pub fn reply_with_snapshot_chunk(&self, reply: oneshot::Sender<Replied>, response: Response) {
+    pub(crate) fn reply_with_snapshot_chunk(&self, reply: oneshot::Sender<Replied>, response: Response) {
         let Response::FetchSnapshot(fetch) = &response else { unreachable!("a piece of a snapshot") };
         let Piece::Read(len) = fetch.piece else { return respond(reply, response, Chunks::new()) };
         let id = fetch.snapshot;

@@ -101,7 +101,7 @@ impl Driver {
     }
 
     /// Works until nothing is left that can be done without another message.
-    pub async fn process_pending_work(&mut self) {
+    pub(crate) async fn process_pending_work(&mut self) {
         while self.ended.is_none() {
             self.process_log_events();
             if self.needs_disk_space() {

@@ -70,7 +70,7 @@ impl Driver {
     }
 
     /// Reports the voter set that the state machine uses to the simulator's checks.
-    pub fn report_voters(&self) {
+    pub(crate) fn report_voters(&self) {
         let voters = self.voters.voters();
         if voters.kraft_version() > 0 || voters.keys().is_empty() {
             self.env.report(Fact::VotersAdopted {
@@ -82,7 +82,7 @@ impl Driver {
 
     /// The voter set that a new leader writes after its LeaderChange record. If `first` is any other batch, the result
     /// is an empty static set, which adds no records.
-    pub fn voters_for_new_epoch(&mut self, first: &raft::Batch) -> Voters {
+    pub(crate) fn voters_for_new_epoch(&mut self, first: &raft::Batch) -> Voters {
         if !matches!(first.content, Content::LeaderChange { .. }) {
             return Voters::Static(Vec::new());
         }
@@ -97,7 +97,7 @@ impl Driver {
     }
 
     /// Passes a changed voter set from the log on to the rest of the node and to the state machine.
-    pub fn on_voters_changed(&mut self) {
+    pub(crate) fn on_voters_changed(&mut self) {
         let voters = self.publish_voters();
         self.events.push_back(Event::Voters { voters: voters.keys(), in_log: voters.kraft_version() > 0 });
     }
@@ -116,7 +116,7 @@ impl Driver {
     ///
     /// This leader starts a new epoch, whose first batch will contain the voters. If another node wins that election,
     /// the voters remain static, and `report_state_changes` undoes the upgrade.
-    pub fn upgrade_to_dynamic_voters(&mut self) -> Result<(), KraftUpgradeError> {
+    pub(crate) fn upgrade_to_dynamic_voters(&mut self) -> Result<(), KraftUpgradeError> {
         let description = self.machine.describe(self.env.now()).ok_or(KraftUpgradeError::NotLeader)?;
         let voters = self.history.latest();
         if voters.kraft_version() > 0 {

@@ -27,12 +27,12 @@ macro_rules! convert_endpoints {
 }
 
 impl Identity {
-    pub fn check_cluster_of_change(&self, cluster_id: Option<&Str>) -> Result<(), ChangeError> {
+    pub(crate) fn check_cluster_of_change(&self, cluster_id: Option<&Str>) -> Result<(), ChangeError> {
         let why = "the request names another cluster id than the `meta.properties` of this node";
         self.check_cluster(cluster_id).map_err(|code| ChangeError::new(code, why))
     }
 
-    pub fn add_voter_request(&self, voter: &Entry, timeout: Duration) -> AddRaftVoterRequest {
+    pub(crate) fn add_voter_request(&self, voter: &Entry, timeout: Duration) -> AddRaftVoterRequest {
         AddRaftVoterRequest {
             cluster_id: Some(self.cluster_id.clone()),
             timeout_ms: i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX),
@@ -43,7 +43,7 @@ impl Identity {
         }
     }
 
-    pub fn read_add_voter(&self, request: &AddRaftVoterRequest) -> Result<Entry, ChangeError> {
+    pub(crate) fn read_add_voter(&self, request: &AddRaftVoterRequest) -> Result<Entry, ChangeError> {
         let voter = entry(
             validate_voter_key(request.voter_id, request.voter_directory_id)?,
             convert_endpoints!(request.listeners, Endpoint),
@@ -52,7 +52,7 @@ impl Identity {
         Ok(voter)
     }
 
-    pub fn remove_voter_request(&self, voter: VoterKey) -> RemoveRaftVoterRequest {
+    pub(crate) fn remove_voter_request(&self, voter: VoterKey) -> RemoveRaftVoterRequest {
         RemoveRaftVoterRequest {
             cluster_id: Some(self.cluster_id.clone()),
             voter_id: voter.id.0,
@@ -61,11 +61,11 @@ impl Identity {
         }
     }
 
-    pub fn read_remove_voter(&self, request: &RemoveRaftVoterRequest) -> Result<VoterKey, ChangeError> {
+    pub(crate) fn read_remove_voter(&self, request: &RemoveRaftVoterRequest) -> Result<VoterKey, ChangeError> {
         validate_voter_key(request.voter_id, request.voter_directory_id)
     }
 
-    pub fn update_voter_request(&self, voter: &Entry, epoch: LeaderEpoch) -> UpdateRaftVoterRequest {
+    pub(crate) fn update_voter_request(&self, voter: &Entry, epoch: LeaderEpoch) -> UpdateRaftVoterRequest {
         let mut request = UpdateRaftVoterRequest {
             cluster_id: Some(self.cluster_id.clone()),
             current_leader_epoch: epoch.0,
@@ -79,7 +79,7 @@ impl Identity {
         request
     }
 
-    pub fn read_update_voter(&self, request: &UpdateRaftVoterRequest) -> Result<Entry, ChangeError> {
+    pub(crate) fn read_update_voter(&self, request: &UpdateRaftVoterRequest) -> Result<Entry, ChangeError> {
         let voter = entry(
             validate_voter_key(request.voter_id, request.voter_directory_id)?,
             convert_endpoints!(request.listeners, Endpoint),
@@ -97,7 +97,7 @@ impl Identity {
     }
 
     /// Sets the voter's supported `kraft.version` range, which must include the quorum's current level.
-    pub fn with_kraft_versions(&self, mut voter: Entry, min: i16, max: i16) -> Result<Entry, ChangeError> {
+    pub(crate) fn with_kraft_versions(&self, mut voter: Entry, min: i16, max: i16) -> Result<Entry, ChangeError> {
         if min < 0 || !(min..=max).contains(&self.voters.kraft_version()) {
             return Err(ChangeError::new(ErrorCode::InvalidRequest, "the voter lacks the quorum's `kraft.version`"));
         }

@@ -11,7 +11,11 @@ use super::{Identity, METADATA_TOPIC};
 impl Identity {
     /// Describes the quorum as its leader sees it. `description` is `None` on any other node, which responds with
     /// NOT_LEADER_OR_FOLLOWER. Directory ids and listeners are included from version 2 on.
-    pub fn describe_response(&self, description: Option<&raft::Description>, version: i16) -> DescribeQuorumResponse {
+    pub(crate) fn describe_response(
+        &self,
+        description: Option<&raft::Description>,
+        version: i16,
+    ) -> DescribeQuorumResponse {
         let replica_state = |replica: &raft::ReplicaDescription| described::ReplicaState {
             replica_id: replica.key.id.0,
             replica_directory_id: if version >= 2 { replica.key.directory } else { Uuid::ZERO },
@@ -55,7 +59,7 @@ impl Identity {
 }
 
 /// The error response to a request for anything other than the metadata partition. `None` if the request is valid.
-pub fn refuse_other_partitions(request: &DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
+pub(crate) fn refuse_other_partitions(request: &DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
     if let [topic] = &request.topics[..]
         && let [partition] = &topic.partitions[..]
         && (topic.topic_name.as_str(), partition.partition_index) == (METADATA_TOPIC, 0)

@@ -124,7 +124,7 @@ impl Identity {
     }
 
     /// Reads a request, or returns the error for the whole request.
-    pub fn read_vote_request(&self, request: &VoteRequest) -> Result<raft::VoteRequest, ErrorCode> {
+    pub(crate) fn read_vote_request(&self, request: &VoteRequest) -> Result<raft::VoteRequest, ErrorCode> {
         self.check_cluster(request.cluster_id.as_ref())?;
         let partition = only_partition!(request.topics)?;
         Ok(raft::VoteRequest {
@@ -154,7 +154,7 @@ impl Identity {
         }
     }
 
-    pub fn read_vote_response(response: &VoteResponse) -> Result<raft::Response, Failure> {
+    pub(crate) fn read_vote_response(response: &VoteResponse) -> Result<raft::Response, Failure> {
         let partition = only_partition!(response.topics);
         let (partition, error) = partition_of(response.error_code, partition, |partition| partition.error_code)?;
         let header = header(error, partition.leader_epoch, partition.leader_id);
@@ -189,7 +189,10 @@ impl Identity {
     }
 
     /// Reads a request, or returns the error for the whole request.
-    pub fn read_begin_request(&self, request: &BeginQuorumEpochRequest) -> Result<raft::BeginRequest, ErrorCode> {
+    pub(crate) fn read_begin_request(
+        &self,
+        request: &BeginQuorumEpochRequest,
+    ) -> Result<raft::BeginRequest, ErrorCode> {
         self.check_cluster(request.cluster_id.as_ref())?;
         let partition = only_partition!(request.topics)?;
         // The voter set in this node's log may lack the leader, or have an outdated address for it.
@@ -222,7 +225,7 @@ impl Identity {
         }
     }
 
-    pub fn read_begin_response(response: &BeginQuorumEpochResponse) -> Result<raft::Response, Failure> {
+    pub(crate) fn read_begin_response(response: &BeginQuorumEpochResponse) -> Result<raft::Response, Failure> {
         let partition = only_partition!(response.topics);
         let (partition, error) = partition_of(response.error_code, partition, |partition| partition.error_code)?;
         Ok(raft::Response::Begin(header(error, partition.leader_epoch, partition.leader_id)))
@@ -230,7 +233,7 @@ impl Identity {
 
     // EndQuorumEpoch.
 
-    pub fn end_request(&self, request: &raft::EndRequest) -> EndQuorumEpochRequest {
+    pub(crate) fn end_request(&self, request: &raft::EndRequest) -> EndQuorumEpochRequest {
         let candidate = |node: &NodeId| end::ReplicaInfo {
             candidate_id: node.0,
             candidate_directory_id: Uuid::ZERO,
@@ -251,7 +254,7 @@ impl Identity {
     }
 
     /// Reads a request, or returns the error for the whole request.
-    pub fn read_end_request(&self, request: &EndQuorumEpochRequest) -> Result<raft::EndRequest, ErrorCode> {
+    pub(crate) fn read_end_request(&self, request: &EndQuorumEpochRequest) -> Result<raft::EndRequest, ErrorCode> {
         self.check_cluster(request.cluster_id.as_ref())?;
         let partition = only_partition!(request.topics)?;
         let candidates = partition.preferred_candidates.iter().map(|candidate| candidate.candidate_id);
@@ -263,7 +266,7 @@ impl Identity {
         })
     }
 
-    pub fn end_response(&self, response: Header, version: i16) -> EndQuorumEpochResponse {
+    pub(crate) fn end_response(&self, response: Header, version: i16) -> EndQuorumEpochResponse {
         let partition = ended::PartitionData {
             partition_index: 0,
             error_code: wire_error_code(response.error),
@@ -278,7 +281,7 @@ impl Identity {
         }
     }
 
-    pub fn read_end_response(response: &EndQuorumEpochResponse) -> Result<raft::Response, Failure> {
+    pub(crate) fn read_end_response(response: &EndQuorumEpochResponse) -> Result<raft::Response, Failure> {
         let partition = only_partition!(response.topics);
         let (partition, error) = partition_of(response.error_code, partition, |partition| partition.error_code)?;
         Ok(raft::Response::End(header(error, partition.leader_epoch, partition.leader_id)))
@@ -312,7 +315,7 @@ impl Identity {
     }
 
     /// Reads a request, or returns the error for the whole request.
-    pub fn read_fetch_request(&self, request: &FetchRequest) -> Result<raft::FetchRequest, ErrorCode> {
+    pub(crate) fn read_fetch_request(&self, request: &FetchRequest) -> Result<raft::FetchRequest, ErrorCode> {
         self.check_cluster(request.cluster_id.as_ref())?;
         let [topic] = request.topics.as_slice() else { return Err(ErrorCode::InvalidRequest) };
         if topic.topic_id != Uuid::METADATA_TOPIC && &*topic.topic != METADATA_TOPIC {
@@ -373,11 +376,11 @@ impl Identity {
     }
 
     /// The response to a Fetch that is refused as a whole.
-    pub fn fetch_error(error: ErrorCode) -> FetchResponse {
+    pub(crate) fn fetch_error(error: ErrorCode) -> FetchResponse {
         FetchResponse { error_code: error.code(), ..Default::default() }
     }
 
-    pub fn read_fetch_response(response: FetchResponse) -> Result<raft::Response, Failure> {
+    pub(crate) fn read_fetch_response(response: FetchResponse) -> Result<raft::Response, Failure> {
         let top_level_error = response.error_code;
         let partition = match <[_; 1]>::try_from(response.responses) {
             Ok([topic]) if topic.topic_id == Uuid::METADATA_TOPIC || &*topic.topic == METADATA_TOPIC => {

@@ -9,7 +9,7 @@ use raft::{Failure, Piece, SnapshotId, VoterKey};
 use super::{Identity, METADATA_TOPIC, header, partition_of, wire_error_code, wire_leader_id};
 
 impl Identity {
-    pub fn snapshot_request(&self, request: &raft::FetchSnapshotRequest) -> FetchSnapshotRequest {
+    pub(crate) fn snapshot_request(&self, request: &raft::FetchSnapshotRequest) -> FetchSnapshotRequest {
         let SnapshotId { end, epoch } = request.snapshot;
         let partition = fetch::PartitionSnapshot {
             partition: 0,
@@ -30,7 +30,7 @@ impl Identity {
     }
 
     /// Reads a request, or returns the error for the whole request.
-    pub fn read_snapshot_request(
+    pub(crate) fn read_snapshot_request(
         &self,
         request: &FetchSnapshotRequest,
     ) -> Result<raft::FetchSnapshotRequest, ErrorCode> {
@@ -51,7 +51,7 @@ impl Identity {
         })
     }
 
-    pub fn snapshot_response(
+    pub(crate) fn snapshot_response(
         &self,
         response: &raft::FetchSnapshotResponse,
         piece: Chunks,
@@ -92,7 +92,7 @@ impl Identity {
         }
     }
 
-    pub fn read_snapshot_response(response: FetchSnapshotResponse) -> Result<raft::Response, Failure> {
+    pub(crate) fn read_snapshot_response(response: FetchSnapshotResponse) -> Result<raft::Response, Failure> {
         let top_level_error = response.error_code;
         let partition = match <[_; 1]>::try_from(response.topics) {
             Ok([topic]) if &*topic.name == METADATA_TOPIC => {

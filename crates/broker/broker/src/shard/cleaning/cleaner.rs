@@ -64,14 +64,14 @@ impl Cleaner {
     }
 
     /// Counts a log as uncleanable if its last cleaning has failed.
-    pub fn count_failure(&self, log: &CleaningState) {
+    pub(crate) fn count_failure(&self, log: &CleaningState) {
         if log.has_failed {
             lock(&self.shared).vitals.uncleanable += 1;
         }
     }
 
     /// Lets a log be cleaned again after its repair.
-    pub fn forget_failure(&self, log: &mut CleaningState) {
+    pub(crate) fn forget_failure(&self, log: &mut CleaningState) {
         if std::mem::take(&mut log.has_failed) {
             lock(&self.shared).vitals.uncleanable -= 1;
         }

@@ -57,14 +57,14 @@ impl CleaningState {
     /// 1. The log is clean up to offset 100, and is truncated to 80.
     /// 2. A tombstone is appended at 80, and the broker crashes before the checkpoint is written.
     /// 3. After the restart, the tombstone counts as clean. It is removed, but the older values of its key stay.
-    pub fn waits_for_checkpoint(&self) -> bool {
+    pub(crate) fn waits_for_checkpoint(&self) -> bool {
         inject!(append_counts_as_clean if self.is_lowered || self.pending_writes > 0, return false);
         self.is_lowered || self.pending_writes > 0
     }
 
     /// Returns whether the checkpoint must be written immediately. If so, the caller must call
     /// [`Self::handle_dirty_offset_checkpointed`] once the write is durable.
-    pub fn take_lowered(&mut self) -> bool {
+    pub(crate) fn take_lowered(&mut self) -> bool {
         self.pending_writes += u32::from(self.is_lowered);
         std::mem::take(&mut self.is_lowered)
     }

@@ -272,7 +272,7 @@ impl HostedPartition {
     }
 
     /// Passes an event of the coordinator's own event type to it, and executes the effects.
-    pub fn apply_own<M: Hostable>(&mut self, ctx: &mut Context, event: M::Event) {
+    pub(crate) fn apply_own<M: Hostable>(&mut self, ctx: &mut Context, event: M::Event) {
         let _span =
             tracing::trace_span!("coordinator", partition = %self.name, event = %Variant(M::traced_event(&event)))
                 .entered();
@@ -331,7 +331,12 @@ impl HostedPartition {
     }
 
     /// Passes a request to the coordinator.
-    pub fn coordinate_request<M: Hostable>(&mut self, ctx: &mut Context, request: M::Request, reply: M::ReplyTo) {
+    pub(crate) fn coordinate_request<M: Hostable>(
+        &mut self,
+        ctx: &mut Context,
+        request: M::Request,
+        reply: M::ReplyTo,
+    ) {
         if self.view.role != Role::Leader || self.closed {
             return M::respond(reply, M::refused(&request, ErrorCode::NotCoordinator));
         }
@@ -352,7 +357,7 @@ impl HostedPartition {
     }
 
     /// Unloads the coordinator, because this replica is no longer the leader.
-    pub fn unload_coordinator(&mut self, ctx: &mut Context) {
+    pub(crate) fn unload_coordinator(&mut self, ctx: &mut Context) {
         self.unload::<Coordinator>(ctx);
         self.unload::<transactions::Coordinator>(ctx);
         self.unload::<share_state::Coordinator>(ctx);
@@ -371,7 +376,7 @@ impl HostedPartition {
     }
 
     /// Passes a new metadata image to the coordinator. `removed` lists the deleted topics.
-    pub fn image_for_coordinator(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
+    pub(crate) fn image_for_coordinator(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
         self.apply_image::<Coordinator>(ctx, image, removed);
         self.apply_image::<transactions::Coordinator>(ctx, image, &[]);
         self.apply_image::<share_state::Coordinator>(ctx, image, &[]);
@@ -388,7 +393,7 @@ impl HostedPartition {
     }
 
     /// When the coordinator next needs a tick.
-    pub fn coordinator_deadline(&self) -> Option<Monotonic> {
+    pub(crate) fn coordinator_deadline(&self) -> Option<Monotonic> {
         match self.coordinates? {
             CoordinatorKind::Groups => self.coordinator.as_ref()?.deadline(),
             CoordinatorKind::Transactions => self.transactions.as_ref()?.deadline(),
@@ -396,7 +401,7 @@ impl HostedPartition {
         }
     }
 
-    pub fn tick_coordinator(&mut self, ctx: &mut Context) {
+    pub(crate) fn tick_coordinator(&mut self, ctx: &mut Context) {
         if self.coordinator_deadline().is_some_and(|at| at <= ctx.now.mono) {
             self.report_step(ctx, || CoordinatorStep::Woke);
             self.tick_with::<Coordinator>(ctx);

@@ -27,7 +27,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(60);
 impl Shard {
     /// Starts to migrate the misplaced groups of the coordinators that have just loaded their log, or that are
     /// retrying.
-    pub fn move_groups(&mut self) {
+    pub(crate) fn move_groups(&mut self) {
         for Move { partition, failed_attempts } in std::mem::take(&mut self.ctx.moves) {
             let (Some(Slot::Open(hosted, _)), Some(image)) = (self.slots.get(&partition), &self.image) else {
                 continue;
@@ -81,7 +81,7 @@ impl Shard {
     }
 
     /// Deletes a group from `partition`, after the right coordinator has stored its offsets.
-    pub fn group_moved(&mut self, partition: TopicIdPartition, group: Str) {
+    pub(crate) fn group_moved(&mut self, partition: TopicIdPartition, group: Str) {
         // The response is ignored. If the group still has members, the deletion fails and is repeated after the next
         // load, when their sessions have expired.
         let (reply, _) = oneshot::channel();

@@ -55,7 +55,7 @@ impl Shard {
     }
 
     /// Sends the markers that the transaction coordinators have queued to the partition leaders.
-    pub fn send_markers(&mut self) {
+    pub(crate) fn send_markers(&mut self) {
         for Markers { partition, flight, broker, request } in std::mem::take(&mut self.ctx.markers) {
             let shard_sender = self.ctx.shard_sender.clone();
             let marked = move |response| ShardMessage::Marked(Marked { partition, flight, response });
@@ -74,7 +74,7 @@ impl Shard {
 
     /// Sends the queued verification requests to the transaction coordinators. Consecutive partitions of the same
     /// transaction, as from one Produce request, share a request, so that the coordinator writes one record for them.
-    pub fn send_verification_requests(&mut self) {
+    pub(crate) fn send_verification_requests(&mut self) {
         let mut requests = std::mem::take(&mut self.ctx.verifications).into_iter().peekable();
         while let Some(first) = requests.next() {
             let mut batch = vec![first];
@@ -141,7 +141,7 @@ impl Shard {
     }
 
     /// Passes a WriteTxnMarkers response to the transaction coordinator that sent the markers.
-    pub fn handle_markers_response(&mut self, Marked { partition, flight, response }: Marked) {
+    pub(crate) fn handle_markers_response(&mut self, Marked { partition, flight, response }: Marked) {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
             hosted.apply_own::<Coordinator>(&mut self.ctx, Event::MarkersAnswered { flight, response });
             hosted.process_pending_events(&mut self.ctx);

@@ -15,7 +15,7 @@ use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::shard::rules;
 
 /// The configuration of the transaction coordinators on this node.
-pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::transactions::Config {
+pub(crate) fn transaction_settings(image: &Image, config: &Config) -> coordinator::transactions::Config {
     let numbers = &config.numbers;
     coordinator::transactions::Config {
         timeout_max: Config::ms(numbers.transaction_max_timeout_ms),
@@ -81,7 +81,7 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
 }
 
 /// The configuration of the share groups that this node coordinates.
-pub fn share_group_settings(image: &Image, config: &Config) -> share_groups::Config {
+pub(crate) fn share_group_settings(image: &Image, config: &Config) -> share_groups::Config {
     let values = BrokerValues::new(image, config);
     let time = |name| Config::ms(share::number(&values, name));
     share_groups::Config {
@@ -105,7 +105,7 @@ pub fn share_group_settings(image: &Image, config: &Config) -> share_groups::Con
 }
 
 /// The configuration of the share coordinators on this node.
-pub fn share_state_settings(image: &Image, config: &Config) -> share_state::Config {
+pub(crate) fn share_state_settings(image: &Image, config: &Config) -> share_state::Config {
     let values = BrokerValues::new(image, config);
     let number = |name| share::number(&values, name);
     let updates = number("share.coordinator.snapshot.update.records.per.snapshot");

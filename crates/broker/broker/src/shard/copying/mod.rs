@@ -17,7 +17,7 @@ use crate::shard::state::{Shard, Slot};
 
 impl Shard {
     /// Tells the replica fetchers which leader a partition follows, and from which offset.
-    pub fn update_fetcher(&mut self, id: TopicIdPartition) {
+    pub(crate) fn update_fetcher(&mut self, id: TopicIdPartition) {
         let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) else { return };
         let view = &hosted.view;
         let is_follower = view.role == Role::Follower && !view.leader.is_none() && self.stopping.is_none();
@@ -59,7 +59,12 @@ impl Shard {
     }
 
     /// Handles a leader's Fetch response: appends the records, and tells the fetcher the outcome for each partition.
-    pub fn handle_fetch_response(&mut self, leader: NodeId, generation: u64, result: Result<FetchResponse, RpcError>) {
+    pub(crate) fn handle_fetch_response(
+        &mut self,
+        leader: NodeId,
+        generation: u64,
+        result: Result<FetchResponse, RpcError>,
+    ) {
         let Some(from @ (_, index)) = self.source_key(leader, generation) else { return };
         let Some(source) = self.sources.get_mut(&from) else { return };
         self.ctx.env.work_at(WorkPlace::Fetcher { source: leader, index });
@@ -145,7 +150,7 @@ impl Shard {
 
     /// Handles a leader's response to one of the two ListOffsets requests that a follower sends when it has no valid
     /// fetch offset. Once the leader's log start and end offsets are both known, they are passed to the partition.
-    pub fn handle_list_offsets_response(
+    pub(crate) fn handle_list_offsets_response(
         &mut self,
         source: NodeId,
         generation: u64,
@@ -171,14 +176,14 @@ impl Shard {
     }
 
     /// Updates the replica fetchers for every partition that may have changed.
-    pub fn follow_touched(&mut self) {
+    pub(crate) fn follow_touched(&mut self) {
         for index in 0..self.ctx.touched.len() {
             self.update_fetcher(self.ctx.touched[index]);
         }
     }
 
     /// Sends the pending requests of all replica fetchers, and closes the fetchers that have no partitions left.
-    pub fn send_fetcher_requests(&mut self) {
+    pub(crate) fn send_fetcher_requests(&mut self) {
         let Some(image) = &self.image else { return };
 
         let slots = &self.slots;

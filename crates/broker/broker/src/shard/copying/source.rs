@@ -81,7 +81,7 @@ impl Source {
         self.fetcher.step(now, event, &mut self.effects);
     }
 
-    pub fn has_pending_requests(&self) -> bool {
+    pub(crate) fn has_pending_requests(&self) -> bool {
         !self.effects.is_empty()
     }
 
@@ -223,7 +223,7 @@ impl Source {
     }
 
     /// Handles the response to one of the two requests of `request_range`.
-    pub fn handle_range_response(
+    pub(crate) fn handle_range_response(
         &mut self,
         partition: TopicIdPartition,
         which: Timestamp,

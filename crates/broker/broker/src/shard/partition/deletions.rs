@@ -47,7 +47,7 @@ impl HostedPartition {
 
     /// Completes a request whose records every live replica has deleted, as soon as this broker's checkpoint is
     /// durable.
-    pub fn complete_deletion_when_durable(&mut self, token: Token) {
+    pub(crate) fn complete_deletion_when_durable(&mut self, token: Token) {
         let low = self.machine.low_watermark();
         if low <= self.start.stored {
             self.complete_deletion(token, Ok(low));
@@ -58,7 +58,7 @@ impl HostedPartition {
 
     /// Times out a request. The records that this replica has deleted stay deleted. The timeout covers only the wait
     /// for followers, so a deletion that waits only for this broker's checkpoint keeps waiting.
-    pub fn end_deletions(&mut self, ctx: &mut Context, request: RequestId) {
+    pub(crate) fn end_deletions(&mut self, ctx: &mut Context, request: RequestId) {
         let is_of_request = |waiter: &Waiter| matches!(waiter, Waiter::Deletion(wait) if wait.request == request);
         let mut tokens: Vec<Token> =
             self.waiters.iter().filter(|(_, it)| is_of_request(it)).map(|(token, _)| *token).collect();
@@ -72,13 +72,13 @@ impl HostedPartition {
     }
 
     /// Fails the requests that wait for the checkpoint. The partition is being removed, so they would never complete.
-    pub fn forget_deletions(&mut self) {
+    pub(crate) fn forget_deletions(&mut self) {
         for (_, token) in std::mem::take(&mut self.start.waiting) {
             self.complete_deletion(token, Err((ErrorCode::UnknownTopicOrPartition, Offset::NONE)));
         }
     }
 
-    pub fn complete_deletion(&mut self, token: Token, outcome: Result<Offset, (ErrorCode, Offset)>) {
+    pub(crate) fn complete_deletion(&mut self, token: Token, outcome: Result<Offset, (ErrorCode, Offset)>) {
         if let Some(Waiter::Deletion(wait)) = self.waiters.remove(&token) {
             wait.respond(outcome);
         }

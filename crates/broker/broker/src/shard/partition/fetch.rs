@@ -197,7 +197,7 @@ impl HostedPartition {
     /// Lets the high watermark pass a follower outside the ISR that still lags after `read`, if the leader or the
     /// follower may throttle it. Otherwise the quota would delay producers. Returns whether the state machine needs a
     /// tick.
-    pub fn stop_waiting_for_throttled(
+    pub(crate) fn stop_waiting_for_throttled(
         &mut self,
         ctx: &Context,
         read: &ReadData,
@@ -318,7 +318,7 @@ impl HostedPartition {
     }
 
     /// Counts the bytes sent to a consumer or a follower. Reads by consumers are also reported to observers.
-    pub fn record_bytes_out(&mut self, ctx: &Context, read: &ReadData, replica: NodeId, high_watermark: Offset) {
+    pub(crate) fn record_bytes_out(&mut self, ctx: &Context, read: &ReadData, replica: NodeId, high_watermark: Offset) {
         ctx.env.charge_for(Work::Read, 0, read.records.len());
         let bytes = read.records.len() as u64;
         if !replica.is_none() {
@@ -340,7 +340,7 @@ impl HostedPartition {
     }
 
     /// Delays a fetch until the offset up to which it may read has reached `offset`.
-    pub fn delay_fetch(&mut self, ctx: &mut Context, wait: FetchWait, offset: Offset) -> replication::Token {
+    pub(crate) fn delay_fetch(&mut self, ctx: &mut Context, wait: FetchWait, offset: Offset) -> replication::Token {
         let token = ctx.token();
         let kind = wait.kind;
         self.waiters.insert(token, Waiter::Fetch(wait));
@@ -356,7 +356,7 @@ impl HostedPartition {
 
     /// Tells a delayed fetch how many bytes it can read, after its read limit has advanced. Places a new watch if that
     /// is still less than `min_bytes`.
-    pub fn wake_fetch(&mut self, ctx: &mut Context, wait: FetchWait) {
+    pub(crate) fn wake_fetch(&mut self, ctx: &mut Context, wait: FetchWait) {
         let limit = match wait.kind {
             WatchKind::LogEnd => self.view.log_end_offset,
             WatchKind::LastStable => self.view.last_stable_offset,

@@ -10,7 +10,7 @@ use crate::shard::context::Context;
 
 impl HostedPartition {
     /// Reports a situation at `offset` in which Kafka would depend on luck. See [`guards::armed`].
-    pub fn arm_guard(&self, guard: &'static str, offset: Offset) {
+    pub(crate) fn arm_guard(&self, guard: &'static str, offset: Offset) {
         guards::armed(guard, &self.name.topic, self.name.partition, offset.0);
     }
 

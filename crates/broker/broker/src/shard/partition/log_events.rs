@@ -19,7 +19,7 @@ fn is_transactional(span: &BatchSpan) -> bool {
 }
 
 impl HostedPartition {
-    pub fn handle_log_event(&mut self, ctx: &mut Context, event: LogEvent) {
+    pub(crate) fn handle_log_event(&mut self, ctx: &mut Context, event: LogEvent) {
         let _span = tracing::trace_span!("log", partition = %self.name, event = %Variant(&event)).entered();
         match event {
             LogEvent::Appended { ticket, end, batches, .. } => {
@@ -133,7 +133,7 @@ impl HostedPartition {
     }
 
     /// Tells whoever waits for a log operation that it has failed.
-    pub fn handle_failed_operation(&mut self, ctx: &mut Context, ticket: Ticket, error: &LogError) {
+    pub(crate) fn handle_failed_operation(&mut self, ctx: &mut Context, ticket: Ticket, error: &LogError) {
         self.truncations.remove(&ticket);
         ctx.past.has_disk_error |= matches!(error, LogError::Disk(_));
 

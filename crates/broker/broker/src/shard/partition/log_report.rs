@@ -13,7 +13,7 @@ use crate::shard::context::Context;
 impl HostedPartition {
     /// Decides whether the log that was just opened may have lost records. `how` describes what the previous process
     /// left behind.
-    pub fn assess_opened_log(&mut self, how: &OpenHow, version: MetadataVersion) {
+    pub(crate) fn assess_opened_log(&mut self, how: &OpenHow, version: MetadataVersion) {
         // Without directory ids, nothing shows that a disk was removed, or has returned with outdated logs.
         self.is_in_doubt = !how.clean || self.log.log_end_offset() < how.known_end() || !version.has_directories();
         if !how.clean {
@@ -25,7 +25,7 @@ impl HostedPartition {
     }
 
     /// Sends the log's report to the controller if it has changed.
-    pub fn update_log_report(&mut self, ctx: &Context) {
+    pub(crate) fn update_log_report(&mut self, ctx: &Context) {
         if self.is_in_doubt && !self.view.leader.is_none() && self.view.isr.contains(&ctx.node) {
             self.is_in_doubt = false;
         }

@@ -13,7 +13,7 @@ use crate::shard::context::Context;
 impl HostedPartition {
     /// Starts the first write if the log start offset has changed. The caller must call
     /// [`Self::process_pending_events`] on the partition.
-    pub fn store_start(&mut self) {
+    pub(crate) fn store_start(&mut self) {
         let start = self.log.log_start_offset();
         if start != self.start.requested && !self.is_switching {
             self.start.requested = start;
@@ -40,7 +40,7 @@ impl HostedPartition {
 
     /// Handles the end of the writes, and completes the DeleteRecords requests that waited for them. `done` is false if
     /// the disk was full.
-    pub fn handle_log_start_checkpointed(&mut self, ctx: &mut Context, start: Offset, done: bool) {
+    pub(crate) fn handle_log_start_checkpointed(&mut self, ctx: &mut Context, start: Offset, done: bool) {
         if done {
             self.start.stored = start;
         } else {

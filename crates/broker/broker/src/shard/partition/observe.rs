@@ -9,7 +9,7 @@ use crate::shard::context::Context;
 
 impl HostedPartition {
     /// Reports the number of producer ids if it has changed.
-    pub fn report_producer_count(&mut self, ctx: &Context) {
+    pub(crate) fn report_producer_count(&mut self, ctx: &Context) {
         let count = self.log.producers().len();
         if count != self.reported_producers && ctx.env.observed() {
             self.reported_producers = count;

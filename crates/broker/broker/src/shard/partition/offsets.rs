@@ -21,7 +21,7 @@ use crate::shard::requests::offsets::{ListOffset, OffsetReply};
 const MAX_BUSY_TIME: Duration = Duration::from_millis(10);
 
 impl HostedPartition {
-    pub fn list_offset(&mut self, ctx: &mut Context, lookup: &ListOffset, reply: &Post<OffsetReply>) {
+    pub(crate) fn list_offset(&mut self, ctx: &mut Context, lookup: &ListOffset, reply: &Post<OffsetReply>) {
         let plan = match self.machine.plan_list_offsets(
             lookup.current_leader_epoch,
             lookup.limit,
@@ -90,7 +90,7 @@ impl HostedPartition {
     }
 
     /// Continues a scan with the records that the disk has read.
-    pub fn resume_scan(&mut self, ctx: &mut Context, scan: Scan, data: ReadData) {
+    pub(crate) fn resume_scan(&mut self, ctx: &mut Context, scan: Scan, data: ReadData) {
         if let Some(scan) = self.examine(ctx, scan, data) {
             self.scan(ctx, scan);
         }

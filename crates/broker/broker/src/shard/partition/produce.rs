@@ -128,7 +128,7 @@ impl HostedPartition {
     }
 
     /// Starts the timeouts of the requests in `untimed_produces` whose batches are written but still not acknowledged.
-    pub fn start_timeouts_of_written(&mut self) {
+    pub(crate) fn start_timeouts_of_written(&mut self) {
         while let Some((end, token)) = self.untimed_produces.front().copied()
             && (end <= self.view.log_end_offset || !self.waiters.contains_key(&token))
         {
@@ -153,7 +153,7 @@ impl HostedPartition {
     }
 
     /// Responds with an error to a Produce or DeleteRecords request that the state machine has rejected.
-    pub fn reject_request(&mut self, token: Token, error: ErrorCode) {
+    pub(crate) fn reject_request(&mut self, token: Token, error: ErrorCode) {
         let wait = match self.waiters.remove(&token) {
             Some(Waiter::Produce(wait)) => wait,
             Some(Waiter::Deletion(wait)) => return wait.respond(Err((error, Offset::NONE))),

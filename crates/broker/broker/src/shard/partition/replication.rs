@@ -12,7 +12,7 @@ impl HostedPartition {
     /// The position of the next fetch, or `None` if the follower must not fetch now. It pauses while a new log start
     /// offset is being checkpointed, because the next Fetch reports that offset to the leader. It also pauses while
     /// appends wait for the cleaner's checkpoint.
-    pub fn fetch_position(&self) -> Option<FetchPosition> {
+    pub(crate) fn fetch_position(&self) -> Option<FetchPosition> {
         let stored = self.start.stored;
         let position = self.view.fetch?;
         if self.start.requested != stored || self.cleaning.waits_for_checkpoint() {

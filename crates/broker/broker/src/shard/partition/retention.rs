@@ -15,7 +15,7 @@ use crate::shard::hold::are_logs_held;
 impl HostedPartition {
     /// Applies retention, on leaders and followers alike: advances the log start offset to the first retained record,
     /// and deletes the segments below it.
-    pub fn apply_retention(&mut self, ctx: &mut Context) {
+    pub(crate) fn apply_retention(&mut self, ctx: &mut Context) {
         if self.closed || self.view.role == Role::Offline || self.is_truncating() || self.cleaning.is_running {
             return;
         }
@@ -66,7 +66,7 @@ impl HostedPartition {
 
     /// Starts the `flush.ms` timer after an append. Of the new deadline and a running one, the earlier wins; the
     /// running one can be later if `flush.ms` was lowered.
-    pub fn start_flush_timer(&mut self, now: Monotonic) {
+    pub(crate) fn start_flush_timer(&mut self, now: Monotonic) {
         inject!(flush_keeps_former_time if self.flush_at.is_some(), return);
         if let Some(interval) = self.upkeep.flush_interval {
             self.flush_at = Some(self.flush_at.unwrap_or(Monotonic::NEVER).min(now + interval));
@@ -75,7 +75,7 @@ impl HostedPartition {
 
     /// Flushes the log if records have been unflushed for `flush.ms`. A failed flush is retried after the same
     /// interval.
-    pub fn flush_if_due(&mut self, now: Monotonic) {
+    pub(crate) fn flush_if_due(&mut self, now: Monotonic) {
         // The deadline is cleared even for a closed log, because a deadline in the past would make the shard spin.
         if self.flush_at.take_if(|at| *at <= now).is_some() && !self.closed {
             instrument::sometimes!("log_flushed_by_time");

@@ -10,7 +10,7 @@ use storage::ReadData;
 use crate::shard::requests::offsets::OffsetReply;
 
 /// How many bytes a scan reads at once.
-pub const SCAN_READ_BYTES: u64 = 1 << 20;
+pub(crate) const SCAN_READ_BYTES: u64 = 1 << 20;
 
 /// A batch that may decompress to more than this is examined on another thread, so that it does not block the shard.
 const MAX_INLINE_DECOMPRESSED_BYTES: u64 = 4 << 20;
@@ -60,7 +60,7 @@ impl Scan {
 
     /// Restarts the scan from the log start. This is needed if no record has the largest indexed timestamp, because
     /// compaction has emptied its batch. Only a scan of the whole log can find the next largest.
-    pub const fn restart_as_full_scan(&mut self) {
+    pub(crate) const fn restart_as_full_scan(&mut self) {
         self.at_least = None;
         self.next = self.start;
     }

@@ -16,7 +16,7 @@ impl HostedPartition {
     /// Tells the state machine when each parked follower last sent a Fetch. Those requests skipped this partition, but
     /// they prove that the follower was caught up at that time. This must run before the log end offset advances, and
     /// before a late Fetch lowers a follower's offset.
-    pub fn report_idle_fetches(&mut self, ctx: &Context, effects: &mut Effects) {
+    pub(crate) fn report_idle_fetches(&mut self, ctx: &Context, effects: &mut Effects) {
         for parked in self.parked_sessions.iter().filter(|parked| !parked.replica.is_none()) {
             inject!(forgotten_partition_lags if ctx.sessions.has_forgotten(parked.place), continue);
             // If the session has ended or has forgotten this partition, the time of its last Fetch is unknown. The lag
@@ -30,7 +30,7 @@ impl HostedPartition {
 
     /// Parks a session whose fetch found no records, so that it is notified of changes. `ends` are the high watermark
     /// and the log start offset in its response.
-    pub fn park_session(
+    pub(crate) fn park_session(
         &mut self,
         ctx: &Context,
         place: SessionEntry,
@@ -60,14 +60,14 @@ impl HostedPartition {
     /// Makes a follower's other sessions read this partition again, after a fetch has set the follower's offset. That
     /// fetch may be a late one from an abandoned connection, and a session that skips the partition would never
     /// correct the offset.
-    pub fn mark_other_sessions_changed(&self, ctx: &Context, replica: NodeId, place: Option<SessionEntry>) {
+    pub(crate) fn mark_other_sessions_changed(&self, ctx: &Context, replica: NodeId, place: Option<SessionEntry>) {
         for parked in self.parked_sessions.iter().filter(|it| it.replica == replica && Some(it.place) != place) {
             ctx.sessions.changed(parked.place, false);
         }
     }
 
     /// Notifies the parked sessions of a change. A session that has something to read is woken and no longer parked.
-    pub fn notify_sessions(&mut self, ctx: &mut Context, before: &View) {
+    pub(crate) fn notify_sessions(&mut self, ctx: &mut Context, before: &View) {
         if self.parked_sessions.is_empty() {
             return;
         }

@@ -177,14 +177,14 @@ impl HostedPartition {
     }
 
     /// Whether requests should wait: this node has become leader, and its epoch is not durable yet.
-    pub fn is_about_to_lead(&self) -> bool {
+    pub(crate) fn is_about_to_lead(&self) -> bool {
         self.view.role == Role::Leader && !self.view.serving
     }
 
     /// The error for a read that fails because the log is corrupt. While another replica may still repair the log, the
     /// error is one that clients retry. CORRUPT_MESSAGE comes last, because the Java consumer throws an exception for
     /// it.
-    pub fn corruption_error(&self) -> ErrorCode {
+    pub(crate) fn corruption_error(&self) -> ErrorCode {
         let is_overdue = self.repair.as_ref().is_some_and(|repair| repair.machine.is_overdue());
         if self.log.redundancy() == Redundancy::OtherReplicas && !is_overdue {
             ErrorCode::KafkaStorageError

@@ -25,7 +25,7 @@ impl HostedPartition {
     }
 
     /// Like [`run`](Self::run), for an event that comes with records to append.
-    pub fn run_with_records(&mut self, ctx: &mut Context, event: Event, records: Incoming) {
+    pub(crate) fn run_with_records(&mut self, ctx: &mut Context, event: Event, records: Incoming) {
         self.run_in_order(ctx, event, &mut Some(records));
     }
 
@@ -180,7 +180,7 @@ impl HostedPartition {
     }
 
     /// Executes the held appends. Those that must still wait are held again.
-    pub fn release_appends(&mut self, ctx: &mut Context) {
+    pub(crate) fn release_appends(&mut self, ctx: &mut Context) {
         for (effect, mut incoming) in std::mem::take(&mut self.held_appends) {
             self.execute_effect(ctx, effect, &mut incoming);
         }
@@ -188,7 +188,7 @@ impl HostedPartition {
 
     /// Tells the simulator's model of Kafka's thread pools that Kafka would hold this log's lock during the work that
     /// follows.
-    pub fn enter_log(&self, ctx: &Context) {
+    pub(crate) fn enter_log(&self, ctx: &Context) {
         let waits_for_fsync = self.log.config().flush_messages.is_some();
         ctx.env.work_at(WorkPlace::InsideLog { partition: self.id, waits_for_fsync });
     }

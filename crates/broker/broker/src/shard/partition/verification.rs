@@ -37,7 +37,7 @@ impl HostedPartition {
     /// 1. A new producer sends the sequence numbers 0 and 1.
     /// 2. The verification of 0 fails with a retriable error, and that of 1 succeeds.
     /// 3. The log accepts 1, because it accepts any sequence number from an unknown producer.
-    pub fn accept_first_sequence(&mut self, header: &BatchHeader, joins: bool) -> bool {
+    pub(crate) fn accept_first_sequence(&mut self, header: &BatchHeader, joins: bool) -> bool {
         let id = header.producer_id;
         let lowest =
             if joins { Some(0) } else { self.verifications.first_sequences.get(&id).map(|(_, sequence)| *sequence) };
@@ -80,7 +80,7 @@ impl HostedPartition {
     }
 
     /// Holds a batch until the transaction coordinator has responded.
-    pub fn verify_batch(
+    pub(crate) fn verify_batch(
         &mut self,
         ctx: &mut Context,
         acks: i16,
@@ -126,7 +126,7 @@ impl HostedPartition {
     }
 
     /// Holds a transactional offset commit until the transaction coordinator has responded.
-    pub fn verify_commit(&mut self, ctx: &mut Context, transaction: Transactional, commit: UnverifiedCommit) {
+    pub(crate) fn verify_commit(&mut self, ctx: &mut Context, transaction: Transactional, commit: UnverifiedCommit) {
         if self.view.role != Role::Leader {
             return drop(commit.reply.send(commit.request.refused(ErrorCode::NotCoordinator)));
         }
@@ -144,7 +144,7 @@ impl HostedPartition {
     }
 
     /// Handles the transaction coordinator's response: performs or rejects the writes that waited for it.
-    pub fn handle_verification_response(&mut self, ctx: &mut Context, response: &Verified) {
+    pub(crate) fn handle_verification_response(&mut self, ctx: &mut Context, response: &Verified) {
         if let Some(commit) = self.verifications.commits.remove(&response.number) {
             let UnverifiedCommit { producer, leader_epoch, request, reply, .. } = commit;
             return match response.error {
@@ -180,7 +180,7 @@ impl HostedPartition {
 
     /// Rejects the waiting writes of a transaction that has ended. Writes of the producer's next transaction keep
     /// waiting, if that transaction has its own producer epoch.
-    pub fn reject_writes_of_ended_transaction(&mut self, end: &TransactionEnd) {
+    pub(crate) fn reject_writes_of_ended_transaction(&mut self, end: &TransactionEnd) {
         let id = end.producer_id;
         // Either the marker or the waiting request may show that the producer gets a new epoch for each transaction.
         // The marker alone is not enough: with `transaction.version` 0 a coordinator does not store this fact, so its

@@ -12,7 +12,7 @@ use crate::shard::requests::produce::ProduceReply;
 
 impl HostedPartition {
     /// Responds to the request whose watch has fired.
-    pub fn complete_delayed_request(&mut self, ctx: &mut Context, token: Token, why: Completion) {
+    pub(crate) fn complete_delayed_request(&mut self, ctx: &mut Context, token: Token, why: Completion) {
         match self.waiters.remove(&token) {
             Some(Waiter::Produce(wait)) => {
                 let (error, base, end) = match why {

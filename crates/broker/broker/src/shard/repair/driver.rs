@@ -22,7 +22,7 @@ use crate::shard::state::{Shard, Slot};
 
 impl Shard {
     /// Advances the repairs of the partitions that have changed, and begins one for each log that has become corrupt.
-    pub fn advance_repairs(&mut self) {
+    pub(crate) fn advance_repairs(&mut self) {
         for index in 0..self.ctx.touched.len() {
             let id = self.ctx.touched[index];
             while let Some(action) = self.decide_repair(id) {
@@ -121,7 +121,7 @@ impl Shard {
         attempt.start(hosted.place.disk.clone(), plan, sources, cancelled);
     }
 
-    pub fn repair_request(&mut self, (id, opening): LogId, request: RepairRequest) {
+    pub(crate) fn repair_request(&mut self, (id, opening): LogId, request: RepairRequest) {
         let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) else { return };
         if hosted.opening != opening {
             return;
@@ -183,7 +183,7 @@ impl HostedPartition {
     }
 
     /// Creates the state of a repair that has already been reported to the controller.
-    pub fn resume_repair(&mut self, ctx: &Context) {
+    pub(crate) fn resume_repair(&mut self, ctx: &Context) {
         let timeout = match self.log.redundancy() {
             Redundancy::OtherReplicas => Config::ms(ctx.config.numbers.replica_lag_time_max_ms),
             Redundancy::OnlyReplica | Redundancy::Unmanaged => Duration::ZERO,
@@ -238,7 +238,7 @@ impl HostedPartition {
     }
 
     /// Ends the repair, because the log is intact again or the replica has been removed.
-    pub fn end_repair(&mut self, ctx: &Context) {
+    pub(crate) fn end_repair(&mut self, ctx: &Context) {
         if self.repair.take().is_some() {
             self.log.set_repair_overdue(false);
             ctx.lifecycle.report_corruption(self.id, false);

@@ -19,7 +19,7 @@ const FIRST_PARTITION: TopicIdPartition = TopicIdPartition { topic_id: Uuid::ZER
 
 impl Shard {
     /// Schedules the next pass, unless the scrubber is off.
-    pub fn schedule_scrub_pass(&mut self) {
+    pub(crate) fn schedule_scrub_pass(&mut self) {
         inject!(nothing_scrubs, return);
         let config = &self.ctx.config;
         // Kafka has no scrubber, so a simulation that predicts Kafka must not have its disk load.
@@ -31,7 +31,7 @@ impl Shard {
     }
 
     /// Starts the next step if it is due.
-    pub fn scrub_if_due(&mut self) {
+    pub(crate) fn scrub_if_due(&mut self) {
         if self.ctx.now.mono < self.scrub.next_at {
             return;
         }
@@ -78,7 +78,7 @@ impl Shard {
         Duration::from_secs_f64(bytes as f64 / rate)
     }
 
-    pub fn finish_scrub_step(&mut self, (id, opening): LogId, scrubbed: &Scrubbed) {
+    pub(crate) fn finish_scrub_step(&mut self, (id, opening): LogId, scrubbed: &Scrubbed) {
         self.scrub.position = Some((id, scrubbed.next));
         self.scrub.next_at = self.ctx.now.mono + self.scrub_time(scrubbed.bytes.max(MIN_STEP_BYTES));
 

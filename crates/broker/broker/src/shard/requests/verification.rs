@@ -55,7 +55,7 @@ pub fn build_request(requests: &[Verify]) -> AddPartitionsToTxnRequest {
 }
 
 /// Splits the response to [`build_request`] into one result for each partition.
-pub fn split_response(
+pub(crate) fn split_response(
     requests: &[Verify],
     response: Option<AddPartitionsToTxnResponse>,
 ) -> impl Iterator<Item = Verified> {

@@ -36,7 +36,7 @@ history_checks::reasons! {
 pub const WORK_ALLOWANCE: Duration = Duration::from_millis(500);
 
 /// The time that is added to [`WORK_ALLOWANCE`] for each partition of the cluster, since all may become due together.
-pub const ALLOWANCE_PER_PARTITION: Duration = Duration::from_millis(2);
+pub(crate) const ALLOWANCE_PER_PARTITION: Duration = Duration::from_millis(2);
 
 /// How often a work item's deadline may be postponed. The count is reset whenever the host has more urgent work.
 const MAX_POSTPONEMENTS: u8 = 3;
@@ -83,7 +83,7 @@ impl Backlog {
     ///
     /// Such an item counts as finished only if the state of its dependencies is unchanged. Otherwise the work may just
     /// have become unnecessary, for example because the log was truncated.
-    pub fn close_finished(&mut self, snapshot: &StateSnapshot, state_hash: impl Fn(&Dependencies) -> u64) {
+    pub(crate) fn close_finished(&mut self, snapshot: &StateSnapshot, state_hash: impl Fn(&Dependencies) -> u64) {
         for pending in self.items.values_mut().filter(|pending| !pending.is_counted) {
             let current_hash = state_hash(&pending.dependencies);
             if pending.last_seen_at == snapshot.at {
@@ -106,7 +106,7 @@ impl Backlog {
 }
 
 /// Mixes `numbers` into `hash`, and returns the new hash.
-pub fn mix_into_hash(hash: u64, numbers: &[i64]) -> u64 {
+pub(crate) fn mix_into_hash(hash: u64, numbers: &[i64]) -> u64 {
     numbers.iter().fold(hash, |hash, number| mix64(hash ^ number.cast_unsigned()))
 }
 
@@ -172,12 +172,12 @@ impl<'a> Worker<'a> {
     }
 
     /// Sets the open log that the work is about. Each truncation of the log drops the log's pending work items.
-    pub fn on_log(self, partition: &'a TopicPartition, truncated_at: Time) -> Self {
+    pub(crate) fn on_log(self, partition: &'a TopicPartition, truncated_at: Time) -> Self {
         Self { depends_on_log: true, ..self }.on(partition).keyed_by_state(&[truncated_at.0.cast_signed()])
     }
 
     /// Adds a name that distinguishes the work item from other items of the same rule.
-    pub fn keyed_by_name(self, name: &str) -> Self {
+    pub(crate) fn keyed_by_name(self, name: &str) -> Self {
         self.keyed_by_state(&[fnv1a(name.bytes()).cast_signed()])
     }
 
@@ -188,7 +188,7 @@ impl<'a> Worker<'a> {
     }
 
     /// Sets the other hosts that the work needs. Faults that delay these hosts also extend the deadline.
-    pub const fn with_peers(self, peers: &'a [&'a Arc<str>]) -> Self {
+    pub(crate) const fn with_peers(self, peers: &'a [&'a Arc<str>]) -> Self {
         Self { peers, ..self }
     }
 
@@ -198,34 +198,34 @@ impl<'a> Worker<'a> {
     }
 
     /// Declares that the host's actions after `at` are not visible yet, so only an earlier deadline can be missed.
-    pub fn known_until(self, at: Time) -> Self {
+    pub(crate) fn known_until(self, at: Time) -> Self {
         Self { known_until: self.known_until.min(at), ..self }
     }
 
     /// If the condition holds, an overdue item is exempted for the reason `why` instead of being a violation.
-    pub fn exempt_if(self, condition: bool, why: Reason) -> Self {
+    pub(crate) fn exempt_if(self, condition: bool, why: Reason) -> Self {
         Self { exemption: self.exemption.or(condition.then_some(why)), ..self }
     }
 
     /// If the condition holds, an overdue item counts as one exemption and gets a new deadline. This happens at most
     /// [`MAX_POSTPONEMENTS`] times.
-    pub fn postpone_if(self, condition: bool, why: Reason) -> Self {
+    pub(crate) fn postpone_if(self, condition: bool, why: Reason) -> Self {
         Self { postponement_reason: condition.then_some(why), ..self }
     }
 
     /// If the condition holds, the host has more urgent work of the same kind, which resets the count of postponements.
-    pub const fn with_more_urgent_work_if(self, condition: bool) -> Self {
+    pub(crate) const fn with_more_urgent_work_if(self, condition: bool) -> Self {
         Self { has_more_urgent_work: condition, ..self }
     }
 
     /// Exempts an overdue item if the disk has failed in `directory`, because the broker does not retry this work.
-    pub const fn not_retried_after_error_in(self, directory: &'a str) -> Self {
+    pub(crate) const fn not_retried_after_error_in(self, directory: &'a str) -> Self {
         Self { unretried_directory: Some(directory), ..self }
     }
 
     /// Declares that the work is queued behind other work. The item keeps its longest period even if that queue
     /// shrinks.
-    pub const fn queued_behind_other_work(self) -> Self {
+    pub(crate) const fn queued_behind_other_work(self) -> Self {
         Self { keeps_period: true, ..self }
     }
 
@@ -234,7 +234,7 @@ impl<'a> Worker<'a> {
     }
 
     /// The latest time at which a timer fires that the host set at `since` for `period`.
-    pub fn timer_end(&self, since: Time, period: Duration) -> Time {
+    pub(crate) fn timer_end(&self, since: Time, period: Duration) -> Time {
         self.model.clocks.for_host(self.host).deadline(since, period, []).at
     }
 
@@ -285,7 +285,7 @@ impl<'a> Worker<'a> {
     }
 
     /// Counts one exemption for the whole time during which no rule checks this process.
-    pub fn count_unchecked_process(&self, why: Reason) {
+    pub(crate) fn count_unchecked_process(&self, why: Reason) {
         let Backlog { items, tally } = &mut *self.backlog.borrow_mut();
         let pending = items.entry(self.identity).or_insert_with(|| self.new_pending_work(Duration::ZERO));
         pending.last_seen_at = self.snapshot.at;

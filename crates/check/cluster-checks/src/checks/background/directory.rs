@@ -28,19 +28,19 @@ pub struct Directory<'a> {
 
 impl Directory<'_> {
     /// The segments that contain offsets at or above `start`. The active segment is always included.
-    pub fn segments_from(&self, start: Offset) -> &[Segment] {
+    pub(crate) fn segments_from(&self, start: Offset) -> &[Segment] {
         &self.segments[self.segments.partition_point(|it| it.end.is_some_and(|end| end <= start))..]
     }
 }
 
 /// Splits a file name such as `00000000000000000042.index` into its offset and its suffix.
-pub fn split_file_name(file: &FileSnapshot) -> Option<(Offset, &str)> {
+pub(crate) fn split_file_name(file: &FileSnapshot) -> Option<(Offset, &str)> {
     let (digits, rest) = file.name().split_at_checked(OFFSET_DIGITS)?;
     Some((Offset(digits.parse().ok()?), rest))
 }
 
 /// Groups `files` by the name of their directory. Files outside a partition's directory are left out.
-pub fn group_by_directory(files: &[FileSnapshot]) -> SortedMap<&str, Directory<'_>> {
+pub(crate) fn group_by_directory(files: &[FileSnapshot]) -> SortedMap<&str, Directory<'_>> {
     let mut by_name = SortedMap::new();
     for files in files.chunk_by(|one, next| one.directory() == next.directory()) {
         let mut segments: Vec<Segment> = Vec::new();

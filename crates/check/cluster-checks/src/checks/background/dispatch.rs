@@ -10,7 +10,7 @@ use crate::model::metadata::Metadata;
 use crate::snapshot::StateSnapshot;
 
 /// Lets every rule report the work that is pending in this state snapshot.
-pub fn list_pending_work(nodes: &Nodes<'_>, metadata: &Metadata, snapshot: &StateSnapshot) {
+pub(crate) fn list_pending_work(nodes: &Nodes<'_>, metadata: &Metadata, snapshot: &StateSnapshot) {
     let partitions = metadata.partitions();
     for node in nodes.values() {
         maintenance::check_metadata_applied(node);

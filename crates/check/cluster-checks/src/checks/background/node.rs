@@ -34,13 +34,13 @@ history_checks::reasons! {
 }
 
 /// The longest pause between two attempts to connect: `reconnect.backoff.max.ms` with its jitter.
-pub const MAX_RECONNECT_BACKOFF: Duration = Duration::from_millis(1_200);
+pub(crate) const MAX_RECONNECT_BACKOFF: Duration = Duration::from_millis(1_200);
 
 /// The nodes whose process is running and has not begun to shut down.
 pub type Nodes<'a> = SortedMap<NodeId, Node<'a>>;
 
 /// Hashes the state whose change can make a work item unnecessary, such as a restart, a new role or new settings.
-pub fn hash_dependency_state(nodes: &Nodes<'_>, snapshot: &StateSnapshot, dependencies: &Dependencies) -> u64 {
+pub(crate) fn hash_dependency_state(nodes: &Nodes<'_>, snapshot: &StateSnapshot, dependencies: &Dependencies) -> u64 {
     let mut hash = u64::from(snapshot.are_logs_held);
     for node in nodes.values().filter(|node| dependencies.hosts.contains(node.name())) {
         let started_at = node.process.started_at.0.cast_signed();
@@ -107,7 +107,7 @@ pub struct Log<'a> {
 
 impl<'a> Log<'a> {
     /// A worker for work that the topic's settings require. Changing the settings drops the pending items.
-    pub fn worker_for_settings(&self) -> Worker<'a> {
+    pub(crate) fn worker_for_settings(&self) -> Worker<'a> {
         self.worker.keyed_by_state(&[self.settings.changed_offset])
     }
 
@@ -117,7 +117,7 @@ impl<'a> Log<'a> {
     }
 
     /// An upper bound for the timestamps of the batches below `end`.
-    pub fn newest_below(&self, end: Offset) -> i64 {
+    pub(crate) fn newest_below(&self, end: Offset) -> i64 {
         self.batches.map_or(i64::MAX, |batches| batches.newest_below(end))
     }
 }
@@ -127,7 +127,7 @@ impl<'a> Node<'a> {
     ///
     /// `key` is the topic id and the partition number. The broker must create the log once the partition has a leader
     /// and the broker's registration marks the lost replica as being copied.
-    pub fn may_keep_lost_replica_offline(&self, key: (Uuid, i32), state: &MetadataPartition) -> bool {
+    pub(crate) fn may_keep_lost_replica_offline(&self, key: (Uuid, i32), state: &MetadataPartition) -> bool {
         let process = self.process;
         let registration = self.model.metadata.state.brokers.get(&process.node.0);
         let is_marked_lost = registration.is_some_and(|it| it.is_log_missing(state));
@@ -140,7 +140,7 @@ impl<'a> Node<'a> {
     }
 
     /// Whether a `-future` or `-delete` directory belongs to a replica that the broker has taken offline.
-    pub fn is_of_offline_replica(&self, directory_name: &str) -> bool {
+    pub(crate) fn is_of_offline_replica(&self, directory_name: &str) -> bool {
         let Some(original) = directory_name.rsplit_once('.').and_then(|(name, _)| partition_of(name)) else {
             return false;
         };
@@ -213,24 +213,24 @@ impl<'a> Node<'a> {
     }
 
     /// Whether the node has applied the metadata record at this offset.
-    pub fn has_applied(&self, offset: Offset) -> bool {
+    pub(crate) fn has_applied(&self, offset: Offset) -> bool {
         self.process.applied_offset >= offset
     }
 
     /// The time by which the periodic log tasks, such as retention, have started.
-    pub fn tasks_begin_at(&self) -> Time {
+    pub(crate) fn tasks_begin_at(&self) -> Time {
         let delay = self.settings.duration("log.initial.task.delay.ms", 30_000);
         self.process.unfenced.map_or(Time::NEVER, |running| self.worker.timer_end(running.since, delay))
     }
 
     /// When the node's wall clock was last set. Passed to [`Worker::keyed_by_state`], this drops work items at a clock
     /// change.
-    pub const fn clock_set_at(&self) -> i64 {
+    pub(crate) const fn clock_set_at(&self) -> i64 {
         self.process.clock_set_at.0.cast_signed()
     }
 
     /// Whether the timestamp is more than `age_ms` old by the node's wall clock.
-    pub const fn is_older_than(&self, timestamp_ms: i64, age_ms: i64) -> bool {
+    pub(crate) const fn is_older_than(&self, timestamp_ms: i64, age_ms: i64) -> bool {
         self.host.wall_clock.0.saturating_sub(timestamp_ms) > age_ms
     }
 

@@ -14,7 +14,7 @@ history_checks::rules! {
 const SHUTDOWN_STEPS_TIME: Duration = Duration::from_secs(7);
 
 /// The deadline includes one broker session, because a controller waits that long for brokers that stop along with it.
-pub fn check_process_exits(worker: &Worker<'_>, settings: Settings<'_>) {
+pub(crate) fn check_process_exits(worker: &Worker<'_>, settings: Settings<'_>) {
     let period = settings.duration("broker.session.timeout.ms", 9_000) + SHUTDOWN_STEPS_TIME;
     worker.must_finish(period, STOP, format_args!("the process closed a listener and is still running"));
 }

@@ -175,7 +175,7 @@ impl Evidence {
     }
 
     /// Whether an event of the kind `cause` has happened, and can explain the unexpected response that `client` got.
-    pub fn has_occurred(&self, model: &Model, cause: Excuse, client: &str, surprise: &Surprise) -> bool {
+    pub(crate) fn has_occurred(&self, model: &Model, cause: Excuse, client: &str, surprise: &Surprise) -> bool {
         let Surprise { breach, subject, exchanges, .. } = surprise;
         let since = Time(breach.since_ns);
         let happened_since = |at: Option<Time>| at.is_some_and(|at| at >= since);
@@ -265,7 +265,7 @@ impl Evidence {
     /// Why an unexpected response that data loss would explain cannot be checked. Either a permitted data-loss event
     /// has affected the fuzzer's transactional id, or one of its partitions has had such an event since the fuzzer
     /// began to rely on the partition.
-    pub fn data_loss_reason(&self, model: &Model, surprise: &Surprise) -> Option<Reason> {
+    pub(crate) fn data_loss_reason(&self, model: &Model, surprise: &Surprise) -> Option<Reason> {
         let Surprise { breach, subject, .. } = surprise;
         if !breach.excuses.contains(&Excuse::Loss) {
             return None;

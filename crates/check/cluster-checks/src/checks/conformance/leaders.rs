@@ -25,7 +25,7 @@ pub struct LeaderTerm {
 impl LeaderTerm {
     /// When a session really starts if a Heartbeat was accepted at `at`. As in Kafka, a coordinator that is loading
     /// accepts every Heartbeat, and starts all sessions when it has finished loading.
-    pub fn session_start(&self, at: Time) -> Time {
+    pub(crate) fn session_start(&self, at: Time) -> Time {
         match self.loaded_at {
             Some(loaded_at) if (self.from..loaded_at).contains(&at) => loaded_at,
             _ => at,
@@ -46,11 +46,11 @@ pub struct LeaderHistory {
 
 impl LeaderHistory {
     /// The terms that had not ended before this time.
-    pub fn terms_since(&self, since: Time) -> impl Iterator<Item = &LeaderTerm> {
+    pub(crate) fn terms_since(&self, since: Time) -> impl Iterator<Item = &LeaderTerm> {
         self.current.iter().chain(self.ended.iter().rev().take_while(move |term| term.until >= since))
     }
 
-    pub fn start_term(&mut self, node: NodeId, epoch: LeaderEpoch, end: Offset, at: Time) {
+    pub(crate) fn start_term(&mut self, node: NodeId, epoch: LeaderEpoch, end: Offset, at: Time) {
         for term in self.current.iter_mut().filter(|term| term.node != node && term.epoch < epoch) {
             term.replaced_at = term.replaced_at.min(at);
         }
@@ -79,19 +79,19 @@ impl LeaderHistory {
         self.current.push(term);
     }
 
-    pub fn end_term(&mut self, node: NodeId, at: Time) {
+    pub(crate) fn end_term(&mut self, node: NodeId, at: Time) {
         let terms = self.current.extract_if(.., |term| term.node == node);
         self.ended.extend(terms.map(|term| LeaderTerm { until: at, ..term }));
     }
 
-    pub fn record_coordinator_load(&mut self, node: NodeId, at: Time) {
+    pub(crate) fn record_coordinator_load(&mut self, node: NodeId, at: Time) {
         for term in self.current.iter_mut().filter(|term| term.node == node) {
             term.loaded_at.get_or_insert(at);
         }
     }
 
     /// Notes when a leader's high watermark first reaches the log end offset that it had at its election.
-    pub fn record_high_watermark(&mut self, node: NodeId, high_watermark: Offset, at: Time) {
+    pub(crate) fn record_high_watermark(&mut self, node: NodeId, high_watermark: Offset, at: Time) {
         for term in
             self.current.iter_mut().filter(|term| term.node == node && term.log_end_at_election <= high_watermark)
         {

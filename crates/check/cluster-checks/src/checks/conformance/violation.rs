@@ -4,7 +4,7 @@ use history::Seconds;
 use history_checks::Violation;
 use runtime::surprise::Surprise;
 
-pub fn build_violation(client: &str, at_ns: u64, surprise: &Surprise) -> Violation {
+pub(crate) fn build_violation(client: &str, at_ns: u64, surprise: &Surprise) -> Violation {
     let Surprise { breach, subject, request, response, .. } = surprise;
     let mut violation = Violation::new(breach.claim).with("client", format!("{client} at {}", Seconds(at_ns)));
     violation.rule = Some(breach.rule);

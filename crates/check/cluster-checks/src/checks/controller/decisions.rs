@@ -29,7 +29,7 @@ history_checks::rules! {
         "the controller did not complete a reassignment whose target replicas were in sync";
 }
 
-pub fn check_controller_decisions(node: &Node<'_>, partitions: &[(TopicPartition, ExistingPartition<'_>)]) {
+pub(crate) fn check_controller_decisions(node: &Node<'_>, partitions: &[(TopicPartition, ExistingPartition<'_>)]) {
     let Some(leading) = &node.process.quorum_leadership else { return };
     let Some(decided_until) = leading.decided_until else { return };
     let worker = node.worker.keyed_by_state(&[leading.epoch.0.into()]).known_until(decided_until);

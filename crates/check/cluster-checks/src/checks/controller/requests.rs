@@ -45,7 +45,7 @@ impl<T> Default for CommittedStates<T> {
 
 impl<T> CommittedStates<T> {
     /// The state after the last record below the offset `end`.
-    pub fn state_below(&self, end: Offset) -> Option<&T> {
+    pub(crate) fn state_below(&self, end: Offset) -> Option<&T> {
         self.0.range(..end).next_back().map(|(_, state)| state)
     }
 
@@ -55,7 +55,7 @@ impl<T> CommittedStates<T> {
     }
 
     /// The last state that was committed when the controller read the request. The controller may know a later one.
-    pub fn known_at_request(&self, exchange: &Exchange<'_>) -> Option<&T> {
+    pub(crate) fn known_at_request(&self, exchange: &Exchange<'_>) -> Option<&T> {
         self.state_below(*exchange.node.voter.high_watermark.at(exchange.read_at)?)
     }
 }
@@ -125,7 +125,7 @@ impl Controller {
     }
 
     /// Checks that an accepted request was handled by the active controller, and had the broker's current epoch.
-    pub fn check_accepted_request(&self, exchange: &Exchange<'_>, broker: i32, epoch: i64) {
+    pub(crate) fn check_accepted_request(&self, exchange: &Exchange<'_>, broker: i32, epoch: i64) {
         let is_active = exchange.node.voter.leader_epoch.possibly_held(exchange.read_at, Option::is_some);
         exchange.require(is_active, NOT_CONTROLLER, format_args!("for broker {broker}"));
         self.check_broker_epoch(exchange, broker, epoch);
@@ -143,7 +143,7 @@ impl Controller {
         );
     }
 
-    pub fn check_registration(&mut self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_registration(&mut self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<BrokerRegistrationRequest>()?;
         skip_unless_accepted(response.error_code)?;
         self.issued_epochs.insert((request.broker_id, response.broker_epoch));
@@ -152,7 +152,7 @@ impl Controller {
         Ok(())
     }
 
-    pub fn check_allocate_producer_ids(&mut self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_allocate_producer_ids(&mut self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<AllocateProducerIdsRequest>()?;
         skip_unless_accepted(response.error_code)?;
         self.check_accepted_request(exchange, request.broker_id, request.broker_epoch);
@@ -183,7 +183,7 @@ impl Controller {
         Ok(())
     }
 
-    pub fn check_alter_partition(&self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_alter_partition(&self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<AlterPartitionRequest>()?;
         skip_unless_accepted(response.error_code)?;
         self.check_accepted_request(exchange, request.broker_id, request.broker_epoch);
@@ -240,7 +240,7 @@ impl Controller {
 }
 
 /// Skips a response with an error, because the controller's rules apply only to accepted requests.
-pub const fn skip_unless_accepted(code: i16) -> RuleResult {
+pub(crate) const fn skip_unless_accepted(code: i16) -> RuleResult {
     if code == 0 { Ok(()) } else { Err(Skip::NotApplicable) }
 }
 

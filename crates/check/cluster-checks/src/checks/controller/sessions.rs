@@ -99,7 +99,11 @@ impl BrokerSessions {
     }
 
     /// Records a heartbeat that the controller has read.
-    pub fn record_heartbeat(&mut self, context: &RuleContext<'_>, request: &BrokerHeartbeatRequest) -> RuleResult {
+    pub(crate) fn record_heartbeat(
+        &mut self,
+        context: &RuleContext<'_>,
+        request: &BrokerHeartbeatRequest,
+    ) -> RuleResult {
         let session =
             self.current_term(context)?.sessions.entry((NodeId(request.broker_id), request.broker_epoch)).or_default();
         session.read_at = context.now;
@@ -114,7 +118,7 @@ impl BrokerSessions {
     }
 
     /// Checks the response to a heartbeat, and renews the broker's session.
-    pub fn check_heartbeat_response(&mut self, exchange: &Exchange<'_>, controller: &Controller) -> RuleResult {
+    pub(crate) fn check_heartbeat_response(&mut self, exchange: &Exchange<'_>, controller: &Controller) -> RuleResult {
         let (request, response) = exchange.decode::<BrokerHeartbeatRequest>()?;
         skip_unless_accepted(response.error_code)?;
         controller.check_accepted_request(exchange, request.broker_id, request.broker_epoch);
@@ -186,7 +190,7 @@ impl BrokerSessions {
     }
 
     /// Checks that the controller has fenced every broker whose session has expired.
-    pub fn check_expired_sessions(&mut self, context: &RuleContext<'_>, controller: &Controller) -> RuleResult {
+    pub(crate) fn check_expired_sessions(&mut self, context: &RuleContext<'_>, controller: &Controller) -> RuleResult {
         let term = self.current_term(context)?;
         let limits = context.limits(Guarantee::AnsweredInTime)?;
         let voter = &context.node.voter;

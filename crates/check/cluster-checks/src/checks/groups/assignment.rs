@@ -30,14 +30,14 @@ pub struct TimedOutSyncs(Vec<(Time, SyncGroupRequest)>);
 
 impl TimedOutSyncs {
     /// Remembers a SyncGroup request that has timed out, if the replica has yet to start its next leader epoch.
-    pub fn record_timeout(&mut self, context: &RuleContext<'_>, replica: &Replica, request: &SyncGroupRequest) {
+    pub(crate) fn record_timeout(&mut self, context: &RuleContext<'_>, replica: &Replica, request: &SyncGroupRequest) {
         if context.model.leader_epoch_outdated_since(context.node, replica).is_some() {
             self.0.push((context.now, request.clone()));
         }
     }
 
     /// Checks that the record of a new generation matches a SyncGroup request that is unanswered or has timed out.
-    pub fn check_assignment_record(
+    pub(crate) fn check_assignment_record(
         &mut self,
         context: &RuleContext<'_>,
         replica: &Replica,

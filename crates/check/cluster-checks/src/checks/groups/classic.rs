@@ -140,7 +140,7 @@ impl ClassicGroups {
 
     /// The log has refused the coordinator's records, so the coordinator reverts all groups of the partition to the
     /// state in the log. This also happens without a disk error, while the log is being closed.
-    pub fn handle_failed_append(
+    pub(crate) fn handle_failed_append(
         &mut self,
         context: &RuleContext<'_>,
         groups: &Groups,
@@ -156,7 +156,7 @@ impl ClassicGroups {
     }
 
     /// Checks and applies a state transition that the group's coordinator has reported.
-    pub fn check_transition(
+    pub(crate) fn check_transition(
         &mut self,
         context: &RuleContext<'_>,
         name: &Str,
@@ -207,7 +207,7 @@ impl ClassicGroups {
 
     /// Checks a GroupMetadata record that the coordinator writes. `new` is `None` if the group is deleted or changes
     /// its protocol.
-    pub fn check_group_record(
+    pub(crate) fn check_group_record(
         &mut self,
         context: &RuleContext<'_>,
         name: &Str,
@@ -237,7 +237,7 @@ impl ClassicGroups {
 
     /// Records contact with a member. This is called when the coordinator reads the request, and again when it
     /// responds.
-    pub fn record_member_request(
+    pub(crate) fn record_member_request(
         &mut self,
         context: &RuleContext<'_>,
         groups: &Groups,
@@ -306,7 +306,7 @@ impl ClassicGroups {
 
     /// Checks that the coordinator accepts the members of the current generation, and rejects everyone else.
     /// `renews_session` says whether an accepted request renews the member's session.
-    pub fn check_membership(
+    pub(crate) fn check_membership(
         &mut self,
         exchange: &Exchange<'_>,
         (group, leader_log): (&Group, &LeaderLog<'_>),
@@ -374,7 +374,7 @@ impl ClassicGroups {
         Ok(tracked)
     }
 
-    pub fn check_heartbeat(&mut self, exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
+    pub(crate) fn check_heartbeat(&mut self, exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
         let (request, response) = exchange.decode::<HeartbeatRequest>()?;
         let error = exchange.check_coordinator_error(response.error_code);
         // A coordinator that is still loading its groups answers every heartbeat without an error, so skip those.
@@ -399,7 +399,7 @@ impl ClassicGroups {
         Ok(())
     }
 
-    pub fn check_sync_group(&mut self, exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
+    pub(crate) fn check_sync_group(&mut self, exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
         let (request, response) = exchange.decode::<SyncGroupRequest>()?;
         let error = exchange.check_coordinator_error(response.error_code);
         let id = &request.member_id;
@@ -437,7 +437,7 @@ impl ClassicGroups {
         Ok(())
     }
 
-    pub fn check_join_group(&mut self, exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
+    pub(crate) fn check_join_group(&mut self, exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
         let (request, response) = exchange.decode::<JoinGroupRequest>()?;
         let tracked = groups
             .0
@@ -505,7 +505,7 @@ impl ClassicGroups {
         Ok(())
     }
 
-    pub fn check_leave_group(&mut self, exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
+    pub(crate) fn check_leave_group(&mut self, exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
         let (request, response) = exchange.decode::<LeaveGroupRequest>()?;
         if !exchange.check_coordinator_error(response.error_code).is_ok() {
             return Err(Skip::NotApplicable);
@@ -529,7 +529,12 @@ impl ClassicGroups {
     }
 
     /// Checks that the coordinator evicts each member of a stable group whose session has expired.
-    pub fn check_session_deadlines(&mut self, context: &RuleContext<'_>, name: &Str, group: &Group) -> RuleResult {
+    pub(crate) fn check_session_deadlines(
+        &mut self,
+        context: &RuleContext<'_>,
+        name: &Str,
+        group: &Group,
+    ) -> RuleResult {
         let replica = context
             .replica(&group.state_partition)
             .filter(|replica| replica.role.now().is_leader())

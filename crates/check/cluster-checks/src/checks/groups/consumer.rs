@@ -45,7 +45,7 @@ pub fn owned_partitions(request: &ConsumerGroupHeartbeatRequest) -> Option<Sorte
 impl Groups {
     /// Records contact with a member. This is called when the coordinator reads a heartbeat, and again when it
     /// responds.
-    pub fn record_heartbeat(
+    pub(crate) fn record_heartbeat(
         &mut self,
         context: &RuleContext<'_>,
         request: &ConsumerGroupHeartbeatRequest,
@@ -56,7 +56,7 @@ impl Groups {
         Some(times)
     }
 
-    pub fn check_heartbeat(&mut self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_heartbeat(&mut self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<ConsumerGroupHeartbeatRequest>()?;
         let error = exchange.with_name(Name::Group(&request.group_id)).check_coordinator_error(response.error_code);
         let epoch = request.member_epoch;
@@ -140,7 +140,7 @@ impl Groups {
 
 impl Group {
     /// Checks that the coordinator evicts each member whose session timeout or rebalance timeout has expired.
-    pub fn check_member_deadlines(&self, context: &RuleContext<'_>) -> RuleResult {
+    pub(crate) fn check_member_deadlines(&self, context: &RuleContext<'_>) -> RuleResult {
         let replica = context
             .replica(&self.state_partition)
             .filter(|replica| replica.role.now().is_leader())

@@ -99,14 +99,14 @@ impl Member {
         }
     }
 
-    pub fn may_be_removed(&self, context: &RuleContext<'_>) -> bool {
+    pub(crate) fn may_be_removed(&self, context: &RuleContext<'_>) -> bool {
         self.is_leaving
             || context.may_have_expired(self.renewed_at, self.session_timeout)
             || self.may_have_missed_rebalance(context)
     }
 
     /// Whether the member's rebalance timeout may have expired.
-    pub fn may_have_missed_rebalance(&self, context: &RuleContext<'_>) -> bool {
+    pub(crate) fn may_have_missed_rebalance(&self, context: &RuleContext<'_>) -> bool {
         self.awaited_since.is_some_and(|since| context.may_have_expired(since, self.rebalance_timeout))
     }
 }
@@ -157,7 +157,7 @@ impl ClassicGroup {
     }
 
     /// Replaces the members with those of the record. A member that stays keeps its timers.
-    pub fn replace_members(&mut self, record: &GroupMetadataValue) {
+    pub(crate) fn replace_members(&mut self, record: &GroupMetadataValue) {
         let mut before = std::mem::take(&mut self.members);
         for it in &record.members {
             let instance = it.group_instance_id.as_ref();
@@ -196,7 +196,7 @@ impl ClassicGroup {
     }
 
     /// Forgets the phase and the members, because the coordinator may have changed them without reporting an event.
-    pub fn mark_unknown(&mut self, now: Time) {
+    pub(crate) fn mark_unknown(&mut self, now: Time) {
         self.phase.set(now, None);
         self.members.clear();
         self.left_at.clear();
@@ -206,7 +206,7 @@ impl ClassicGroup {
     }
 
     /// The current phase and generation. If they are unknown, the check of `guarantee` counts an unchecked item.
-    pub fn current_phase(&self, guarantee: Guarantee) -> RuleResult<(Phase, i32)> {
+    pub(crate) fn current_phase(&self, guarantee: Guarantee) -> RuleResult<(Phase, i32)> {
         match *self.phase.now() {
             Some(current) => Ok(current),
             None if self.is_consumer_group => Err(Skip::NotApplicable),

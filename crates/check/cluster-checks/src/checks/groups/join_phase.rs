@@ -44,18 +44,18 @@ struct Wait {
 }
 
 impl JoinPhase {
-    pub fn add_pending_member(&mut self, context: &RuleContext<'_>, id: &Str, session_timeout: Duration) {
+    pub(crate) fn add_pending_member(&mut self, context: &RuleContext<'_>, id: &Str, session_timeout: Duration) {
         self.pending_members.retain(|_, wait| context.is_in_time(context.now, wait.since, wait.timeout));
         self.pending_members.insert(id.detached(), Wait { since: context.now, timeout: session_timeout });
     }
 
-    pub fn remove_pending_member(&mut self, id: &Str) {
+    pub(crate) fn remove_pending_member(&mut self, id: &Str) {
         self.pending_members.remove(id);
     }
 
     /// Checks that the join phase, which ends now, has not ended late. The rule applies only if all `members` of the
     /// previous generation have rejoined.
-    pub fn check_end<'a>(
+    pub(crate) fn check_end<'a>(
         &mut self,
         context: &RuleContext<'_>,
         group: &Str,

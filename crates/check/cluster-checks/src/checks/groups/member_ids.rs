@@ -27,7 +27,7 @@ pub struct MemberIds(SortedMap<(Str, Str), Option<Str>>);
 impl MemberIds {
     /// Checks the response to a JoinGroup without a member id. The assigned id must be new, because only a new id
     /// fences the previous process of a static member.
-    pub fn check_assigned_id(&mut self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_assigned_id(&mut self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<JoinGroupRequest>()?;
         let error = ErrorCode::from_code(response.error_code);
         if !request.member_id.is_empty() || !matches!(error, ErrorCode::None | ErrorCode::MemberIdRequired) {

@@ -64,7 +64,7 @@ impl Members {
         self.0.is_empty()
     }
 
-    pub fn record_join_request(&mut self, request: &Arc<WireMessage>, join: &JoinGroupRequest, read_at: Time) {
+    pub(crate) fn record_join_request(&mut self, request: &Arc<WireMessage>, join: &JoinGroupRequest, read_at: Time) {
         let member = Member::new(join.group_instance_id.as_ref(), join.session_timeout_ms, join.rebalance_timeout_ms);
         self.0.push(Member {
             join: Some(PendingJoin { request: Arc::clone(request), read_at, generations_waited: 0 }),
@@ -72,7 +72,7 @@ impl Members {
         });
     }
 
-    pub fn record_join_response(&mut self, request: &Arc<WireMessage>, error: ErrorCode) {
+    pub(crate) fn record_join_response(&mut self, request: &Arc<WireMessage>, error: ErrorCode) {
         let sent_request = |member: &Member| member.join.as_ref().is_some_and(|it| Arc::ptr_eq(&it.request, request));
         let Some(index) = self.0.iter().position(sent_request) else { return };
         let member = self.0.swap_remove(index);
@@ -81,13 +81,13 @@ impl Members {
         }
     }
 
-    pub fn record_heartbeat(&mut self, instance: &Str, at: Time) {
+    pub(crate) fn record_heartbeat(&mut self, instance: &Str, at: Time) {
         for member in self.0.iter_mut().filter(|member| member.instance.as_ref() == Some(instance)) {
             member.heartbeat_at = at;
         }
     }
 
-    pub fn add_members_of_record(&mut self, record: &GroupMetadataValue) {
+    pub(crate) fn add_members_of_record(&mut self, record: &GroupMetadataValue) {
         for member in &record.members {
             self.add(Member::new(member.group_instance_id.as_ref(), member.session_timeout, member.rebalance_timeout));
         }
@@ -107,7 +107,7 @@ impl Members {
     }
 
     /// Ends a join phase. Of the members without a pending JoinGroup, only static members stay in the group.
-    pub fn start_generation(&mut self) {
+    pub(crate) fn start_generation(&mut self) {
         for member in &mut self.0 {
             if let Some(join) = &mut member.join {
                 join.generations_waited += 1;
@@ -118,7 +118,7 @@ impl Members {
     }
 
     /// The group is stable or empty, so its record lists all members. Only pending JoinGroup requests need to be kept.
-    pub fn end_rebalance(&mut self) {
+    pub(crate) fn end_rebalance(&mut self) {
         self.0.retain(|member| member.join.is_some());
     }
 

@@ -65,7 +65,7 @@ struct PartitionOffset {
     code: i16,
 }
 
-pub fn check_offset_commit(exchange: &Exchange<'_>, groups: &Groups, classic: &mut ClassicGroups) -> RuleResult {
+pub(crate) fn check_offset_commit(exchange: &Exchange<'_>, groups: &Groups, classic: &mut ClassicGroups) -> RuleResult {
     let (request, response) = exchange.decode::<OffsetCommitRequest>()?;
     let pairs = exchange.pair_partitions(request, response).into_iter();
     let offsets: Vec<_> = pairs
@@ -81,7 +81,11 @@ pub fn check_offset_commit(exchange: &Exchange<'_>, groups: &Groups, classic: &m
     check_commit(exchange, groups, classic, sender, NO_PRODUCER, &offsets)
 }
 
-pub fn check_txn_offset_commit(exchange: &Exchange<'_>, groups: &Groups, classic: &mut ClassicGroups) -> RuleResult {
+pub(crate) fn check_txn_offset_commit(
+    exchange: &Exchange<'_>,
+    groups: &Groups,
+    classic: &mut ClassicGroups,
+) -> RuleResult {
     let (request, response) = exchange.decode::<TxnOffsetCommitRequest>()?;
     let pairs = exchange.pair_partitions(request, response).into_iter();
     let offsets: Vec<_> = pairs
@@ -213,7 +217,7 @@ struct FetchedGroup<'a> {
     require_stable: bool,
 }
 
-pub fn check_offset_fetch(exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
+pub(crate) fn check_offset_fetch(exchange: &Exchange<'_>, groups: &Groups) -> RuleResult {
     let (request, response) = exchange.decode::<OffsetFetchRequest>()?;
     let require_stable = request.require_stable;
 

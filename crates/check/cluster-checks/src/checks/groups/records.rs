@@ -95,7 +95,7 @@ impl RecordType {
         })
     }
 
-    pub fn is_type_of(self, record: &LogRecord) -> bool {
+    pub(crate) fn is_type_of(self, record: &LogRecord) -> bool {
         record.key.first_chunk().and_then(|id| Self::from_id(i16::from_be_bytes(*id))) == Some(self)
     }
 }
@@ -111,7 +111,7 @@ struct TargetSize<'a> {
 impl Groups {
     /// Checks a record and adds it to the model. `changes_protocol` says that the record's batch upgrades or downgrades
     /// a group. Such a batch rewrites the whole group, so most rules do not apply to it.
-    pub fn apply_record(
+    pub(crate) fn apply_record(
         &mut self,
         write: &CoordinatorWrite<'_>,
         changes_protocol: bool,

@@ -31,7 +31,7 @@ pub struct GroupExchange<'a> {
 pub type Partition = (Uuid, i32);
 
 /// Converts a partition to a type that implements `Display`.
-pub const fn displayable((id, partition): Partition) -> PartitionKey {
+pub(crate) const fn displayable((id, partition): Partition) -> PartitionKey {
     PartitionKey { id, partition, name: Str::EMPTY }
 }
 
@@ -58,7 +58,7 @@ impl fmt::Display for Assignment {
 }
 
 impl Assignment {
-    pub fn from_record(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Self {
+    pub(crate) fn from_record(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Self {
         let read = |topics: &[TopicPartitions]| {
             let mut partitions = SortedMap::new();
             for topic in topics {
@@ -149,7 +149,7 @@ impl Group {
 
     /// Why the checked coordinator may not have loaded a member's assignment record. `None` if the coordinator has
     /// accepted a heartbeat of the member, because that shows that it has the record.
-    pub fn assignment_loss_reason(&self, context: &RuleContext<'_>, member: &Member) -> Option<Reason> {
+    pub(crate) fn assignment_loss_reason(&self, context: &RuleContext<'_>, member: &Member) -> Option<Reason> {
         let replica = context.replica(&self.state_partition)?;
         let reason = member.assignment.compaction_loss_reason(context.model.current_log_of(replica)?.1, |_| true)?;
         let since = replica.leader_since()?;
@@ -158,7 +158,12 @@ impl Group {
 
     /// Why the checked coordinator may not know a member at all. That needs both the member's subscription record and
     /// its assignment record to be lost, because either record creates the member.
-    pub fn member_loss_reason(&self, context: &RuleContext<'_>, view: LogView<'_>, member: &Member) -> Option<Reason> {
+    pub(crate) fn member_loss_reason(
+        &self,
+        context: &RuleContext<'_>,
+        view: LogView<'_>,
+        member: &Member,
+    ) -> Option<Reason> {
         member
             .subscription
             .compaction_loss_reason(view, |_| true)
@@ -167,7 +172,7 @@ impl Group {
 
     /// Whether the group used the KIP-848 protocol between a request and its response. The item is unchecked if the
     /// protocol changed meanwhile.
-    pub fn is_consumer_group(&self, guarantee: Guarantee, leader_log: &LeaderLog<'_>) -> RuleResult<bool> {
+    pub(crate) fn is_consumer_group(&self, guarantee: Guarantee, leader_log: &LeaderLog<'_>) -> RuleResult<bool> {
         let epochs = leader_log.states(guarantee, &self.epoch)?;
         let always = epochs.all(|_| true);
         (always || !epochs.any(|_| true)).then_some(always).or_unchecked(guarantee, Unknown::StateChangedDuringRequest)

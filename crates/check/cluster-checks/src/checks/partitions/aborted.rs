@@ -36,7 +36,7 @@ history_checks::reasons! {
 
 /// Reads the response as a `read_committed` consumer would. Checks that the consumer drops the batches of a transaction
 /// exactly if the transaction's marker in the replica's log is an abort.
-pub fn check_aborted_transactions(
+pub(crate) fn check_aborted_transactions(
     exchange: &Exchange<'_>,
     replica: &Replica,
     fetch_offset: Offset,

@@ -78,7 +78,7 @@ history_checks::reasons! {
 const MAX_WAIT_WHEN_LOW_ON_MEMORY: Duration = Duration::from_millis(100);
 
 /// Checks each partition of a Fetch response, and then the time at which the response was sent.
-pub fn check_response(
+pub(crate) fn check_response(
     exchange: &Exchange<'_>,
     roles: &mut Roles,
     request: &FetchRequest,

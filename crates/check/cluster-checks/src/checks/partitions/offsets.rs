@@ -77,7 +77,7 @@ fn unchanged_log<'a>(
 }
 
 /// Checks a last stable offset that the replica computed while its high watermark was within the given range.
-pub fn check_last_stable(
+pub(crate) fn check_last_stable(
     exchange: &Exchange<'_>,
     replica: &Replica,
     returned: Offset,
@@ -143,7 +143,7 @@ pub fn diverges(exchange: &Exchange<'_>, replica: &Replica, last_epoch: LeaderEp
 }
 
 /// Checks the epoch and the end offset that a leader has returned for `requested_epoch`.
-pub fn check_epoch_end(
+pub(crate) fn check_epoch_end(
     exchange: &Exchange<'_>,
     replica: &Replica,
     requested_epoch: LeaderEpoch,
@@ -164,7 +164,7 @@ pub fn check_epoch_end(
     Ok(())
 }
 
-pub fn check_offset_for_leader_epoch(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
+pub(crate) fn check_offset_for_leader_epoch(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
     let (request, response) = exchange.decode::<OffsetForLeaderEpochRequest>()?;
     for PartitionPair { key, requested, result } in exchange.pair_partitions(request, response) {
         let error = exchange.check_partition_error(result.error_code);
@@ -185,7 +185,7 @@ pub fn check_offset_for_leader_epoch(exchange: &Exchange<'_>, roles: &mut Roles)
     Ok(())
 }
 
-pub fn check_list_offsets(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
+pub(crate) fn check_list_offsets(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
     let (request, response) = exchange.decode::<ListOffsetsRequest>()?;
     let reads_committed = request.isolation_level == READ_COMMITTED;
     for PartitionPair { key, requested, result } in exchange.pair_partitions(request, response) {
@@ -277,7 +277,7 @@ fn check_offset_availability(exchange: &Exchange<'_>, replica: &Replica, error: 
     Ok(())
 }
 
-pub fn check_delete_records(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
+pub(crate) fn check_delete_records(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
     let (request, response) = exchange.decode::<DeleteRecordsRequest>()?;
     for PartitionPair { key, requested, result } in exchange.pair_partitions(request, response) {
         let error = exchange.check_partition_error(result.error_code);
@@ -308,7 +308,7 @@ pub fn check_delete_records(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleR
     Ok(())
 }
 
-pub fn check_metadata(exchange: &Exchange<'_>) -> RuleResult {
+pub(crate) fn check_metadata(exchange: &Exchange<'_>) -> RuleResult {
     let (_, response) = exchange.decode::<MetadataRequest>()?;
     for topic in &response.topics {
         let Some(name) = exchange.model.topics.get(&topic.topic_id) else {

@@ -52,7 +52,7 @@ rules! {
 }
 
 /// Checks the result of each partition, and that the response was sent as soon as all partitions were complete.
-pub fn check_response(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
+pub(crate) fn check_response(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
     let (request, response) = exchange.decode::<ProduceRequest>()?;
     // When the last partition became complete; `None` if that time is unknown for any partition.
     let mut due_at = Some(exchange.unblocked_at);
@@ -117,7 +117,7 @@ pub fn check_response(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult 
 }
 
 /// The header of the first batch for this partition.
-pub fn first_batch_header(part: &PartitionProduceData) -> Option<BatchHeader> {
+pub(crate) fn first_batch_header(part: &PartitionProduceData) -> Option<BatchHeader> {
     let mut bytes = [0; HEADER_SIZE];
     let length = part.records.as_ref()?.copy_to(&mut bytes);
     BatchHeader::parse(&bytes[..length]).ok()
@@ -173,7 +173,7 @@ fn check_producer_fenced(exchange: &Exchange<'_>, replica: &Replica, batch: &Bat
 }
 
 /// Checks a batch that the leader has rejected as out of order. `next` is the offset that the batch would have got.
-pub fn check_out_of_order(
+pub(crate) fn check_out_of_order(
     context: &RuleContext<'_>,
     partition: &TopicPartition,
     batch: ProducerBatch,
@@ -197,7 +197,7 @@ pub fn check_out_of_order(
 }
 
 /// Checks the producer epoch, the coordinator epoch and the sequence number of a batch that a leader begins to append.
-pub fn check_append(
+pub(crate) fn check_append(
     context: &RuleContext<'_>,
     partition: &TopicPartition,
     log: (&WrittenLog, LogView<'_>),

@@ -56,7 +56,7 @@ impl Requirement {
         role.is_leader() || role.kind == ReplicaRole::Follower && !self.needs_leader
     }
 
-    pub fn is_met_by(self, role: &Role) -> bool {
+    pub(crate) fn is_met_by(self, role: &Role) -> bool {
         self.allows_role(role) && (self.epoch < 0 || role.epoch.0 == self.epoch)
     }
 }
@@ -85,7 +85,7 @@ pub struct Roles {
 
 impl Roles {
     /// Records the coordinator's response when a leader verifies the partitions of a transactional Produce request.
-    pub fn record_verification(&mut self, context: &RuleContext<'_>, response: &AddPartitionsToTxnResponse) {
+    pub(crate) fn record_verification(&mut self, context: &RuleContext<'_>, response: &AddPartitionsToTxnResponse) {
         for topic in response.results_by_transaction.iter().flat_map(|it| &it.topic_results) {
             for result in &topic.results_by_partition {
                 if result.partition_error_code == ErrorCode::UnknownTopicOrPartition.code() {
@@ -107,7 +107,7 @@ impl Roles {
     }
 
     /// Checks that the broker's role justifies the error code, or the success, of one partition. Returns the replica.
-    pub fn check_partition_result<'a>(
+    pub(crate) fn check_partition_result<'a>(
         &mut self,
         exchange: &Exchange<'a>,
         key: &PartitionKey,

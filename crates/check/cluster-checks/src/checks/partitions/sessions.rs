@@ -91,14 +91,20 @@ impl Fetcher {
     }
 
     /// Returns an exemption if the leader has throttled this follower at or after the time `from`.
-    pub fn throttle_exemption(self, replica: &Replica, from: Time) -> Option<Reason> {
+    pub(crate) fn throttle_exemption(self, replica: &Replica, from: Time) -> Option<Reason> {
         let is_throttled = replica.throttled_at.get(&self.replica).is_some_and(|at| *at >= from);
         is_throttled.then_some(THROTTLED)
     }
 
     /// The earliest time, not before `from`, since which this reader could certainly read a record at `offset`.
     /// `last_stable` is the last stable offset in the response, or -1.
-    pub fn has_records_since(self, replica: &Replica, from: Time, offset: Offset, last_stable: i64) -> Option<Time> {
+    pub(crate) fn has_records_since(
+        self,
+        replica: &Replica,
+        from: Time,
+        offset: Offset,
+        last_stable: i64,
+    ) -> Option<Time> {
         if !self.replica.is_none() {
             replica.end.holds_since(from, |end| *end > offset)
         } else if self.reads_committed {
@@ -143,7 +149,7 @@ pub struct FetchPartitions<'a> {
 }
 
 /// Whether the partition was read normally, without an error, a diverging epoch or a preferred read replica.
-pub const fn is_normal_read(data: &PartitionData) -> bool {
+pub(crate) const fn is_normal_read(data: &PartitionData) -> bool {
     data.error_code == 0 && data.diverging_epoch.epoch < 0 && data.preferred_read_replica < 0
 }
 
@@ -167,7 +173,7 @@ fn exempt_throttled_response<'a>(
 }
 
 /// The number of record bytes that the response has for this partition.
-pub fn records_size(data: &PartitionData) -> usize {
+pub(crate) fn records_size(data: &PartitionData) -> usize {
     data.records.as_ref().map_or(0, protocol::Chunks::len)
 }
 
@@ -219,7 +225,7 @@ const fn is_full_fetch(request: &FetchRequest) -> bool {
 }
 
 impl Sessions {
-    pub fn forget_node(&mut self, node: NodeId) {
+    pub(crate) fn forget_node(&mut self, node: NodeId) {
         self.0.retain(|(broker, _), _| *broker != node);
     }
 
@@ -236,7 +242,7 @@ impl Sessions {
 
     /// Checks the session id and epoch of a response. Returns its partitions, unless the model has lost track of the
     /// session.
-    pub fn check_response<'a>(
+    pub(crate) fn check_response<'a>(
         &mut self,
         exchange: &Exchange<'a>,
         request: &'a FetchRequest,

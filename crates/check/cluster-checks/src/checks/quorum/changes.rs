@@ -92,7 +92,7 @@ impl VoterChanges {
 
     /// Whether a fact is a change of the voter set or the acknowledgement of one. The first voter set of an epoch is
     /// not a change: [`Self::observe`] compares it with the voter set in the log.
-    pub fn is_voter_change(fact: &StampedFact, model: &Model) -> bool {
+    pub(crate) fn is_voter_change(fact: &StampedFact, model: &Model) -> bool {
         match fact.what {
             Fact::VotersWritten { epoch, base, .. } => model.voters.last_written(epoch, base.plus(-1)).is_some(),
             Fact::VoterChangeConfirmed { .. } => true,

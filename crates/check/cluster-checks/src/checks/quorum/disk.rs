@@ -46,7 +46,7 @@ fn metadata_files(disk: &HostDisk) -> impl Iterator<Item = (&str, &Chunks)> {
 }
 
 /// The end offset and the epoch of each complete snapshot, as its file name gives them.
-pub fn list_snapshots(disk: &HostDisk) -> impl Iterator<Item = (Offset, LeaderEpoch)> {
+pub(crate) fn list_snapshots(disk: &HostDisk) -> impl Iterator<Item = (Offset, LeaderEpoch)> {
     metadata_files(disk).filter_map(|(name, _)| {
         let (end, epoch) = name.strip_suffix(".checkpoint")?.split_once('-')?;
         Some((Offset(end.parse().ok()?), LeaderEpoch(epoch.parse().ok()?)))
@@ -54,12 +54,12 @@ pub fn list_snapshots(disk: &HostDisk) -> impl Iterator<Item = (Offset, LeaderEp
 }
 
 /// The base offset of the log's first segment.
-pub fn first_segment_offset(disk: &HostDisk) -> Option<Offset> {
+pub(crate) fn first_segment_offset(disk: &HostDisk) -> Option<Offset> {
     metadata_files(disk).filter_map(|(name, _)| name.strip_suffix(".log")?.parse().ok()).min().map(Offset)
 }
 
 /// Reads each segment of `__cluster_metadata-0`, up to its first batch that is incomplete or fails its checksum.
-pub fn read_metadata_log(disk: &HostDisk) -> MetadataLog {
+pub(crate) fn read_metadata_log(disk: &HostDisk) -> MetadataLog {
     let snapshot_end = list_snapshots(disk).map(|(end, _)| OffsetOrZero(end)).max().unwrap_or_default();
     let mut log = MetadataLog { snapshot_end, ..MetadataLog::default() };
     for (_, content) in metadata_files(disk).filter(|(name, _)| name.ends_with(".log")) {

@@ -48,7 +48,12 @@ pub struct Followers(SortedMap<NodeId, Follower>);
 
 impl Followers {
     /// Records a node's new quorum role. Checks that a follower becomes Prospective only after the fetch timeout.
-    pub fn check_role_change(&mut self, context: &RuleContext<'_>, role: QuorumRole, epoch: LeaderEpoch) -> RuleResult {
+    pub(crate) fn check_role_change(
+        &mut self,
+        context: &RuleContext<'_>,
+        role: QuorumRole,
+        epoch: LeaderEpoch,
+    ) -> RuleResult {
         let before = self.0.remove(&context.node.id);
         if role == QuorumRole::Follower {
             self.0.insert(
@@ -70,13 +75,13 @@ impl Followers {
         Ok(())
     }
 
-    pub fn forget_node(&mut self, node: NodeId) {
+    pub(crate) fn forget_node(&mut self, node: NodeId) {
         self.0.remove(&node);
     }
 
     /// The node has read an EndQuorumEpoch request. Unless that is for an older epoch than its own, the node may start
     /// an election without waiting for the fetch timeout.
-    pub fn record_end_quorum_epoch(&mut self, node: NodeId, request: &EndQuorumEpochRequest) {
+    pub(crate) fn record_end_quorum_epoch(&mut self, node: NodeId, request: &EndQuorumEpochRequest) {
         let mut ended = request.topics.iter().flat_map(|topic| &topic.partitions);
         if self.0.get(&node).is_some_and(|follower| ended.any(|it| it.leader_epoch >= follower.epoch.0)) {
             self.0.remove(&node);
@@ -84,7 +89,7 @@ impl Followers {
     }
 
     /// The node has sent a Fetch for the metadata log, or a FetchSnapshot.
-    pub fn record_fetch_sent(&mut self, node: NodeId) {
+    pub(crate) fn record_fetch_sent(&mut self, node: NodeId) {
         if let Some(follower) = self.0.get_mut(&node) {
             follower.response_handled_at = follower.response_read_at;
         }

@@ -35,7 +35,7 @@ fn metadata_worker<'a>(node: &Node<'a>) -> Worker<'a> {
     node.worker.exempt_if(node.is_damaged(&directory_name()), DAMAGED)
 }
 
-pub fn check_metadata_applied(node: &Node<'_>) {
+pub(crate) fn check_metadata_applied(node: &Node<'_>) {
     let next = node.process.applied_offset.plus(1);
     let committed = node.process.quorum_high_watermark;
     if next < committed {
@@ -45,7 +45,7 @@ pub fn check_metadata_applied(node: &Node<'_>) {
 }
 
 /// A node checks whether a snapshot is due only when it applies a batch, so the interval counts up to the last batch.
-pub fn check_snapshot_written(node: &Node<'_>) {
+pub(crate) fn check_snapshot_written(node: &Node<'_>) {
     let Some(unsaved) = node.process.since_snapshot else { return };
     let max_bytes = node.settings.number("metadata.log.max.record.bytes.between.snapshots", 20 << 20);
     let interval = node.settings.duration("metadata.log.max.snapshot.interval.ms", 3_600_000);
@@ -62,7 +62,7 @@ pub fn check_snapshot_written(node: &Node<'_>) {
     }
 }
 
-pub fn check_old_files_removed(node: &Node<'_>) {
+pub(crate) fn check_old_files_removed(node: &Node<'_>) {
     let Some(directory) = node.directories.get(directory_name().as_str()) else { return };
     let worker = metadata_worker(node);
     let interval = node.settings.duration("wavetank.world.upkeep.ms", 60_000).min(Duration::from_secs(60));

@@ -60,12 +60,12 @@ macro_rules! first_partition {
 }
 
 /// Whether the Fetch is for the metadata log.
-pub fn is_metadata_fetch(request: &FetchRequest) -> bool {
+pub(crate) fn is_metadata_fetch(request: &FetchRequest) -> bool {
     request.topics.first().is_some_and(|topic| topic.topic_id == Uuid::METADATA_TOPIC || topic.topic == METADATA_TOPIC)
 }
 
 /// Checks a response to Vote, BeginQuorumEpoch, EndQuorumEpoch, FetchSnapshot or a metadata Fetch.
-pub fn check_response(exchange: &Exchange<'_>) -> RuleResult {
+pub(crate) fn check_response(exchange: &Exchange<'_>) -> RuleResult {
     match exchange.request.frame.api {
         ApiKey::Vote => return check_vote(exchange),
         ApiKey::Fetch => return check_fetch(exchange),
@@ -189,7 +189,7 @@ fn check_fetch(exchange: &Exchange<'_>) -> RuleResult {
 }
 
 /// Checks that a Vote, BeginQuorumEpoch or metadata Fetch request announces only what its sender has persisted.
-pub fn check_request(context: &RuleContext<'_>, request: &WireMessage) -> RuleResult {
+pub(crate) fn check_request(context: &RuleContext<'_>, request: &WireMessage) -> RuleResult {
     let voter = &context.node.voter;
     let epoch = match request.frame.api {
         ApiKey::Vote => first_partition!(request.decode::<VoteRequest>().or_undecodable()?.topics).replica_epoch,
@@ -239,7 +239,7 @@ impl FetchTimes {
     /// The leader's timer runs for 1.5 fetch timeouts. It restarts whenever a majority has fetched since the last
     /// restart. If the majority needs several followers, some of their fetches may count towards one more restart, so
     /// the deadline is then two timer periods.
-    pub fn check_leader_resigns(&self, context: &RuleContext<'_>) -> RuleResult {
+    pub(crate) fn check_leader_resigns(&self, context: &RuleContext<'_>) -> RuleResult {
         let leads = &context.node.voter.leader_epoch;
         let epoch = leads.now().or_not_applicable()?;
         let voters = context.model.voters.voters_seen_by(context.node.id);

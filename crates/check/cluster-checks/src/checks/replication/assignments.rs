@@ -23,7 +23,7 @@ history_checks::rules! {
 }
 
 /// Reports each assigned replica whose role or leader epoch differs from the broker's metadata.
-pub fn check_roles_taken(node: &Node<'_>, partitions: &[(TopicPartition, ExistingPartition<'_>)]) {
+pub(crate) fn check_roles_taken(node: &Node<'_>, partitions: &[(TopicPartition, ExistingPartition<'_>)]) {
     let id = node.process.node.0;
     let mut logs = SortedMap::new();
     for log in node.logs.values() {
@@ -69,7 +69,7 @@ pub fn check_roles_taken(node: &Node<'_>, partitions: &[(TopicPartition, Existin
 }
 
 /// Reports each directory that the broker still has to remove. As in Kafka, a `-stray` directory may stay.
-pub fn check_unassigned_logs_removed(node: &Node<'_>) {
+pub(crate) fn check_unassigned_logs_removed(node: &Node<'_>) {
     let metadata = &node.model.metadata;
     for (name, directory) in node.directories {
         let worker = node.worker.keyed_by_name(name);

@@ -37,7 +37,7 @@ history_checks::reasons! {
 }
 
 /// How long each other partition of a follower may delay the fetch of one partition.
-pub const WAIT_PER_PARTITION: Duration = Duration::from_millis(10);
+pub(crate) const WAIT_PER_PARTITION: Duration = Duration::from_millis(10);
 
 /// The replica of the same partition on another broker.
 struct Peer<'a> {
@@ -84,7 +84,7 @@ fn fetch_period(follower: &Node<'_>) -> Duration {
 }
 
 /// Reports a follower whose log end offset, high watermark or log start offset differs from its leader's.
-pub fn check_follower_catches_up<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
+pub(crate) fn check_follower_catches_up<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
     if log.role != ReplicaRole::Follower || !log.is_current() {
         return;
     }
@@ -128,7 +128,7 @@ pub fn check_follower_catches_up<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a 
 }
 
 /// Reports a leader whose high watermark is below the offset that all members of its maximal ISR have reached.
-pub fn check_high_watermark_advances<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
+pub(crate) fn check_high_watermark_advances<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
     let replicas = log.registered.state.replicas.len();
     let may_commit = log.is_configured && log.maintenance.isr_size >= log.settings.min_isr.min(replicas);
     if log.role != ReplicaRole::Leader || !log.is_current() || !may_commit || log.high_watermark >= log.end {

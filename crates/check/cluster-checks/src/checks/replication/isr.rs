@@ -209,7 +209,7 @@ impl Leaders {
     }
 
     /// Records the rejections in an AlterPartition response, unless the leader has moved on to another partition epoch.
-    pub fn record_alter_partition_response(
+    pub(crate) fn record_alter_partition_response(
         &mut self,
         context: &RuleContext<'_>,
         request: &AlterPartitionRequest,
@@ -226,7 +226,7 @@ impl Leaders {
     }
 
     /// Records the fetch offsets of a follower's Fetch that the leader has read.
-    pub fn record_fetch_request(&mut self, context: &RuleContext<'_>, replica: NodeId, request: &FetchRequest) {
+    pub(crate) fn record_fetch_request(&mut self, context: &RuleContext<'_>, replica: NodeId, request: &FetchRequest) {
         for (key, part) in request.parts() {
             let Some(leader) = key.resolve(context.model).and_then(|name| self.get_mut(context.node.id, name)) else {
                 continue;
@@ -246,7 +246,7 @@ impl Leaders {
     }
 
     /// Updates when the follower was last caught up, and checks that the leader adds it to the ISR in time.
-    pub fn check_fetch_response(
+    pub(crate) fn check_fetch_response(
         &mut self,
         exchange: &Exchange<'_>,
         follower_id: NodeId,
@@ -283,7 +283,7 @@ impl Leaders {
     }
 
     /// Checks the ISR that a leader proposes: every added follower has caught up, and every removed follower lags.
-    pub fn check_proposed_isr(
+    pub(crate) fn check_proposed_isr(
         &mut self,
         context: &RuleContext<'_>,
         partition: &TopicPartition,
@@ -350,7 +350,7 @@ impl Leaders {
     }
 
     /// Checks that the node proposes in time to remove lagging followers from the ISR.
-    pub fn check_isr_shrinks(&self, context: &RuleContext<'_>) -> RuleResult {
+    pub(crate) fn check_isr_shrinks(&self, context: &RuleContext<'_>) -> RuleResult {
         let lag = context.limits(Guarantee::AnsweredInTime)?.max_replica_lag;
         for (name, _) in context.node.partitions.iter() {
             let Some(replica) = context.replica(name).filter(|replica| replica.role.now().is_leader()) else {
@@ -387,7 +387,7 @@ impl Leaders {
 }
 
 /// Checks that a follower's fetch offsets are within its own log, because the leader will count them as replicated.
-pub fn check_follower_fetch(context: &RuleContext<'_>, request: &FetchRequest) {
+pub(crate) fn check_follower_fetch(context: &RuleContext<'_>, request: &FetchRequest) {
     for (key, part) in request.parts() {
         let replica = key.replica(context);
         let is_current = |replica: &&Replica| {
@@ -404,7 +404,7 @@ pub fn check_follower_fetch(context: &RuleContext<'_>, request: &FetchRequest) {
 }
 
 /// Checks that a leader does not serve a Fetch from an earlier process of the follower's broker (KIP-903).
-pub fn check_broker_epoch(exchange: &Exchange<'_>, request: &FetchRequest, fetched: &FetchPartitions<'_>) {
+pub(crate) fn check_broker_epoch(exchange: &Exchange<'_>, request: &FetchRequest, fetched: &FetchPartitions<'_>) {
     let replica = NodeId(request.replica_state.replica_id);
     let epoch = request.replica_state.replica_epoch;
     let is_listed = |key: &PartitionKey| request.parts().any(|(listed, _)| listed == *key);

@@ -22,7 +22,7 @@ history_checks::rules! {
 
 /// Reports a corrupt ISR member that still has to give up its leadership or repair its log. `copy_time` is the longest
 /// time that reading and writing all logs of the node may take.
-pub fn check_corrupt_replica<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>, copy_time: Duration) {
+pub(crate) fn check_corrupt_replica<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>, copy_time: Duration) {
     let state = log.registered.state;
     let members = state.isr_members();
     let node_id = node.process.node;

@@ -23,19 +23,19 @@ struct Connection {
 
 impl Connections {
     /// Records that a node has written a response. Returns the time from which no earlier response could delay it.
-    pub fn record_response_written(&mut self, response: &WireMessage) -> Time {
+    pub(crate) fn record_response_written(&mut self, response: &WireMessage) -> Time {
         let connection = self.0.entry(response.route.connection).or_default();
         connection.unread_responses += 1;
         if connection.unread_responses > 1 { response.written_at() } else { connection.last_read_at }
     }
 
     /// When the client read the last response on the request's connection. `None` while a response is unread.
-    pub fn drained_since(&self, request: &WireMessage) -> Option<Time> {
+    pub(crate) fn drained_since(&self, request: &WireMessage) -> Option<Time> {
         let Some(connection) = self.0.get(&request.route.connection) else { return Some(Time::ZERO) };
         (connection.unread_responses == 0).then_some(connection.last_read_at)
     }
 
-    pub fn record_response_read(&mut self, response: &WireMessage, at: Time) {
+    pub(crate) fn record_response_read(&mut self, response: &WireMessage, at: Time) {
         if let Some(connection) = self.0.get_mut(&response.route.connection) {
             connection.unread_responses = connection.unread_responses.saturating_sub(1);
             connection.last_read_at = at;

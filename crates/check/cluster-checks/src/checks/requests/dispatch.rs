@@ -225,7 +225,7 @@ impl Dispatcher {
         dispatcher
     }
 
-    pub fn check_drains(&mut self, model: &Model, run: &RunEnd) {
+    pub(crate) fn check_drains(&mut self, model: &Model, run: &RunEnd) {
         self.shares.finish(FinalState { run, model }, &mut self.tallies.get_mut()[Guarantee::ShareComplete as usize]);
     }
 

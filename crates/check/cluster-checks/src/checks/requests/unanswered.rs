@@ -24,7 +24,11 @@ const LOCAL_REQUEST_DEADLINE: Duration = Duration::from_millis(500);
 
 /// Checks a request whose connection is closed without a response. `unblocked_at` is when the client had read all
 /// earlier responses on that connection.
-pub fn check_response_deadline(context: &RuleContext<'_>, request: &WireMessage, unblocked_at: Time) -> RuleResult {
+pub(crate) fn check_response_deadline(
+    context: &RuleContext<'_>,
+    request: &WireMessage,
+    unblocked_at: Time,
+) -> RuleResult {
     // A restarted node need not respond to a request that its previous process read.
     let read_at = request.read_at().filter(|read_at| *read_at >= context.node.started_at).or_not_applicable()?;
 

@@ -90,8 +90,8 @@ const ACL_RESOURCE_CLUSTER: i8 = 4;
 const ACL_RESOURCE_TRANSACTIONAL_ID: i8 = 5;
 
 /// Kafka's `ConfigResource.Type`.
-pub const CONFIG_RESOURCE_TOPIC: i8 = 2;
-pub const CONFIG_RESOURCE_GROUP: i8 = 32;
+pub(crate) const CONFIG_RESOURCE_TOPIC: i8 = 2;
+pub(crate) const CONFIG_RESOURCE_GROUP: i8 = 32;
 
 /// The values of one setting, each under the version that introduced it. `None` means that the setting was removed.
 type VersionedValue<T> = SortedMap<Version, Option<T>>;
@@ -185,7 +185,7 @@ impl SecurityMetadata {
         self.version_offsets.len()
     }
 
-    pub fn has_had_quotas(&self) -> bool {
+    pub(crate) fn has_had_quotas(&self) -> bool {
         !self.quotas.is_empty()
     }
 
@@ -193,7 +193,7 @@ impl SecurityMetadata {
         self.topics.get(&id).is_some_and(|(_, versions)| versions.contains(&version))
     }
 
-    pub fn group_property(&self, version: Version, group: &Str, name: &'static str) -> Option<&Str> {
+    pub(crate) fn group_property(&self, version: Version, group: &Str, name: &'static str) -> Option<&Str> {
         value_at(self.group_properties.get(&(group.clone(), Str::from_static(name))), version)
     }
 

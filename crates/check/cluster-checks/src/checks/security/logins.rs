@@ -64,7 +64,7 @@ fn scram_user(client_first_message: &[u8]) -> Option<Str> {
 }
 
 impl SaslState {
-    pub const fn is_under_way(&self) -> bool {
+    pub(crate) const fn is_under_way(&self) -> bool {
         self.mechanism.is_some()
     }
 
@@ -104,7 +104,7 @@ impl SaslState {
     }
 
     /// Checks any response on the connection. This runs before [`Self::apply_response`] for the same response.
-    pub fn check_response(&self, exchange: &Exchange<'_>, client: &Sender<'_>) -> RuleResult {
+    pub(crate) fn check_response(&self, exchange: &Exchange<'_>, client: &Sender<'_>) -> RuleResult {
         match (exchange.request.frame.api, &self.session) {
             (ApiKey::SaslAuthenticate, _) => self.check_challenge(exchange, client)?,
             (ApiKey::ApiVersions | ApiKey::SaslHandshake, _) => {}

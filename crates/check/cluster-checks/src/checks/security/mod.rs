@@ -109,13 +109,13 @@ impl Process {
 
 impl Access {
     /// When the last throttle time of the request's connection ends at the latest. Deadlines restart at that time.
-    pub fn throttle_end(&self, context: &RuleContext<'_>, request: &WireMessage) -> Option<Restart> {
+    pub(crate) fn throttle_end(&self, context: &RuleContext<'_>, request: &WireMessage) -> Option<Restart> {
         let ends_at = *self.throttle_ends.get(&request.route.connection)?.end();
         Some(Restart { at: context.clock().monotonic.true_time_at(ends_at), why: "quota throttling" })
     }
 
     /// The value of a group config in the metadata that a host has applied.
-    pub fn group_property(&self, host: &str, group: &Str, name: &'static str) -> Option<&str> {
+    pub(crate) fn group_property(&self, host: &str, group: &Str, name: &'static str) -> Option<&str> {
         Some(self.committed.group_property(*self.processes.get(host)?.version.now(), group, name)?.trim())
     }
 
@@ -235,7 +235,7 @@ impl Access {
     }
 
     /// Checks the authentication, the throttling and the authorization of one exchange.
-    pub fn check_exchange(&mut self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_exchange(&mut self, exchange: &Exchange<'_>) -> RuleResult {
         let request = exchange.request;
         let api = exchange.request.frame.api;
         let may_be_throttled = matches!(api, ApiKey::Produce | ApiKey::Fetch) || self.committed.has_had_quotas();
@@ -304,7 +304,7 @@ impl Access {
 
     /// Checks the authorization of Produce with acks=0. Such a request has no response, so the rule remembers the
     /// batches that lack permission, and reports a violation if the leader appends one.
-    pub fn check_fact(&mut self, context: &RuleContext<'_>, fact: &Fact) -> RuleResult {
+    pub(crate) fn check_fact(&mut self, context: &RuleContext<'_>, fact: &Fact) -> RuleResult {
         self.policy.super_users.as_ref().or_not_applicable()?;
         match fact {
             Fact::MessageRead(request) if request.frame.api == ApiKey::Produce && !request.frame.is_answer => {

@@ -47,7 +47,7 @@ impl fmt::Display for Permission<'_> {
     }
 }
 
-pub const fn permission(operation: Operation, resource: Resource<'_>) -> Permission<'_> {
+pub(crate) const fn permission(operation: Operation, resource: Resource<'_>) -> Permission<'_> {
     Permission { operation, resource, cluster_alternative: None }
 }
 
@@ -55,7 +55,7 @@ pub const fn permission(operation: Operation, resource: Resource<'_>) -> Permiss
 type Visitor<'p> = &'p mut dyn FnMut(&[Permission<'_>], i16);
 
 /// A topic by its name, or by its id if the message has no name.
-pub fn topic_resource(name: &str, id: Uuid) -> Resource<'_> {
+pub(crate) fn topic_resource(name: &str, id: Uuid) -> Resource<'_> {
     if name.is_empty() && !id.is_zero() { TopicId(id) } else { Topic(name) }
 }
 
@@ -90,7 +90,7 @@ macro_rules! visit_response {
 }
 
 /// Calls `visit` for each entry of the exchange's response. APIs that are not listed here are not checked.
-pub fn visit_entries(exchange: &Exchange<'_>, visit: Visitor<'_>) -> RuleResult {
+pub(crate) fn visit_entries(exchange: &Exchange<'_>, visit: Visitor<'_>) -> RuleResult {
     match exchange.request.frame.api {
         ApiKey::Produce => visit_produce(exchange, visit)?,
         ApiKey::Fetch => {

@@ -41,7 +41,7 @@ pub fn is_denial(code: i16) -> bool {
 
 impl Sender<'_> {
     /// Whether a version of the ACLs grants this client a permission.
-    pub fn has_permission(&self, version: Version, permission: &Permission<'_>) -> bool {
+    pub(crate) fn has_permission(&self, version: Version, permission: &Permission<'_>) -> bool {
         let Permission { operation, resource, cluster_alternative } = *permission;
         let user_and_host = [&*self.user, &*self.request.route.from];
         let allows = |operation, resource| {
@@ -66,7 +66,7 @@ impl Sender<'_> {
 
     /// Checks one entry of a response, which requires `permissions`. `committed_version` is the newest version of the
     /// ACLs that was committed when the node read the request.
-    pub fn check_entry(
+    pub(crate) fn check_entry(
         &self,
         context: &RuleContext<'_>,
         committed_version: Version,

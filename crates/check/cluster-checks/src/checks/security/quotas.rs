@@ -40,7 +40,7 @@ const FETCH_OVERHEAD_BYTES: usize = 64;
 const BUCKET: Duration = Duration::from_millis(100);
 
 /// The `ThrottleTimeMs` of a response. `None` for an API whose throttling is not checked.
-pub fn throttle_time_of(response: &WireMessage) -> Option<Duration> {
+pub(crate) fn throttle_time_of(response: &WireMessage) -> Option<Duration> {
     macro_rules! throttle_time_ms_of {
         ($($request:ident)*) => {
             match response.frame.api {
@@ -100,7 +100,7 @@ impl QuotaUsage {
     }
 
     /// Records that the node has begun to handle a Produce request of this size.
-    pub fn record_produce_started(&mut self, user: &Str, client_id: &Str, bytes: usize, now: Time) {
+    pub(crate) fn record_produce_started(&mut self, user: &Str, client_id: &Str, bytes: usize, now: Time) {
         self.update_accounts(PRODUCE_QUOTA, user, client_id, |it| {
             let bytes = bytes.min(it.produce_queued);
             it.produce_queued -= bytes;
@@ -129,7 +129,7 @@ impl QuotaUsage {
     }
 
     /// Checks the throttle time of a response. This runs before [`Self::record_message`] for the same response.
-    pub fn check_throttle_time(
+    pub(crate) fn check_throttle_time(
         &mut self,
         exchange: &Exchange<'_>,
         client: &Sender<'_>,

@@ -31,7 +31,7 @@ const RELEASE: i8 = 2;
 const RENEW: i8 = 4;
 
 /// Adds one acknowledgement batch of a request. `types` has either one type for all `offsets`, or one for each offset.
-pub fn add_actions(actions: &mut OffsetRangeMap<AckAction>, offsets: Offsets, types: &[i8]) {
+pub(crate) fn add_actions(actions: &mut OffsetRangeMap<AckAction>, offsets: Offsets, types: &[i8]) {
     let action = |kind: i8| match kind {
         RELEASE => AckAction::Release,
         RENEW => AckAction::Renew,
@@ -77,7 +77,7 @@ pub fn add_targets(
 
 /// Checks the response to a request that the leader received at `read_at`, and confirms or reverts the request's effect
 /// on the model.
-pub fn check_response(
+pub(crate) fn check_response(
     context: &PartitionContext<'_>,
     (leader, epoch_history): (&mut LeaderState, &mut StateEpochHistory),
     request: &PendingAck,
@@ -105,7 +105,7 @@ pub fn check_response(
 
 /// Whether the member certainly still holds the lock: it has sent no acknowledgement, its session is open, and the lock
 /// cannot have expired.
-pub fn is_surely_held(context: &PartitionContext<'_>, delivery: &Delivery) -> bool {
+pub(crate) fn is_surely_held(context: &PartitionContext<'_>, delivery: &Delivery) -> bool {
     delivery.acknowledgements == 0
         && !delivery.has_session_ended
         && !context.may_have_expired(delivery.locked_earliest, delivery.lock)
@@ -113,7 +113,7 @@ pub fn is_surely_held(context: &PartitionContext<'_>, delivery: &Delivery) -> bo
 
 /// The highest log start offset that the leader has had. The leader archives the records below it without a state
 /// write.
-pub fn max_log_start(context: &PartitionContext<'_>) -> i64 {
+pub(crate) fn max_log_start(context: &PartitionContext<'_>) -> i64 {
     context.replica().map_or(i64::MAX, |replica| replica.highest.log_start)
 }
 

@@ -60,12 +60,12 @@ impl<'a> PartitionContext<'a> {
         settings::effective_limits(self.event.access, self.event.rule_context?.node, &self.key.group)
     }
 
-    pub fn rule_context(&self) -> Option<RuleContext<'_>> {
+    pub(crate) fn rule_context(&self) -> Option<RuleContext<'_>> {
         let rule_context = self.event.rule_context?.with_name(Name::Group(&self.key.group));
         Some(self.partition.as_ref().map_or(rule_context, |partition| rule_context.with_partition(partition)))
     }
 
-    pub fn count_unchecked(&self, guarantee: Guarantee, unknown: Unknown) {
+    pub(crate) fn count_unchecked(&self, guarantee: Guarantee, unknown: Unknown) {
         if let Some(rule_context) = self.event.rule_context {
             rule_context.count_unchecked(guarantee, unknown);
         }
@@ -88,20 +88,20 @@ impl<'a> PartitionContext<'a> {
 
     /// Whether this broker still has the share-partition in memory: it has neither discarded the share-partition nor
     /// lost the leadership since the load.
-    pub fn is_still_loaded(&self, leader: &LeaderState) -> bool {
+    pub(crate) fn is_still_loaded(&self, leader: &LeaderState) -> bool {
         let leads_since = self.replica().and_then(Replica::leader_since);
         !leader.is_dropped && leads_since.is_some_and(|since| since <= leader.loaded_at)
     }
 
     /// Whether a timer of length `timeout` that this host started at `since` or later may have expired by now.
-    pub fn may_have_expired(&self, since: Time, timeout: Duration) -> bool {
+    pub(crate) fn may_have_expired(&self, since: Time, timeout: Duration) -> bool {
         let clock = self.event.model.clocks.for_host(self.event.host);
         clock.may_have_elapsed(since, timeout.saturating_sub(TIMER_STEP), self.event.now)
     }
 
     /// Checks a rule about the in-memory state of one process. A data-loss event does not exempt a violation.
     #[track_caller]
-    pub fn require_always(&self, holds: bool, rule: ProtocolRule, detail: Arguments<'_>) {
+    pub(crate) fn require_always(&self, holds: bool, rule: ProtocolRule, detail: Arguments<'_>) {
         if let Some(rule_context) = self.rule_context() {
             rule_context.require(holds, rule, detail);
         }
@@ -122,7 +122,7 @@ impl<'a> PartitionContext<'a> {
 
     /// Like [`Self::require_none`], with an additional exemption for each offset.
     #[track_caller]
-    pub fn require_none_unless(
+    pub(crate) fn require_none_unless(
         &self,
         violating: impl Iterator<Item = i64>,
         exemption: impl Fn(i64) -> Option<Reason>,
@@ -141,7 +141,7 @@ impl<'a> PartitionContext<'a> {
     }
 
     #[track_caller]
-    pub fn require_unless(
+    pub(crate) fn require_unless(
         &self,
         holds: bool,
         exemption: impl FnOnce() -> Option<Reason>,
@@ -154,18 +154,18 @@ impl<'a> PartitionContext<'a> {
     }
 
     /// The exemption for unfinished work on a topic that has been deleted.
-    pub fn deleted_topic_exemption(&self) -> Option<Reason> {
+    pub(crate) fn deleted_topic_exemption(&self) -> Option<Reason> {
         self.event.model.topics_deleted_at.contains_key(&self.key.topic_id).then_some(TOPIC_DELETED)
     }
 
     /// The exemption that applies if a data-loss event lost the share-partition's whole stored state.
-    pub fn lost_state_exemption(&self) -> Option<Reason> {
+    pub(crate) fn lost_state_exemption(&self) -> Option<Reason> {
         self.state_records.has_lost(self.event.model, &StatePart::Whole).then_some(GROUP_LOST_DATA)
     }
 
     /// The exemption that applies if a data-loss event lost the record at `offset` or the stored state. A leader may
     /// then have seen a different record at that offset than the log has now.
-    pub fn lost_record_exemption(&self, offset: i64) -> Option<Reason> {
+    pub(crate) fn lost_record_exemption(&self, offset: i64) -> Option<Reason> {
         let is_lost = self.known_source().is_some_and(|source| losses::has_lost_record(source, offset));
         is_lost.then_some(GROUP_LOST_DATA).or_else(|| self.lost_state_exemption())
     }

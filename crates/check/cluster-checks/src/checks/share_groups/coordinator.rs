@@ -78,7 +78,7 @@ macro_rules! content {
 
 /// Checks a record that is appended to `__share_group_state`, and applies it to the model. Returns the parts of the
 /// state that only this record stores.
-pub fn check_state_record(
+pub(crate) fn check_state_record(
     context: &PartitionContext<'_>,
     share: &mut SharePartition,
     kind: i16,
@@ -280,7 +280,7 @@ fn check_state_change(
 /// Checks that the new log start offset `start` of `__share_group_state` keeps the last committed snapshot. A later
 /// snapshot is not enough, because the next leader may have only the committed records. Returns the position of the
 /// snapshot.
-pub fn check_pruning(
+pub(crate) fn check_pruning(
     context: &PartitionContext<'_>,
     share: &SharePartition,
     view: LogView<'_>,
@@ -307,7 +307,7 @@ fn states_during_request<'a>(
 }
 
 /// Checks that a ReadShareGroupState response returns a committed state.
-pub fn check_read_response(
+pub(crate) fn check_read_response(
     context: &PartitionContext<'_>,
     exchange: &Exchange<'_>,
     share: &SharePartition,
@@ -324,7 +324,7 @@ pub fn check_read_response(
 }
 
 /// Checks that a successful WriteShareGroupState request had no stale epoch, and that its state is committed.
-pub fn check_write_response(
+pub(crate) fn check_write_response(
     context: &PartitionContext<'_>,
     exchange: &Exchange<'_>,
     share: &SharePartition,

@@ -55,7 +55,7 @@ pub struct Acquired<'a> {
 }
 
 /// Checks an acquisition against all delivery rules, and then adds it to the model.
-pub fn observe_acquisition(
+pub(crate) fn observe_acquisition(
     context: &PartitionContext<'_>,
     leader: &mut LeaderState,
     epoch_history: &mut StateEpochHistory,

@@ -51,7 +51,7 @@ impl SharePartitions {
     }
 
     /// Checks a record that a share coordinator appends to `__share_group_state`.
-    pub fn observe_state_record(&mut self, event: EventContext<'_>, write: &CoordinatorWrite<'_>) -> RuleResult {
+    pub(crate) fn observe_state_record(&mut self, event: EventContext<'_>, write: &CoordinatorWrite<'_>) -> RuleResult {
         let RecordKey { record_type: kind, name, rest } = write.key()?;
         let mut rest = Decoder::from(rest);
         let key = SharePartitionKey::new(&name, rest.uuid().ok().or_undecodable()?, rest.i32().ok().or_undecodable()?);
@@ -65,7 +65,12 @@ impl SharePartitions {
 
     /// Checks that the leader of the `__share_group_state` partition `home` has kept the snapshots that are still
     /// needed, after it advanced its log start offset to `start`.
-    pub fn observe_pruning(&mut self, event: EventContext<'_>, home: &TopicPartition, start: Offset) -> RuleResult {
+    pub(crate) fn observe_pruning(
+        &mut self,
+        event: EventContext<'_>,
+        home: &TopicPartition,
+        start: Offset,
+    ) -> RuleResult {
         let rule_context = event.rule_context.or_not_applicable()?;
         let replica =
             rule_context.replica(home).filter(|replica| replica.role.now().is_leader()).or_not_applicable()?;
@@ -87,7 +92,7 @@ impl SharePartitions {
     }
 
     /// Checks that this broker has released the records of ended share sessions in time.
-    pub fn check_deadlines(&mut self, event: EventContext<'_>) {
+    pub(crate) fn check_deadlines(&mut self, event: EventContext<'_>) {
         for (key, TrackedPartition { share, records }) in &mut self.0 {
             let context = PartitionContext::new(event, key, records);
             if let Some(leader) = share.leaders.get_mut(event.host) {

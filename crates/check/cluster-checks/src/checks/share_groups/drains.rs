@@ -58,7 +58,7 @@ impl<'a> FinalState<'a> {
 }
 
 /// Checks the drain of one group. `shares` are the group's share-partitions.
-pub fn check_drain(
+pub(crate) fn check_drain(
     end: FinalState<'_>,
     drain: &QueueDrain,
     shares: &[(&SharePartitionKey, &TrackedPartition)],

@@ -66,7 +66,7 @@ impl StateRecords {
 
     /// Whether data-loss events lost the states that an acknowledgement stored for all of `offsets`. Only records that
     /// were written before the response and lost after the request count.
-    pub fn has_lost_states(&self, model: &Model, offsets: Offsets, confirmed: &SuccessfulAck) -> bool {
+    pub(crate) fn has_lost_states(&self, model: &Model, offsets: Offsets, confirmed: &SuccessfulAck) -> bool {
         let Some(log) = self.log(model) else { return false };
         let mut lost = OffsetRangeMap::default();
         for (stamp, part) in self.written_before(confirmed) {
@@ -81,7 +81,7 @@ impl StateRecords {
 
     /// Whether an earlier leader could accept an acknowledgement only because the record that fenced it with `epoch`
     /// was lost.
-    pub fn has_lost_fence(&self, model: &Model, epoch: LeaderEpoch, confirmed: &SuccessfulAck) -> bool {
+    pub(crate) fn has_lost_fence(&self, model: &Model, epoch: LeaderEpoch, confirmed: &SuccessfulAck) -> bool {
         let Some(log) = self.log(model) else { return false };
         let mut is_lost = false;
         let mut is_fenced = false;
@@ -116,13 +116,13 @@ fn lost_at(log: &CommittedLog, stamp: WriteStamp) -> Option<Time> {
 }
 
 /// Whether this election lost the record at `stamp`.
-pub fn has_lost_position(loss: &LossyElection, stamp: WriteStamp) -> bool {
+pub(crate) fn has_lost_position(loss: &LossyElection, stamp: WriteStamp) -> bool {
     stamp.epoch < loss.leader_epoch && loss.offsets.contains(&stamp.offset)
 }
 
 /// Selects the violating offsets to report, each as one checked item: those that a data-loss event explains, up to and
 /// including the first one that it does not explain.
-pub fn offsets_to_report(source: SourceLog<'_>, violating: impl Iterator<Item = i64>) -> Vec<i64> {
+pub(crate) fn offsets_to_report(source: SourceLog<'_>, violating: impl Iterator<Item = i64>) -> Vec<i64> {
     let mut items = Vec::new();
     for offset in violating {
         items.push(offset);
@@ -134,7 +134,7 @@ pub fn offsets_to_report(source: SourceLog<'_>, violating: impl Iterator<Item = 
 }
 
 /// Whether an election lost the record at `offset`, or the marker that ended the record's transaction.
-pub fn has_lost_record(source: SourceLog<'_>, offset: i64) -> bool {
+pub(crate) fn has_lost_record(source: SourceLog<'_>, offset: i64) -> bool {
     let producer = source.producer_at(offset);
     for data_loss in source.committed.data_losses() {
         let lost = &data_loss.loss.offsets;

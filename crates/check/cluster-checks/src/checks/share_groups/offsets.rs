@@ -21,7 +21,7 @@ rules! {
 /// Checks that a successful AlterShareGroupOffsets request has started a new state epoch at the requested offset. Only
 /// a new state epoch fences earlier writes (KAFKA-20910). If the request lists the partition several times, `starts`
 /// has several offsets, and any of them is accepted.
-pub fn check_reset(context: &PartitionContext<'_>, share: &SharePartition, starts: &[i64], read_at: Time) {
+pub(crate) fn check_reset(context: &PartitionContext<'_>, share: &SharePartition, starts: &[i64], read_at: Time) {
     let mut initializations = share.epoch_histories.values().map(|epoch_history| epoch_history.initialized);
     context.require(
         initializations.any(|(at, stored)| at >= read_at && starts.contains(&stored)),
@@ -31,7 +31,7 @@ pub fn check_reset(context: &PartitionContext<'_>, share: &SharePartition, start
 }
 
 /// Checks the start offset and lag in a DescribeShareGroupOffsets response. A negative value means "unknown".
-pub fn check_described_lag(
+pub(crate) fn check_described_lag(
     context: &PartitionContext<'_>,
     share: &SharePartition,
     start: i64,

@@ -34,7 +34,7 @@ const MAX_SKIP_TIME: Duration = Duration::from_secs(1);
 const SEARCH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Records that the leader must now release the records that `member` holds.
-pub fn observe_session_end(context: &PartitionContext<'_>, leader: &mut LeaderState, member: &Str) {
+pub(crate) fn observe_session_end(context: &PartitionContext<'_>, leader: &mut LeaderState, member: &Str) {
     let mut held = Vec::new();
     for (offsets, delivery) in leader.deliveries.within(ALL_OFFSETS) {
         if delivery.member == *member && !delivery.is_acknowledged {
@@ -50,7 +50,7 @@ pub fn observe_session_end(context: &PartitionContext<'_>, leader: &mut LeaderSt
 }
 
 /// Checks that the leader has begun the state write that releases the records of an ended session.
-pub fn check_releases(context: &PartitionContext<'_>, leader: &mut LeaderState) {
+pub(crate) fn check_releases(context: &PartitionContext<'_>, leader: &mut LeaderState) {
     let Some(rule_context) = context.rule_context() else { return };
     let Some((offsets, &ended_at)) = leader.unreleased.within(max_log_start(context)..i64::MAX).next() else { return };
     if context.is_still_loaded(leader)
@@ -67,7 +67,7 @@ pub fn check_releases(context: &PartitionContext<'_>, leader: &mut LeaderState) 
 }
 
 /// Checks a ShareFetch request, received at `requested_at`, that returned no records from any partition.
-pub fn check_empty_fetch(
+pub(crate) fn check_empty_fetch(
     context: &PartitionContext<'_>,
     leader: &mut LeaderState,
     epoch_history: &StateEpochHistory,
@@ -90,7 +90,7 @@ pub fn check_empty_fetch(
 
 /// Checks a ShareFetch request, received at `requested_at`, that returned no record below `end`. No record there may
 /// stay available for longer than [`MAX_SKIP_TIME`].
-pub fn check_skipped_records(
+pub(crate) fn check_skipped_records(
     context: &PartitionContext<'_>,
     leader: &mut LeaderState,
     epoch_history: &StateEpochHistory,

@@ -39,7 +39,7 @@ rules! {
 
 /// Checks that the records in a response were acquired for `member`. A higher delivery count in the model is allowed,
 /// because the records may have been delivered again before the response was sent.
-pub fn check_acquired(
+pub(crate) fn check_acquired(
     context: &PartitionContext<'_>,
     leader: &LeaderState,
     epoch_history: &StateEpochHistory,

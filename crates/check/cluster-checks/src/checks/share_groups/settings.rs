@@ -12,7 +12,7 @@ use crate::model::node::limits::{BoundedSetting, millis};
 
 /// Returns the limits that `node` must apply to `group`, or `None` if the node's properties are not known. A group
 /// config overrides the broker's default, and is clamped to the broker's minimum and maximum.
-pub fn effective_limits(access: &Access, node: &Node, group: &Str) -> Option<ShareLimits> {
+pub(crate) fn effective_limits(access: &Access, node: &Node, group: &Str) -> Option<ShareLimits> {
     let broker_limits = node.limits?;
     let group_config = |name| access.group_property(&node.host, group, name);
     let clamped = |name, bounds: BoundedSetting| match group_config(name).and_then(|text| text.parse::<i64>().ok()) {

@@ -47,7 +47,7 @@ impl<'a> SourceLog<'a> {
         find_batch(&self.committed.first_appends, self.committed.origins.epoch_at(at)?, at)
     }
 
-    pub fn producer_at(self, offset: i64) -> Option<i64> {
+    pub(crate) fn producer_at(self, offset: i64) -> Option<i64> {
         let (_, batch) = self.batch_at(offset)?;
         Some(batch.producer?.id)
     }
@@ -62,7 +62,7 @@ impl<'a> SourceLog<'a> {
     }
 
     /// Whether a producer is known to have a marker at one of these offsets.
-    pub fn has_marker(self, producer: i64, offsets: Range<Offset>) -> bool {
+    pub(crate) fn has_marker(self, producer: i64, offsets: Range<Offset>) -> bool {
         let end = self.view().map(|view| self.log.transaction_end(view, producer, offsets.start, offsets.end));
         matches!(end, Some(TransactionEnd::Marker(_)))
     }
@@ -103,7 +103,7 @@ impl<'a> SourceLog<'a> {
     }
 
     /// The highest start offset that a leader may have in memory: the first record that cannot be finished yet.
-    pub fn max_start_offset(self, leader: &LeaderState, epoch_history: &StateEpochHistory) -> i64 {
+    pub(crate) fn max_start_offset(self, leader: &LeaderState, epoch_history: &StateEpochHistory) -> i64 {
         self.unfinished(leader.start.max(epoch_history.stored_start)..i64::MAX, epoch_history)
             .next()
             .unwrap_or(i64::MAX)

@@ -10,7 +10,7 @@ pub type Offsets = Range<i64>;
 pub const ALL_OFFSETS: Offsets = 0..i64::MAX;
 
 /// Converts the first and last offset of a protocol message to a half-open range.
-pub const fn inclusive_range(first: i64, last: i64) -> Offsets {
+pub(crate) const fn inclusive_range(first: i64, last: i64) -> Offsets {
     first..last.saturating_add(1)
 }
 
@@ -128,7 +128,7 @@ impl<T: Clone + PartialEq> OffsetRangeMap<T> {
     }
 
     /// Sets `value` where `offsets` has no value yet, and applies `update` to the existing values.
-    pub fn set_or_update(&mut self, offsets: Offsets, value: T, update: impl Fn(&mut T)) {
+    pub(crate) fn set_or_update(&mut self, offsets: Offsets, value: T, update: impl Fn(&mut T)) {
         let gaps = self.gaps(offsets.clone());
         self.update(offsets, |_, existing| update(existing));
         for gap in gaps {
@@ -139,7 +139,7 @@ impl<T: Clone + PartialEq> OffsetRangeMap<T> {
 
 impl<T: Copy + Ord> OffsetRangeMap<T> {
     /// Sets each of the offsets to the maximum of `value` and its existing value.
-    pub fn set_at_least(&mut self, offsets: Offsets, value: T) {
+    pub(crate) fn set_at_least(&mut self, offsets: Offsets, value: T) {
         self.set_or_update(offsets, value, |known| *known = value.max(*known));
     }
 }
@@ -151,7 +151,7 @@ impl<T: Copy + PartialEq> OffsetRangeMap<Vec<T>> {
     }
 
     /// Returns every element of the lists in `offsets`, with the subrange to which the element belongs.
-    pub fn elements_within(&self, offsets: Offsets) -> impl Iterator<Item = (Offsets, &T)> {
+    pub(crate) fn elements_within(&self, offsets: Offsets) -> impl Iterator<Item = (Offsets, &T)> {
         self.within(offsets).flat_map(|(part, values)| values.iter().map(move |value| (part.clone(), value)))
     }
 }

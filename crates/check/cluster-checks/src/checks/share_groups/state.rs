@@ -58,7 +58,7 @@ pub struct SharePartition {
 
 impl SharePartition {
     /// Returns the share-partition as `host` last loaded it, and the history of the state epoch that was loaded.
-    pub fn leader_on(&mut self, host: &str) -> Option<(&mut LeaderState, &mut StateEpochHistory)> {
+    pub(crate) fn leader_on(&mut self, host: &str) -> Option<(&mut LeaderState, &mut StateEpochHistory)> {
         let leader = self.leaders.get_mut(host)?;
         let epoch_history = self.epoch_histories.get_mut(&leader.epoch_id)?;
         Some((leader, epoch_history))
@@ -158,18 +158,18 @@ pub struct StateEpochHistory {
 }
 
 impl StateEpochHistory {
-    pub fn record_stored_state(&mut self, content: &DeliveryStates) {
+    pub(crate) fn record_stored_state(&mut self, content: &DeliveryStates) {
         self.stored_start = self.stored_start.max(content.start);
         for (offsets, _) in content.states.within(ALL_OFFSETS).filter(|(_, state)| state.is_finished()) {
             self.stored_finished.set(offsets, ());
         }
     }
 
-    pub fn add_possible_completion(&mut self, offsets: Offsets) {
+    pub(crate) fn add_possible_completion(&mut self, offsets: Offsets) {
         self.possible_completions.set_or_update(offsets, 1, |possible_completions| *possible_completions += 1);
     }
 
-    pub fn remove_possible_completion(&mut self, offsets: Offsets) {
+    pub(crate) fn remove_possible_completion(&mut self, offsets: Offsets) {
         let mut emptied = Vec::new();
         self.possible_completions.update(offsets, |part, possible_completions| {
             *possible_completions -= 1;

@@ -22,10 +22,10 @@ history_checks::rules! {
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 const LOG_STARTS: &str = "log-start-offset-checkpoint";
-pub const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
+pub(crate) const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
 
 /// The topic and partition under which a checkpoint file lists `log`.
-pub fn checkpoint_key(log: &Log<'_>) -> TopicPartition {
+pub(crate) fn checkpoint_key(log: &Log<'_>) -> TopicPartition {
     TopicPartition::new(name_of(&log.partition.topic), log.partition.partition)
 }
 
@@ -60,7 +60,7 @@ pub fn high_watermark_interval(node: &Node<'_>) -> Duration {
 }
 
 /// Checks that each of the broker's checkpoint files catches up with the logs within its checkpoint interval.
-pub fn check_checkpoints_are_current(node: &Node<'_>) {
+pub(crate) fn check_checkpoints_are_current(node: &Node<'_>) {
     let high_watermark_period = high_watermark_interval(node);
     let log_checkpoint_period = node.settings.duration("log.flush.offset.checkpoint.interval.ms", 60_000);
     let tasks_started_at = node.tasks_begin_at();

@@ -22,7 +22,7 @@ rules! {
 }
 
 /// Checks the entries of a checkpoint file that a broker has just written.
-pub fn check_written_file(context: &RuleContext<'_>, file: &str, offsets: &BTreeMap<TopicPartition, Offset>) {
+pub(crate) fn check_written_file(context: &RuleContext<'_>, file: &str, offsets: &BTreeMap<TopicPartition, Offset>) {
     for (partition, offset) in offsets {
         // For a log that is not open, the broker only copies the entry that its previous process wrote.
         let replica = context.replica(partition);
@@ -43,7 +43,7 @@ pub fn check_written_file(context: &RuleContext<'_>, file: &str, offsets: &BTree
 }
 
 /// Checks a high watermark that a replica has taken from its checkpoint file or from its leader.
-pub fn check_adopted_high_watermark(
+pub(crate) fn check_adopted_high_watermark(
     context: &RuleContext<'_>,
     partition: &TopicPartition,
     high_watermark: Offset,

@@ -15,7 +15,7 @@ rules! {
 
 /// Checks the cleaner's decision to mark a log as uncleanable. `time_spent` is how long the cleaner had worked on the
 /// log.
-pub fn check_uncleanable_log(
+pub(crate) fn check_uncleanable_log(
     context: &RuleContext<'_>,
     partition: &TopicPartition,
     time_spent: Duration,

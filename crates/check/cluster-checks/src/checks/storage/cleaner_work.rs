@@ -42,7 +42,7 @@ impl CleanableLog<'_> {
 
 /// Checks that each log whose compaction is due gets compacted in time. `cleaner_pass_time` is the longest time that
 /// one pass over all logs can take.
-pub fn check_compaction_runs(node: &Node<'_>, cleaner_pass_time: Duration) {
+pub(crate) fn check_compaction_runs(node: &Node<'_>, cleaner_pass_time: Duration) {
     if !node.settings.is_enabled("log.cleaner.enable", true) || node.settings.number("log.cleaner.threads", 1) < 1 {
         return;
     }

@@ -50,7 +50,7 @@ struct JbodBroker<'a> {
 }
 
 /// Checks the log directories of one broker in a state snapshot.
-pub fn check_log_directories(
+pub(crate) fn check_log_directories(
     node: &Node<'_>,
     partitions: &[(TopicPartition, ExistingPartition<'_>)],
     nodes: &Nodes<'_>,

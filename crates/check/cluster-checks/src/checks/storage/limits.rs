@@ -30,7 +30,7 @@ const HOUR_MS: i64 = 3_600_000;
 /// Checks what a replica has done against its topic's configuration. After a change, actions are ignored until no
 /// request or cleaner pass that began under the old configuration can still be running. `cleaner_pass_time` is the
 /// longest time that such a cleaner pass can take.
-pub fn check_topic_config(node: &Node<'_>, log: &Log<'_>, cleaner_pass_time: Duration) {
+pub(crate) fn check_topic_config(node: &Node<'_>, log: &Log<'_>, cleaner_pass_time: Duration) {
     let settings = log.settings;
     let replicas = log.registered.state.replicas.len();
     let identity = [settings.changed_offset, log.epoch.0.into(), replicas as i64, node.clock_set_at()];

@@ -47,7 +47,7 @@ pub struct DeletionChecks<'a> {
 
 /// Checks that each `.deleted` file is removed after `delay`, and each index together with its segment. If a rename or
 /// deletion fails with a disk error, the file may stay until its log is opened again.
-pub fn check_obsolete_files(worker: &Worker<'_>, directory: &Directory<'_>, delay: Duration) {
+pub(crate) fn check_obsolete_files(worker: &Worker<'_>, directory: &Directory<'_>, delay: Duration) {
     for file in directory.files {
         let Some((base, kind)) = split_file_name(file) else { continue };
         let has_segment = || directory.segments.binary_search_by_key(&base, |segment| segment.base).is_ok();
@@ -67,7 +67,7 @@ pub fn check_obsolete_files(worker: &Worker<'_>, directory: &Directory<'_>, dela
 }
 
 /// Checks that a segment that lies entirely below the log start offset `start` is deleted within `period`.
-pub fn check_segments_below(worker: &Worker<'_>, directory: &Directory<'_>, start: Offset, period: Duration) {
+pub(crate) fn check_segments_below(worker: &Worker<'_>, directory: &Directory<'_>, start: Offset, period: Duration) {
     if let Some(first) = directory.segments.first()
         && first.end.is_some_and(|end| end <= start)
     {
@@ -106,7 +106,7 @@ impl<'a> DeletionChecks<'a> {
     }
 
     /// Checks that obsolete files and the cleaner's temporary files are deleted in time.
-    pub fn check_file_deletion(&self, log: &Log<'_>) {
+    pub(crate) fn check_file_deletion(&self, log: &Log<'_>) {
         // A truncation of the log neither delays a file deletion nor retries a failed one, so the deadline does not
         // restart.
         check_obsolete_files(&self.node.worker.on(log.partition), log.directory, log.settings.delete_delay);
@@ -120,14 +120,14 @@ impl<'a> DeletionChecks<'a> {
     }
 
     /// Checks that the segments below the log start offset are deleted in time.
-    pub fn check_segments_below_start(&self, log: &Log<'_>) {
+    pub(crate) fn check_segments_below_start(&self, log: &Log<'_>) {
         let worker = log.worker_for_settings().not_before(self.tasks_started_at);
         check_segments_below(&worker, log.directory, log.start, self.retention_period(log));
     }
 
     /// Checks that `retention.bytes` and `retention.ms` are applied in time. Only the oldest segment is checked,
     /// because no other segment can be deleted before it.
-    pub fn check_retention(&self, log: &Log<'_>) {
+    pub(crate) fn check_retention(&self, log: &Log<'_>) {
         let settings = log.settings;
         let segments = log.directory.segments_from(log.start);
         let Some(oldest) = segments.first() else { return };
@@ -155,7 +155,7 @@ impl<'a> DeletionChecks<'a> {
     }
 
     /// Checks that the state of an idle producer without an open transaction expires in time.
-    pub fn check_producer_expiry(&self, log: &Log<'_>) {
+    pub(crate) fn check_producer_expiry(&self, log: &Log<'_>) {
         let node = self.node;
         let age_ms = node.settings.number("producer.id.expiration.ms", 86_400_000);
         let is_expired = |oldest_ms: Option<i64>| oldest_ms.is_some_and(|ms| node.is_older_than(ms, age_ms));

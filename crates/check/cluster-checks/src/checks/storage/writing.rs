@@ -16,7 +16,7 @@ history_checks::rules! {
 }
 
 /// Checks that the unflushed records of a log are flushed in time.
-pub fn check_flush(log: &Log<'_>) {
+pub(crate) fn check_flush(log: &Log<'_>) {
     let from = log.maintenance.unflushed_from;
     if from >= log.end {
         return;
@@ -45,7 +45,7 @@ pub fn check_flush(log: &Log<'_>) {
 
 /// Checks that the active segment stays within `segment.bytes` and `segment.ms`. The first append to a segment may
 /// exceed these limits, so only the growth after a first observation is checked.
-pub fn check_segment_roll(log: &Log<'_>) {
+pub(crate) fn check_segment_roll(log: &Log<'_>) {
     let Some(active) = log.directory.segments.last().filter(|active| active.base < log.end) else { return };
     let identity =
         [active.id, log.settings.changed_offset, log.maintenance.truncated_at.0.cast_signed(), log.epoch.0.into()];

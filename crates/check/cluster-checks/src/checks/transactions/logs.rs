@@ -77,7 +77,7 @@ struct LastState {
 }
 
 /// Checks every readable replica of `__transaction_state`, `__consumer_offsets` and the topics that were read back.
-pub fn check_final_logs(run: &RunEnd, model: &Model, facts: &Facts<'_>, tallies: &mut Tallies) {
+pub(crate) fn check_final_logs(run: &RunEnd, model: &Model, facts: &Facts<'_>, tallies: &mut Tallies) {
     let is_checked = |log: &&ReplicaLog| {
         let partition = &log.partition;
         partition.topic == TRANSACTIONS_TOPIC

@@ -76,7 +76,7 @@ fn marker_results(marker: &WritableTxnMarkerResult) -> impl Iterator<Item = (Par
 
 impl Markers {
     /// Records a WriteTxnMarkers response that a coordinator has read.
-    pub fn record_marker_response(&mut self, context: &RuleContext<'_>, response: &WriteTxnMarkersResponse) {
+    pub(crate) fn record_marker_response(&mut self, context: &RuleContext<'_>, response: &WriteTxnMarkersResponse) {
         for marker in &response.markers {
             for (key, code) in marker_results(marker) {
                 if matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::InvalidProducerEpoch) {
@@ -89,7 +89,7 @@ impl Markers {
     }
 
     /// Records an AddPartitionsToTxn response that a leader has read.
-    pub fn record_verification(&mut self, context: &RuleContext<'_>, response: &WireMessage) -> RuleResult {
+    pub(crate) fn record_verification(&mut self, context: &RuleContext<'_>, response: &WireMessage) -> RuleResult {
         let requested = response.request.as_ref().and_then(|request| request.decode::<AddPartitionsToTxnRequest>());
         let requested = &requested.or_undecodable()?.transactions;
         let results = &response.decode::<AddPartitionsToTxnResponse>().or_undecodable()?.results_by_transaction;
@@ -107,7 +107,7 @@ impl Markers {
 
     /// Checks that a leader has verified the partition with the coordinator before it appends a transaction's first
     /// batch.
-    pub fn check_verified(
+    pub(crate) fn check_verified(
         &self,
         context: &RuleContext<'_>,
         partition: &TopicPartition,
@@ -137,7 +137,7 @@ impl Markers {
 
     /// Checks that all partitions have confirmed their markers when a coordinator writes CompleteCommit or
     /// CompleteAbort. `prepared` identifies the transaction's PrepareCommit or PrepareAbort record.
-    pub fn check_completion(&self, context: &RuleContext<'_>, transaction: &Transaction, prepared: WriteStamp) {
+    pub(crate) fn check_completion(&self, context: &RuleContext<'_>, transaction: &Transaction, prepared: WriteStamp) {
         for partition in &transaction.partitions {
             let key =
                 ProducerKey { node: context.node.id, producer: transaction.producer, partition: partition.clone() };
@@ -156,7 +156,7 @@ impl Markers {
 }
 
 /// Checks the markers that a coordinator sends.
-pub fn check_request(context: &RuleContext<'_>, transactions: &Transactions, request: &WriteTxnMarkersRequest) {
+pub(crate) fn check_request(context: &RuleContext<'_>, transactions: &Transactions, request: &WriteTxnMarkersRequest) {
     for marker in &request.markers {
         context.count_if_unchecked(check_sent_marker(context, transactions, marker));
     }
@@ -197,7 +197,7 @@ fn check_sent_marker(context: &RuleContext<'_>, transactions: &Transactions, mar
 }
 
 /// Checks a leader's response to WriteTxnMarkers.
-pub fn check_response(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
+pub(crate) fn check_response(exchange: &Exchange<'_>, roles: &mut Roles) -> RuleResult {
     let (request, response) = exchange.decode::<WriteTxnMarkersRequest>()?;
     for (marker, result) in request.markers.iter().zip(&response.markers) {
         if result.producer_id != marker.producer_id {

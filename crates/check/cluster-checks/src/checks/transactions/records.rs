@@ -43,7 +43,7 @@ rules! {
 
 impl Transactions {
     /// Records a state that a coordinator writes, and checks the transition from the previous state.
-    pub fn check_written_record(&mut self, write: &CoordinatorWrite<'_>, markers: &Markers) -> RuleResult {
+    pub(crate) fn check_written_record(&mut self, write: &CoordinatorWrite<'_>, markers: &Markers) -> RuleResult {
         let name = write.key()?.name;
         let mut new = write.value().map(|value| {
             Transaction::of(&value, TransactionStart { at: write.stamp.at, host: Arc::clone(write.host) })
@@ -107,7 +107,7 @@ impl Transactions {
     }
 
     /// Checks that the node aborts the transactions whose timeout has passed.
-    pub fn check_timeouts(&self, context: &RuleContext<'_>) {
+    pub(crate) fn check_timeouts(&self, context: &RuleContext<'_>) {
         for (name, id) in &self.ids {
             context.count_if_unchecked(check_timeout(
                 &context.with_partition(&id.state_partition).with_name(Name::TransactionalId(name)),

@@ -147,7 +147,7 @@ impl Transactions {
         Ok(())
     }
 
-    pub fn check_init_producer_id(&self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_init_producer_id(&self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<InitProducerIdRequest>()?;
         let producer = (request.producer_id, request.producer_epoch);
         let outcome = self.outcome(
@@ -171,7 +171,7 @@ impl Transactions {
         Ok(())
     }
 
-    pub fn check_add_partitions(&self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_add_partitions(&self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<AddPartitionsToTxnRequest>()?;
         let check_results = |name, producer, only_verifies, results: &[AddPartitionsToTxnTopicResult]| {
             for (partition, code) in partition_results(results) {
@@ -191,7 +191,7 @@ impl Transactions {
         Ok(())
     }
 
-    pub fn check_add_offsets(&self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_add_offsets(&self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<AddOffsetsToTxnRequest>()?;
         let producer = (request.producer_id, request.producer_epoch);
         let outcome = self.outcome(exchange, &request.transactional_id, producer, response.error_code)?;
@@ -199,7 +199,7 @@ impl Transactions {
         Ok(())
     }
 
-    pub fn check_end_txn(&self, exchange: &Exchange<'_>) -> RuleResult {
+    pub(crate) fn check_end_txn(&self, exchange: &Exchange<'_>) -> RuleResult {
         let (request, response) = exchange.decode::<EndTxnRequest>()?;
         let producer = (request.producer_id, request.producer_epoch);
         let outcome = self.outcome(exchange, &request.transactional_id, producer, response.error_code)?;
@@ -229,7 +229,9 @@ impl Transactions {
 }
 
 /// The partitions in an AddPartitionsToTxn response, with their error codes.
-pub fn partition_results(results: &[AddPartitionsToTxnTopicResult]) -> impl Iterator<Item = (TopicPartition, i16)> {
+pub(crate) fn partition_results(
+    results: &[AddPartitionsToTxnTopicResult],
+) -> impl Iterator<Item = (TopicPartition, i16)> {
     results.iter().flat_map(|topic| {
         let name = |index| TopicPartition::new(topic.name.clone(), index);
         topic.results_by_partition.iter().map(move |it| (name(it.partition_index), it.partition_error_code))

@@ -145,12 +145,12 @@ impl Transaction {
     }
 
     /// Whether this state has the given producer id and epoch.
-    pub const fn has_producer_epoch(&self, producer: (i64, i16)) -> bool {
+    pub(crate) const fn has_producer_epoch(&self, producer: (i64, i16)) -> bool {
         self.producer == producer.0 && self.epoch == producer.1
     }
 
     /// Whether this state's producer epoch is the successor of the given one, possibly under a new producer id.
-    pub fn is_successor_of(&self, (producer, epoch): (i64, i16)) -> bool {
+    pub(crate) fn is_successor_of(&self, (producer, epoch): (i64, i16)) -> bool {
         if self.producer == producer {
             epoch.checked_add(1) == Some(self.epoch)
         } else {
@@ -159,7 +159,7 @@ impl Transaction {
     }
 
     /// Whether the coordinator of this leader epoch must know that `producer_id` belongs to the transactional id.
-    pub fn must_recognize(&self, producer_id: i64, coordinator: LeaderEpoch) -> bool {
+    pub(crate) fn must_recognize(&self, producer_id: i64, coordinator: LeaderEpoch) -> bool {
         let has_previous = self.previous_known_only_in.is_none_or(|writer| writer == coordinator);
         self.producer == producer_id || self.previous_producer == producer_id && has_previous
     }

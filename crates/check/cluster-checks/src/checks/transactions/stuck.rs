@@ -20,7 +20,7 @@ history_checks::reasons! {
 
 /// Returns an exemption for a transaction that is still open in a replica's log. `open` reaches from the transaction's
 /// first batch to the end of that log.
-pub fn why_no_marker(
+pub(crate) fn why_no_marker(
     model: &Model,
     disks: &[HostDisk],
     partition: &TopicPartition,

@@ -36,13 +36,13 @@ use crate::model::clock::suspensions::{Cause, SuspendedTime, Suspensions};
 pub use crate::model::clock::monotonic::MonotonicClock;
 
 /// The resolution of timeouts: a timeout may end this much too early.
-pub const TIMER_STEP: Duration = Duration::from_millis(1);
+pub(crate) const TIMER_STEP: Duration = Duration::from_millis(1);
 
 /// How long an undisturbed process may take to act. This allows for a few disk operations and task switches.
 pub const SLACK: Duration = Duration::from_millis(50);
 
 /// How long a process may wait before it retries a failed write.
-pub const RETRY_DELAY: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// An event at which a wait starts over, such as a process start.
 #[derive(Clone, Copy)]
@@ -132,12 +132,12 @@ impl AdjustedClock {
     }
 
     /// Whether `at` is within the deadline of a wait that began at `since` and has no extra restarts.
-    pub fn is_in_time(&self, at: Time, since: Time, bound: Duration) -> bool {
+    pub(crate) fn is_in_time(&self, at: Time, since: Time, bound: Duration) -> bool {
         at <= since + bound + SLACK || at <= self.deadline(since, bound, None).at
     }
 
     /// The last event that restarted the waits for this partition.
-    pub fn last_restart_of(&self, partition: &TopicPartition) -> Option<Restart> {
+    pub(crate) fn last_restart_of(&self, partition: &TopicPartition) -> Option<Restart> {
         let restarts = self.partitions.get(partition)?;
         match restarts.refused_at.map(|at| self.retry_after(at)) {
             Some(at) if Some(at) > restarts.ready_at => Some(Restart { at, why: "a rejected write" }),
@@ -147,7 +147,7 @@ impl AdjustedClock {
 
     /// Whether a timer that was set at `since` or later may have expired by `at`. Only a fast clock makes a timer
     /// expire early; suspensions do not.
-    pub fn may_have_elapsed(&self, since: Time, timeout: Duration, at: Time) -> bool {
+    pub(crate) fn may_have_elapsed(&self, since: Time, timeout: Duration, at: Time) -> bool {
         (at - since).max(self.monotonic.reading_at(at) - self.monotonic.reading_at(since)) >= timeout
     }
 
@@ -158,7 +158,7 @@ impl AdjustedClock {
 
     /// The earliest time at which the host may have made a decision that it reports at `reported_at`, if deciding and
     /// reporting need `work` outside suspensions.
-    pub fn earliest_decision(&self, reported_at: Time, work: Duration) -> Time {
+    pub(crate) fn earliest_decision(&self, reported_at: Time, work: Duration) -> Time {
         self.all_suspensions.time_before(reported_at, work)
     }
 
@@ -167,7 +167,7 @@ impl AdjustedClock {
     }
 
     /// Until when the process may still be waiting to retry a failed disk operation; 0 if none has failed.
-    pub fn disk_retry_until(&self) -> Time {
+    pub(crate) fn disk_retry_until(&self) -> Time {
         if self.is_disk_full() { Time::NEVER } else { self.failed_at.map_or(Time::ZERO, |at| self.retry_after(at)) }
     }
 
@@ -218,7 +218,7 @@ pub struct AdjustedClocks {
 }
 
 impl AdjustedClocks {
-    pub fn for_host(&self, host: &str) -> &AdjustedClock {
+    pub(crate) fn for_host(&self, host: &str) -> &AdjustedClock {
         self.by_host.get(host).unwrap_or(&self.undisturbed)
     }
 

@@ -24,7 +24,7 @@ fn scale(length: Duration, times: u64, by: u64) -> Duration {
 }
 
 impl MonotonicClock {
-    pub fn set_drift(&mut self, true_time: Time, drift_ppm: i64) {
+    pub(crate) fn set_drift(&mut self, true_time: Time, drift_ppm: i64) {
         let rate = MILLION.saturating_add_signed(drift_ppm).max(1);
         self.0.push(RateChange { true_time, shown: self.reading_at(true_time), rate });
     }
@@ -34,20 +34,20 @@ impl MonotonicClock {
     }
 
     /// What the clock shows at a true time.
-    pub fn reading_at(&self, true_time: Time) -> Time {
+    pub(crate) fn reading_at(&self, true_time: Time) -> Time {
         let change = self.last_change(|it| it.true_time <= true_time);
         change.map_or(true_time, |it| it.shown + scale(true_time - it.true_time, it.rate, MILLION))
     }
 
     /// How much the clock has gained by running fast between two true times. No timer in that interval expired earlier
     /// by more.
-    pub fn time_gained(&self, from: Time, to: Time) -> Duration {
+    pub(crate) fn time_gained(&self, from: Time, to: Time) -> Duration {
         self.total_drift(from, to, |rate| rate.saturating_sub(MILLION))
     }
 
     /// How much the clock has lost by running slow between two true times. No timer in that interval expired later by
     /// more.
-    pub fn time_lost(&self, from: Time, to: Time) -> Duration {
+    pub(crate) fn time_lost(&self, from: Time, to: Time) -> Duration {
         self.total_drift(from, to, |rate| MILLION.saturating_sub(rate))
     }
 
@@ -62,12 +62,12 @@ impl MonotonicClock {
     }
 
     /// The true time at which the clock has advanced by `length` since `from`, if its rate does not change again.
-    pub fn true_time_after(&self, from: Time, length: Duration) -> Time {
+    pub(crate) fn true_time_after(&self, from: Time, length: Duration) -> Time {
         if from == Time::NEVER { from } else { self.true_time_at(self.reading_at(from) + length) }
     }
 
     /// The true time at which the clock shows `shown`, if its rate does not change again.
-    pub fn true_time_at(&self, shown: Time) -> Time {
+    pub(crate) fn true_time_at(&self, shown: Time) -> Time {
         let change = self.last_change(|it| it.shown <= shown);
         change.map_or(shown, |it| it.true_time + scale(shown - it.shown, MILLION, it.rate))
     }

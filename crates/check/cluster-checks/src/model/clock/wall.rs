@@ -43,7 +43,7 @@ pub struct WallClock {
 
 impl WallClock {
     /// Whether the clock has been wrong at some moment after `at`.
-    pub fn was_wrong_after(&self, at: Time) -> bool {
+    pub(crate) fn was_wrong_after(&self, at: Time) -> bool {
         self.faults > 0 || self.was_wrong_until > at
     }
 }
@@ -96,7 +96,7 @@ impl WallClocks {
 
     /// All intervals in which a clock was wrong. The last error of a clock is constant, because no clock drifts or
     /// stands still after all faults have ended.
-    pub fn wrong_intervals(&self) -> Vec<WrongClock> {
+    pub(crate) fn wrong_intervals(&self) -> Vec<WrongClock> {
         let mut all = self.past.clone();
         for (host, clock) in &self.by_host {
             if let Some(last) = clock.settings.last().filter(|last| last.ahead_ns != 0) {
@@ -109,7 +109,7 @@ impl WallClocks {
     /// Whether a reading of one of these nodes' clocks can have had an error that is larger by at least `by_ns` than
     /// the error of an earlier reading, on the same node or another. A negative `by_ns` asks for a smaller error. Each
     /// node comes with the interval in which its clock may have been read.
-    pub fn has_error_changed_by(&self, nodes: impl Iterator<Item = (NodeId, (Time, Time))>, by_ns: i64) -> bool {
+    pub(crate) fn has_error_changed_by(&self, nodes: impl Iterator<Item = (NodeId, (Time, Time))>, by_ns: i64) -> bool {
         let mut errors: Vec<_> = nodes.flat_map(|(node, during)| self.errors_during(node, during)).collect();
         errors.stable_sort_by_key(|(at, _)| *at);
         // Flipping the sign for a negative `by_ns` leaves only one case: an increase over the lowest earlier error.

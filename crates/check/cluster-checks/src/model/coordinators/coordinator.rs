@@ -126,7 +126,7 @@ impl Coordinator {
         }
     }
 
-    pub fn load_batch(&mut self, batch: &Batch) {
+    pub(crate) fn load_batch(&mut self, batch: &Batch) {
         for record in read_records(batch) {
             self.table.apply(&self.partition.topic, &record);
         }
@@ -134,7 +134,7 @@ impl Coordinator {
 
     /// Undoes the records from `from` on, which the log has rejected. The coordinator restarts its groups from what the
     /// log has, so rebalances, overdue counts and timed-out deletions are forgotten.
-    pub fn revert_from(&mut self, from: Offset) {
+    pub(crate) fn revert_from(&mut self, from: Offset) {
         self.table.revert(from.0);
         self.rebalancing.clear();
         self.overdue.clear();
@@ -143,7 +143,7 @@ impl Coordinator {
 
     /// Records how a delete request ended. A request whose tombstones are still unwritten explains one later batch of
     /// tombstones, unless a response withdraws it.
-    pub fn record_deletion_end(&mut self, group: Str, request: RequestId, ending: DeletionOutcome) {
+    pub(crate) fn record_deletion_end(&mut self, group: Str, request: RequestId, ending: DeletionOutcome) {
         let deletions = self.timed_out_deletions.entry(group).or_default();
         match ending {
             DeletionOutcome::Unwritten => deletions.push_back(request),
@@ -151,11 +151,11 @@ impl Coordinator {
         }
     }
 
-    pub fn classic_record(&self, group: &Str) -> Option<GroupMetadataValue> {
+    pub(crate) fn classic_record(&self, group: &Str) -> Option<GroupMetadataValue> {
         self.table.get(&CoordinatorKey::new(group, KeyItem::ClassicGroup))
     }
 
-    pub fn record_group_state(&mut self, group: &Str, state: GroupState, at: Time) {
+    pub(crate) fn record_group_state(&mut self, group: &Str, state: GroupState, at: Time) {
         if matches!(state, GroupState::PreparingRebalance | GroupState::CompletingRebalance) {
             self.rebalancing.entry(group.clone()).or_insert(at);
         } else {
@@ -165,7 +165,7 @@ impl Coordinator {
 
     /// Records which committed offsets belong to these deleted topics. An offset without a topic id belongs to any
     /// topic of its name.
-    pub fn record_deleted_topics(&mut self, topics: &[(Uuid, Str)]) {
+    pub(crate) fn record_deleted_topics(&mut self, topics: &[(Uuid, Str)]) {
         for StoredOffset { key, partition, bytes } in self.table.offsets() {
             let topic_id = decode_value::<OffsetCommitValue>(bytes).map_or(Uuid::ZERO, |offset| offset.topic_id);
             if topics.iter().any(|(id, name)| *name == partition.topic && (topic_id.is_zero() || topic_id == *id)) {
@@ -181,7 +181,7 @@ impl Coordinator {
     }
 
     /// Applies a batch that the coordinator appends at the offset `base`, and checks the batch's tombstones.
-    pub fn apply_written_batch(
+    pub(crate) fn apply_written_batch(
         &mut self,
         (base, batch): (Offset, &Batch),
         step: &StepContext<'_>,
@@ -333,7 +333,7 @@ impl Coordinator {
     /// Looks for items that the coordinator should have removed, once in each check interval. An item must be due in
     /// several consecutive intervals, because the coordinator may be delayed, or may not yet have written what it has
     /// just decided.
-    pub fn check_overdue(&mut self, step: &StepContext<'_>, tally: &mut Tally) {
+    pub(crate) fn check_overdue(&mut self, step: &StepContext<'_>, tally: &mut Tally) {
         self.earliest_ms = self.earliest_ms.min(step.now.wall.0);
         if !self.is_serving || step.now.mono < self.interval_ends_at {
             return;

@@ -56,7 +56,7 @@ impl Deletions {
 
     /// Records that a request was answered, or that its client abandoned it if `response` is `None`. An abandoned
     /// request may still get a response later.
-    pub fn record_request_end(
+    pub(crate) fn record_request_end(
         &mut self,
         request: &WireMessage,
         response: Option<&WireMessage>,
@@ -89,18 +89,18 @@ impl Deletions {
     }
 
     /// Whether a pending request for this group has not had its one batch of tombstones yet.
-    pub fn expects_tombstones(&self, broker: &Arc<str>, group: &Str) -> bool {
+    pub(crate) fn expects_tombstones(&self, broker: &Arc<str>, group: &Str) -> bool {
         self.0.get(&(Arc::clone(broker), group.clone())).is_some_and(|open| open.batches < open.requests.len())
     }
 
     /// Records that a broker has written a batch of tombstones for a pending request.
-    pub fn record_tombstones(&mut self, broker: &Arc<str>, group: &Str) {
+    pub(crate) fn record_tombstones(&mut self, broker: &Arc<str>, group: &Str) {
         if let Some(open) = self.0.get_mut(&(Arc::clone(broker), group.clone())) {
             open.batches += 1;
         }
     }
 
-    pub fn process_ended(&mut self, host: &str, tally: &mut Tally) {
+    pub(crate) fn process_ended(&mut self, host: &str, tally: &mut Tally) {
         for ((broker, _), open) in &self.0 {
             if **broker == *host {
                 tally.exempt(open.batches, UNANSWERED);

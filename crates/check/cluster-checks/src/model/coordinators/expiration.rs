@@ -40,7 +40,7 @@ pub struct GroupExpiryState {
 impl GroupExpiryState {
     /// Derives the state from the group's records. The caller supplies `is_rebalancing`, because a classic group writes
     /// no record while it rebalances.
-    pub fn from_table(table: &RecordTable, name: &Str, is_rebalancing: bool) -> Self {
+    pub(crate) fn from_table(table: &RecordTable, name: &Str, is_rebalancing: bool) -> Self {
         let mut group = Self { is_rebalancing, has_offsets: table.has_pending_offset(name), ..Self::default() };
         for (item, bytes) in table.entries_of(name) {
             match item {
@@ -92,7 +92,7 @@ fn parse_subscription(bytes: &Bytes) -> Option<Vec<Str>> {
 }
 
 /// When a key expires. Returns `None` if the table lacks the key, or if keys of this kind do not expire by themselves.
-pub fn expiration_of(
+pub(crate) fn expiration_of(
     table: &RecordTable,
     group: &GroupExpiryState,
     key: &CoordinatorKey,

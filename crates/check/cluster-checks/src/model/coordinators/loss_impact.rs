@@ -87,19 +87,19 @@ impl LossImpact {
     }
 
     /// Whether a transactional id has been affected by a data-loss event.
-    pub fn is_id_affected(&self, partitions: &Partitions, id: &Str) -> bool {
+    pub(crate) fn is_id_affected(&self, partitions: &Partitions, id: &Str) -> bool {
         self.refresh_cache(partitions);
         self.affected_ids.borrow().contains_key(id)
     }
 
     /// Whether the transactional id of a producer has been affected. This reads only the cache, so [`Self::add_facts`]
     /// must have run.
-    pub fn is_producer_affected(&self, producer: i64) -> bool {
+    pub(crate) fn is_producer_affected(&self, producer: i64) -> bool {
         self.producer_owners.get(&producer).is_some_and(|id| self.affected_ids.borrow().contains_key(id))
     }
 
     /// Whether a transactional id has been affected by a data-loss event, and no data-loss event is open.
-    pub fn is_id_past_loss(&self, partitions: &Partitions, id: &Str) -> bool {
+    pub(crate) fn is_id_past_loss(&self, partitions: &Partitions, id: &Str) -> bool {
         self.is_id_affected(partitions, id)
             && all_data_losses(partitions).all(|(_, data_loss)| data_loss.closed_at.is_some())
     }
@@ -128,7 +128,7 @@ impl LossImpact {
     /// Tells the black-box checks how far each affected group may roll back: from the closing of the event to the
     /// group's first lost batch. If compaction had removed older records in favour of the lost ones, the group may go
     /// back to any earlier time.
-    pub fn add_rollbacks(&self, partitions: &Partitions, run: &mut Run<'_>) {
+    pub(crate) fn add_rollbacks(&self, partitions: &Partitions, run: &mut Run<'_>) {
         for (partition, data_loss) in all_data_losses(partitions) {
             let Time(opened_ns) = data_loss.opened_at;
             let closed_ns = data_loss.closed_at.map_or(run.ended_ns, |at| at.0).max(data_loss.loss.at_ns);

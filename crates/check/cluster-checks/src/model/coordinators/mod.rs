@@ -81,12 +81,17 @@ fn has_coordinator(partition: &TopicPartition) -> bool {
 
 impl Coordinators {
     /// The record of a classic group, as the coordinator on this host has read or written it.
-    pub fn classic_record(&self, host: &str, partition: &TopicPartition, group: &Str) -> Option<GroupMetadataValue> {
+    pub(crate) fn classic_record(
+        &self,
+        host: &str,
+        partition: &TopicPartition,
+        group: &Str,
+    ) -> Option<GroupMetadataValue> {
         self.successions.get(partition)?.instances.get(host)?.coordinator.classic_record(group)
     }
 
     /// Applies a group's state change, as reported by any process, including a superseded one.
-    pub fn observe_group_state(&mut self, event: &Stamped) {
+    pub(crate) fn observe_group_state(&mut self, event: &Stamped) {
         if let Observation::GroupState { group, state: GroupState::CompletingRebalance, generation, .. } = &event.what {
             self.classic_generations.entry(group.clone()).or_default().push((event.at_ns, *generation));
         }
@@ -273,7 +278,7 @@ impl Coordinators {
     }
 
     /// Adds the facts about groups, and the partitions that damage has halted, to the input of the black-box checks.
-    pub fn add_to_history(&self, partitions: &Partitions, end: &RunEnd, run: &mut Run<'_>) {
+    pub(crate) fn add_to_history(&self, partitions: &Partitions, end: &RunEnd, run: &mut Run<'_>) {
         let history = &end.history;
         let members: SortedSet<_> = history.groups.iter().map(history::GroupStep::client_id).collect();
         let member = |host: &str| members.iter().copied().find(|member| history.host(*member) == host);

@@ -29,7 +29,7 @@ impl BegunTransactions {
     }
 
     /// An [`Upset`] that names the last transaction which the producer had begun by `at`.
-    pub fn upset_at(&self, id: i64, at: Time, by: UpsetBy) -> Option<Upset> {
+    pub(crate) fn upset_at(&self, id: i64, at: Time, by: UpsetBy) -> Option<Upset> {
         let all = self.0.get(&id)?;
         let (began_at, epoch) = all[..all.partition_point(|(began_at, _)| *began_at <= at)].last()?;
         Some(Upset::new((id, *epoch), began_at.0, by))
@@ -56,7 +56,7 @@ pub struct CoordinatorRequests {
 
 impl CoordinatorRequests {
     /// Whether the coordinator model may need this message.
-    pub const fn needs_message(message: &WireMessage) -> bool {
+    pub(crate) const fn needs_message(message: &WireMessage) -> bool {
         use ApiKey as A;
         match message.frame.api {
             A::DeleteGroups | A::OffsetDelete => true,
@@ -66,7 +66,7 @@ impl CoordinatorRequests {
         }
     }
 
-    pub fn is_joining(&self, group: &Str, at: Time) -> bool {
+    pub(crate) fn is_joining(&self, group: &Str, at: Time) -> bool {
         self.joining_until.get(group).is_some_and(|until| at <= *until)
     }
 
@@ -81,7 +81,7 @@ impl CoordinatorRequests {
     }
 
     /// Applies a request that a broker reads at `at`. The result only serves early returns.
-    pub fn observe_request(&mut self, request: &WireMessage, at: Time, begun: &BegunTransactions) -> Option<()> {
+    pub(crate) fn observe_request(&mut self, request: &WireMessage, at: Time, begun: &BegunTransactions) -> Option<()> {
         let client = &request.route.from;
         let written_at = request.written_at();
         let upset = |id, at| begun.upset_at(id, at, UpsetBy::LateRequest);

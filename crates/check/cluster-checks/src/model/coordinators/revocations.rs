@@ -28,7 +28,7 @@ impl Revocations {
 
     /// Observes a record before `table` applies it. If the record removes a member whose revocation has timed out,
     /// returns the member id.
-    pub fn observe_record(
+    pub(crate) fn observe_record(
         &mut self,
         table: &RecordTable,
         key: &CoordinatorKey,

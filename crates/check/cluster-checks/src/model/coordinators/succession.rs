@@ -69,7 +69,7 @@ impl CoordinatorSuccession {
     }
 
     /// Updates the intervals with one and with several coordinators, after the instances may have changed.
-    pub fn update_intervals(&mut self, at: Time) {
+    pub(crate) fn update_intervals(&mut self, at: Time) {
         let is_serving_newest_epoch =
             |it: &CoordinatorInstance| it.coordinator.is_serving && Some(it.epoch) == self.newest_epoch;
         let is_sole = self.instances.len() == 1 && self.instances.values().all(is_serving_newest_epoch);
@@ -82,7 +82,7 @@ impl CoordinatorSuccession {
     /// 1. The coordinator of epoch 1 removes a member, but the record reaches only some replicas.
     /// 2. The coordinator of epoch 2 lacks the record, and keeps answering the member.
     /// 3. The coordinator of epoch 3 loads the record, so the answers of epoch 2 came from a state that did not last.
-    pub fn record_loaded_batches(&mut self, host: &str, partition: &TopicPartition, batches: &[AnyBatch]) {
+    pub(crate) fn record_loaded_batches(&mut self, host: &str, partition: &TopicPartition, batches: &[AnyBatch]) {
         let Some(&CoordinatorInstance { epoch: own_epoch, began_at, .. }) = self.instances.get(host) else { return };
         for batch in batches {
             let AnyBatch::Now(batch @ Batch { header, .. }) = batch else { continue };
@@ -120,7 +120,7 @@ impl CoordinatorSuccession {
     }
 
     /// Records how much a coordinator's monotonic clock has gained on true time since its last step.
-    pub fn record_clock_reading(&mut self, host: &str, at: Time, mono: Monotonic) {
+    pub(crate) fn record_clock_reading(&mut self, host: &str, at: Time, mono: Monotonic) {
         let Some(instance) = self.instances.get_mut(host) else { return };
         let (before_at, before) = std::mem::replace(&mut instance.clock, (at, mono));
         let gained_ns = mono.0.saturating_sub(before.0).saturating_sub(nanos(at - before_at));
@@ -146,7 +146,7 @@ impl CoordinatorSuccession {
 
     /// Whether the newest coordinator is still loading at the end of the run, and a fault has corrupted a segment of
     /// its log.
-    pub fn is_unreadable(&self, partition: &TopicPartition, end: &RunEnd) -> bool {
+    pub(crate) fn is_unreadable(&self, partition: &TopicPartition, end: &RunEnd) -> bool {
         let is_loading = |it: &CoordinatorInstance| !it.coordinator.is_serving && Some(it.epoch) == self.newest_epoch;
         let is_segment = |path: &str| path.strip_suffix(".log").and_then(partition_of_file).as_ref() == Some(partition);
         let disks = end.disks.iter().filter(|disk| self.instances.get(&disk.host).is_some_and(is_loading));
@@ -157,7 +157,7 @@ impl CoordinatorSuccession {
 
     /// Whether the partition accepts no records at the end of the run, and one of its replicas is damaged or cannot
     /// start.
-    pub fn is_halted(&self, partition: &Partition, end: &RunEnd) -> bool {
+    pub(crate) fn is_halted(&self, partition: &Partition, end: &RunEnd) -> bool {
         let Some(CommittedState { leader, isr, replicas, .. }) = partition.committed.states.last() else {
             return false;
         };
@@ -177,7 +177,7 @@ impl CoordinatorSuccession {
 }
 
 /// Whether the last leader of a partition has a damaged log, which it has not opened.
-pub fn is_leader_unopened(partition: &Partition, end: &RunEnd) -> bool {
+pub(crate) fn is_leader_unopened(partition: &Partition, end: &RunEnd) -> bool {
     let Some(CommittedState { leader, .. }) = partition.committed.states.last() else { return false };
     let is_open = partition.replica(*leader).is_some_and(|replica| replica.is_open);
     !is_open && end.disks.iter().any(|disk| disk.node == *leader && has_damaged_log(disk, &partition.name))

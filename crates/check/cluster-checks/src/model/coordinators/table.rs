@@ -72,7 +72,7 @@ impl CoordinatorKey {
 }
 
 /// Decodes a record's value, which begins with its version.
-pub fn decode_value<M: Message>(bytes: &Bytes) -> Option<M> {
+pub(crate) fn decode_value<M: Message>(bytes: &Bytes) -> Option<M> {
     let mut input = Decoder::from(bytes.clone());
     let version = input.i16().ok()?;
     M::decode(&mut input, version).ok()
@@ -169,13 +169,13 @@ impl RecordTable {
     }
 
     /// All entries of a group in key order, without those of open transactions.
-    pub fn entries_of<'a>(&'a self, name: &'a Str) -> impl Iterator<Item = (&'a KeyItem, &'a Bytes)> {
+    pub(crate) fn entries_of<'a>(&'a self, name: &'a Str) -> impl Iterator<Item = (&'a KeyItem, &'a Bytes)> {
         let from = self.entries.range(CoordinatorKey::new(name, KeyItem::ClassicGroup)..);
         from.take_while(move |(key, _)| key.name == *name).map(|(key, (_, value))| (&key.item, value))
     }
 
     /// The values of a key in open transactions, with their producers.
-    pub fn pending_values(&self, key: &CoordinatorKey) -> impl Iterator<Item = (i64, &Bytes)> {
+    pub(crate) fn pending_values(&self, key: &CoordinatorKey) -> impl Iterator<Item = (i64, &Bytes)> {
         let own = self.pending.range((key.clone(), i64::MIN)..=(key.clone(), i64::MAX));
         own.map(|((_, producer), (_, value))| (*producer, value))
     }
@@ -190,7 +190,7 @@ impl RecordTable {
     }
 
     /// Whether a group has an offset in an open transaction.
-    pub fn has_pending_offset(&self, name: &Str) -> bool {
+    pub(crate) fn has_pending_offset(&self, name: &Str) -> bool {
         let next = self.pending.range((CoordinatorKey::new(name, KeyItem::ClassicGroup), i64::MIN)..).next();
         next.is_some_and(|((key, _), _)| key.name == *name)
     }

@@ -160,7 +160,7 @@ impl Metadata {
     }
 
     /// The partition with this number in the topic that has this name now.
-    pub fn partition_by_name(&self, topic: &str, number: i32) -> Option<ExistingPartition<'_>> {
+    pub(crate) fn partition_by_name(&self, topic: &str, number: i32) -> Option<ExistingPartition<'_>> {
         self.partition(*self.topic_ids.get(topic)?, number)
     }
 

@@ -169,7 +169,7 @@ impl MetadataState {
     }
 
     /// Clears the lists of what the last batch has changed.
-    pub fn begin_batch(&mut self) {
+    pub(crate) fn begin_batch(&mut self) {
         self.changed_partitions.clear();
         self.reregistered.clear();
         self.brokers_changed = false;
@@ -443,18 +443,22 @@ impl MetadataBroker {
 
     /// Whether this broker's replica is assigned to a directory that has none of these ids. Only the second halves of
     /// the ids are compared, because marking a log as missing overwrites the first half.
-    pub fn is_assigned_elsewhere(&self, partition: &MetadataPartition, mut ids: impl Iterator<Item = Uuid>) -> bool {
+    pub(crate) fn is_assigned_elsewhere(
+        &self,
+        partition: &MetadataPartition,
+        mut ids: impl Iterator<Item = Uuid>,
+    ) -> bool {
         let Some(assigned) = self.directory_of(partition) else { return false };
         u128::from_be_bytes(assigned.0) > LOST_DIRECTORY && ids.all(|id| id.0[8..] != assigned.0[8..])
     }
 
     /// Whether the log of this broker's replica is marked as missing, by a directory id with a reserved prefix.
-    pub fn is_log_missing(&self, partition: &MetadataPartition) -> bool {
+    pub(crate) fn is_log_missing(&self, partition: &MetadataPartition) -> bool {
         self.directory_of(partition).is_some_and(|id| id.0.starts_with(b"\0missing"))
     }
 
     /// Whether the log is marked as missing, and as being copied from the leader.
-    pub fn is_copying_log(&self, partition: &MetadataPartition) -> bool {
+    pub(crate) fn is_copying_log(&self, partition: &MetadataPartition) -> bool {
         self.directory_of(partition).is_some_and(|id| id.0 == *b"\0missing\0copying")
     }
 }
@@ -527,7 +531,7 @@ impl MetadataPartition {
     }
 
     /// The in-sync replicas.
-    pub fn isr_members(&self) -> Vec<i32> {
+    pub(crate) fn isr_members(&self) -> Vec<i32> {
         self.isr.iter().map(|(id, _)| *id).collect()
     }
 }

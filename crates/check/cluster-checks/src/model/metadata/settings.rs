@@ -40,7 +40,7 @@ impl<'a> Settings<'a> {
         Self { metadata, topic: None, brokers, file }
     }
 
-    pub fn for_topic(self, name: &str) -> Self {
+    pub(crate) fn for_topic(self, name: &str) -> Self {
         Self { topic: self.metadata.topic_configs.get(name), ..self }
     }
 
@@ -56,7 +56,7 @@ impl<'a> Settings<'a> {
     }
 
     /// The value of the topic property `key`, or else of the broker property `name` that is its default.
-    pub fn topic_text(&self, key: &str, name: &str) -> Option<&'a str> {
+    pub(crate) fn topic_text(&self, key: &str, name: &str) -> Option<&'a str> {
         let own = self.topic.and_then(|configs| configs.values.get(key));
         own.map(|value| value.trim()).or_else(|| self.text(name))
     }
@@ -80,7 +80,7 @@ impl<'a> Settings<'a> {
     }
 
     /// The numeric value of the topic property `key`, or else of the broker property `name`, or else `default`.
-    pub fn topic_number(&self, key: &str, name: &str, default: i64) -> i64 {
+    pub(crate) fn topic_number(&self, key: &str, name: &str, default: i64) -> i64 {
         self.topic_text(key, name).and_then(|text| text.parse().ok()).unwrap_or(default)
     }
 
@@ -96,7 +96,7 @@ impl<'a> Settings<'a> {
 
     /// The lowest retention limits that the topic has had so far. Earlier values count, because a node may not have
     /// applied the last change.
-    pub fn lowest_retention(&self) -> Retention {
+    pub(crate) fn lowest_retention(&self) -> Retention {
         let lowest = |key: &str, name: &str, default: i64| {
             let of_file = self.file.get(name).and_then(|text| text.trim().parse().ok()).unwrap_or(default);
             let of_topic = self.topic.and_then(|configs| configs.smallest.get(key));
@@ -125,7 +125,7 @@ impl<'a> Settings<'a> {
         units.iter().find_map(given).unwrap_or(WEEK_MS)
     }
 
-    pub fn log_settings(&self) -> LogSettings {
+    pub(crate) fn log_settings(&self) -> LogSettings {
         let policy = self.topic_text("cleanup.policy", "log.cleanup.policy").unwrap_or("delete");
         let is_compacted = policy.contains("compact");
         let retention_ms = self.time_from_larger_units(RETENTION_UNITS);

@@ -44,7 +44,7 @@ impl VoterSets {
         }
     }
 
-    pub fn are_static(&self) -> bool {
+    pub(crate) fn are_static(&self) -> bool {
         self.adopted.is_empty()
     }
 
@@ -55,12 +55,12 @@ impl VoterSets {
     }
 
     /// The voters of a log whose last record has this epoch and offset.
-    pub fn voters_at(&self, epoch: LeaderEpoch, offset: Offset) -> &VoterSet {
+    pub(crate) fn voters_at(&self, epoch: LeaderEpoch, offset: Offset) -> &VoterSet {
         self.last_written(epoch, offset).map_or(&self.configured, |(_, voters)| voters)
     }
 
     /// The voters that a node currently uses.
-    pub fn voters_seen_by(&self, node: NodeId) -> &VoterSet {
+    pub(crate) fn voters_seen_by(&self, node: NodeId) -> &VoterSet {
         self.adopted.get(&node).unwrap_or(&self.configured)
     }
 
@@ -70,7 +70,7 @@ impl VoterSets {
         named.is_zero() || self.directories.get(&node).is_none_or(|own| own == named)
     }
 
-    pub fn considers_itself_voter(&self, node: NodeId) -> bool {
+    pub(crate) fn considers_itself_voter(&self, node: NodeId) -> bool {
         self.is_among(node, self.voters_seen_by(node))
     }
 }

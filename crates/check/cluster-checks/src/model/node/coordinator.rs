@@ -50,7 +50,7 @@ pub struct CoordinatorWork {
 
 impl CoordinatorWork {
     /// Applies a step of the coordinator. Its process has applied the metadata up to the offset `metadata_offset`.
-    pub fn observe_step(&mut self, topic: &str, step: &CoordinatorStep, at: Time, metadata_offset: Offset) {
+    pub(crate) fn observe_step(&mut self, topic: &str, step: &CoordinatorStep, at: Time, metadata_offset: Offset) {
         match step {
             CoordinatorStep::Read(batches) => {
                 self.reads += 1;
@@ -147,7 +147,7 @@ impl CoordinatorWork {
     }
 
     /// Forgets the transactions whose completing record lies below the high watermark `end`.
-    pub fn prune_completed_below(&mut self, end: Offset) {
+    pub(crate) fn prune_completed_below(&mut self, end: Offset) {
         self.prepared_transactions
             .retain(|_, decision| decision.completion_offset.is_none_or(|completion| completion >= end));
     }
@@ -158,7 +158,7 @@ impl CoordinatorWork {
             .find(|decision| decision.producer == producer && decision.completion_offset.is_none())
     }
 
-    pub fn record_markers_sent(&mut self, request: &WriteTxnMarkersRequest) {
+    pub(crate) fn record_markers_sent(&mut self, request: &WriteTxnMarkersRequest) {
         for marker in &request.markers {
             let Some(decision) = self.incomplete_transaction(marker.producer_id) else { continue };
             for topic in &marker.topics {
@@ -171,7 +171,7 @@ impl CoordinatorWork {
     }
 
     /// Applies a WriteTxnMarkers response. It counts only for transactions that were prepared before its request.
-    pub fn record_markers_response(&mut self, requested_at: Time, response: &WriteTxnMarkersResponse) {
+    pub(crate) fn record_markers_response(&mut self, requested_at: Time, response: &WriteTxnMarkersResponse) {
         for marker in &response.markers {
             let Some(decision) =
                 self.incomplete_transaction(marker.producer_id).filter(|it| it.known_at <= requested_at)

@@ -31,7 +31,7 @@ impl DirectoryFailures {
         served_from: SortedMap::new(),
     };
 
-    pub fn observe_failure(&mut self, fact: &Fact) {
+    pub(crate) fn observe_failure(&mut self, fact: &Fact) {
         match fact {
             Fact::DiskRefused { device } => _ = self.failed_devices.insert(device.clone()),
             Fact::DirectoryOffline { directory, .. } => _ = self.offline_directories.insert(directory.clone()),
@@ -43,7 +43,7 @@ impl DirectoryFailures {
     }
 
     /// Applies a BrokerHeartbeat request or response that the process has read.
-    pub fn observe_heartbeat(&mut self, message: &WireMessage) {
+    pub(crate) fn observe_heartbeat(&mut self, message: &WireMessage) {
         if !self.offline_directories.is_empty()
             && let Some(request) = message.request.as_deref().and_then(|it| it.decode::<BrokerHeartbeatRequest>())
             && message.decode::<BrokerHeartbeatResponse>().is_some_and(|response| response.error_code == 0)

@@ -109,7 +109,7 @@ impl Host {
     }
 
     /// Whether a disk operation that may concern this directory has failed, and may not have been retried by `since`.
-    pub fn has_failed_operation(&self, directory: &str, since: Time) -> bool {
+    pub(crate) fn has_failed_operation(&self, directory: &str, since: Time) -> bool {
         [directory, ""].iter().any(|name| self.retrying_until.get(*name).is_some_and(|until| *until > since))
     }
 
@@ -187,7 +187,7 @@ impl Host {
     }
 
     /// Whether [`Self::observe_message`] needs the messages of this API.
-    pub const fn needs_messages_of(api: ApiKey) -> bool {
+    pub(crate) const fn needs_messages_of(api: ApiKey) -> bool {
         matches!(api, ApiKey::BrokerHeartbeat | ApiKey::DeleteRecords | ApiKey::WriteTxnMarkers)
     }
 
@@ -215,7 +215,7 @@ impl Host {
         }
     }
 
-    pub fn observe_snapshot(&mut self, snapshot: &HostSnapshot, partitions: &Partitions) {
+    pub(crate) fn observe_snapshot(&mut self, snapshot: &HostSnapshot, partitions: &Partitions) {
         // A damaged file that no process has read may have been rewritten since. The snapshot lists those that remain.
         self.unread_damage.clear();
         for path in &snapshot.damaged {

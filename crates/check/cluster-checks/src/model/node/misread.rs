@@ -37,12 +37,12 @@ impl MisreadCheckpoints {
     }
 
     /// Notes that a fault damaged a file after the process started, but perhaps before the process read the file.
-    pub fn note_damage_during_start(&mut self, path: &str) {
+    pub(crate) fn note_damage_during_start(&mut self, path: &str) {
         self.unknown_files.extend(FILES.into_iter().find(|file| *file == path));
     }
 
     /// The highest offset that the process may have read for a partition from corrupt bytes of a checkpoint file.
-    pub fn highest_misread_offset(&self, file: &str, partition: &TopicPartition) -> Option<Offset> {
+    pub(crate) fn highest_misread_offset(&self, file: &str, partition: &TopicPartition) -> Option<Offset> {
         if self.unknown_files.contains(file) {
             return Some(Offset(i64::MAX));
         }

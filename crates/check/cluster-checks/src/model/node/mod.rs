@@ -37,7 +37,7 @@ use crate::model::replica::damage::LogDamage;
 use crate::model::track::TrackedValue;
 
 /// The name that clients use for a topic: `orders` for `orders~2`.
-pub fn client_topic(topic: &Str) -> Str {
+pub(crate) fn client_topic(topic: &Str) -> Str {
     let name = name_of(topic);
     if name.len() < topic.len() { name.into() } else { topic.clone() }
 }
@@ -107,7 +107,7 @@ impl Node {
     }
 
     /// Gives the node a replica of this partition, in place of any replica of another topic with the same name.
-    pub fn assign_replica(&mut self, id: PartitionId, partitions: &mut Partitions) {
+    pub(crate) fn assign_replica(&mut self, id: PartitionId, partitions: &mut Partitions) {
         let assigned = self.partitions.get_or_insert_with(&client_name(&partitions[id].name), || id);
         if *assigned != id {
             partitions.replace_replica(self.id, std::mem::replace(assigned, id), id);
@@ -116,7 +116,7 @@ impl Node {
 
     /// Notes that a fault has corrupted a file. `next` is the following file of the same kind, such as the next
     /// segment.
-    pub fn note_damaged_file(&mut self, path: &str, next: Option<&str>, partitions: &mut Partitions) {
+    pub(crate) fn note_damaged_file(&mut self, path: &str, next: Option<&str>, partitions: &mut Partitions) {
         let file = DamagedFile::from_path(path);
         match &file {
             DamagedFile::InLog(partition, of_log) => {
@@ -135,7 +135,12 @@ impl Node {
     }
 
     /// The highest high watermark that a damaged checkpoint can give to a log that was just opened with `start..end`.
-    pub fn misread_high_watermark(&self, partition: &TopicPartition, start: Offset, end: Offset) -> Option<Offset> {
+    pub(crate) fn misread_high_watermark(
+        &self,
+        partition: &TopicPartition,
+        start: Offset,
+        end: Offset,
+    ) -> Option<Offset> {
         let misread = |file| self.misread_checkpoints.highest_misread_offset(file, &client_name(partition));
         let from_high_watermarks = misread(HIGH_WATERMARKS).map(|offset| offset.min(end));
         let from_log_starts = misread(LOG_STARTS).map(|offset| offset.min(start));

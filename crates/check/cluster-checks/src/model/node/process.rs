@@ -73,7 +73,7 @@ impl RequestedDeletions {
         }
     }
 
-    pub fn withdraw(&mut self, offset: i64) {
+    pub(crate) fn withdraw(&mut self, offset: i64) {
         self.remove(offset);
     }
 
@@ -148,14 +148,14 @@ impl Process {
     }
 
     /// When the process last compacted any log other than this partition's.
-    pub fn last_compaction_of_other_log(&self, partition: &TopicPartition) -> Time {
+    pub(crate) fn last_compaction_of_other_log(&self, partition: &TopicPartition) -> Time {
         self.last_compaction
             .as_ref()
             .filter(|(last, _)| last != partition)
             .map_or(self.other_log_compacted_at, |(_, at)| *at)
     }
 
-    pub fn note_closed_listener(&mut self) {
+    pub(crate) fn note_closed_listener(&mut self) {
         if self.stage == ProcessStage::Working {
             self.stage = ProcessStage::Stopping;
         }
@@ -247,7 +247,7 @@ impl Process {
 
     /// Records that the process has applied a metadata batch that ends at `last`. The disk may have failed operations
     /// until `failing_until`, perhaps those of a snapshot, so records from before that time are not counted.
-    pub fn record_metadata_batch(&mut self, last: Offset, records: &[Bytes], at: Time, failing_until: Time) {
+    pub(crate) fn record_metadata_batch(&mut self, last: Offset, records: &[Bytes], at: Time, failing_until: Time) {
         self.applied_offset = last;
         if let Some(leading) = &mut self.quorum_leadership {
             while let Some((offset, written_at)) = leading.written.front().copied()
@@ -270,7 +270,7 @@ impl Process {
     }
 
     /// Forgets the transactions whose completion is committed.
-    pub fn prune_completed_transactions(&mut self, partitions: &Partitions) {
+    pub(crate) fn prune_completed_transactions(&mut self, partitions: &Partitions) {
         for (name, coordinator) in &mut self.coordinators {
             if let Some(replica) = partitions.get(name).and_then(|partition| partition.replica(self.node)) {
                 coordinator.prune_completed_below(replica.current_high_watermark());

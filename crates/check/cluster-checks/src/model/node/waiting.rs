@@ -32,12 +32,12 @@ impl WaitingRequests {
     }
 
     /// The requests of one API about a group or a transactional id.
-    pub fn requests_for<R: Request>(&self, name: &str) -> impl Iterator<Item = &R> {
+    pub(crate) fn requests_for<R: Request>(&self, name: &str) -> impl Iterator<Item = &R> {
         self.messages_for(name).map(|(_, request)| request)
     }
 
     /// The requests of one API about a group or a transactional id, each with the message that carried it.
-    pub fn messages_for<R: Request>(&self, name: &str) -> impl Iterator<Item = (&WireMessage, &R)> {
+    pub(crate) fn messages_for<R: Request>(&self, name: &str) -> impl Iterator<Item = (&WireMessage, &R)> {
         let requests = self.0.get(name).into_iter().flatten().filter(|request| request.frame.api == R::KEY);
         requests.filter_map(|request| Some((&**request, request.decode()?)))
     }

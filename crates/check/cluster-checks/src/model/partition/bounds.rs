@@ -7,7 +7,7 @@ use protocol::batch::BatchHeader;
 use protocol::{LeaderEpoch, Offset};
 
 /// Timestamps are rounded up to a multiple of this, so that few batches add a step to the bound.
-pub const TIMESTAMP_STEP_MS: i64 = 100;
+pub(crate) const TIMESTAMP_STEP_MS: i64 = 100;
 
 /// A step of the timestamp bound, which rises like a staircase: no batch before the next step has a timestamp above
 /// `newest_ms`.
@@ -46,7 +46,7 @@ pub struct BatchBounds {
 }
 
 impl BatchBounds {
-    pub fn record_batch(&mut self, epoch: LeaderEpoch, base: Offset, header: &BatchHeader) {
+    pub(crate) fn record_batch(&mut self, epoch: LeaderEpoch, base: Offset, header: &BatchHeader) {
         // For a batch without a timestamp, a broker uses another time, which is not known here.
         let batch_ms = if header.max_timestamp.0 < 0 { i64::MAX } else { header.max_timestamp.0 };
         let rounded_ms = batch_ms.saturating_add(TIMESTAMP_STEP_MS - batch_ms % TIMESTAMP_STEP_MS);
@@ -89,17 +89,17 @@ impl BatchBounds {
     }
 
     /// The step that covers the last batch below `end`.
-    pub fn step_below(&self, end: Offset) -> Option<TimestampStep> {
+    pub(crate) fn step_below(&self, end: Offset) -> Option<TimestampStep> {
         self.steps[..self.steps.partition_point(|step| step.base < end)].last().copied()
     }
 
     /// An upper bound for the timestamps of the batches below `end`.
-    pub fn newest_below(&self, end: Offset) -> i64 {
+    pub(crate) fn newest_below(&self, end: Offset) -> i64 {
         self.step_below(end).map_or(i64::MAX, |step| step.newest_ms)
     }
 
     /// The producers whose transaction may have no marker below `end`, each with the transaction's first offset.
-    pub fn open_transactions_below(&self, end: Offset) -> SortedMap<i64, Offset> {
+    pub(crate) fn open_transactions_below(&self, end: Offset) -> SortedMap<i64, Offset> {
         let mut undecided = self.open.clone();
         for ended in self.ended.iter().rev().take_while(|ended| ended.marker >= end) {
             let first = undecided.entry(ended.producer).or_insert(ended.first);

@@ -32,7 +32,7 @@ pub struct FirstAppend {
 
 impl FirstAppend {
     /// The batch's producer id, if the batch is a transaction marker.
-    pub fn marker_producer(&self) -> Option<i64> {
+    pub(crate) fn marker_producer(&self) -> Option<i64> {
         self.producer.filter(|batch| batch.base_sequence < 0).map(|batch| batch.id)
     }
 }
@@ -104,13 +104,13 @@ pub struct CommittedLog {
 
 impl CommittedLog {
     /// The elections after this epoch that have, or may have, lost records.
-    pub fn losses_after(&self, epoch: LeaderEpoch) -> impl Iterator<Item = &LossyElection> {
+    pub(crate) fn losses_after(&self, epoch: LeaderEpoch) -> impl Iterator<Item = &LossyElection> {
         self.elections.iter().map(|election| &election.loss).filter(move |loss| loss.leader_epoch > epoch)
     }
 
     /// The first lossy election after `epoch` that lost offsets at or below `offset`. A replica that is still in
     /// `epoch` may then hold another record at `offset` than the committed one.
-    pub fn election_that_replaced(&self, epoch: LeaderEpoch, offset: Offset) -> Option<&LossyElection> {
+    pub(crate) fn election_that_replaced(&self, epoch: LeaderEpoch, offset: Offset) -> Option<&LossyElection> {
         self.losses_after(epoch).find(|election| election.offsets.start <= offset)
     }
 
@@ -120,7 +120,11 @@ impl CommittedLog {
     }
 
     /// The first committed batch in these offsets that the replica lacks, or holds with different content.
-    pub fn first_mismatch(&self, replica: &Replica, offsets: impl RangeBounds<Offset>) -> Option<CommittedMismatch> {
+    pub(crate) fn first_mismatch(
+        &self,
+        replica: &Replica,
+        offsets: impl RangeBounds<Offset>,
+    ) -> Option<CommittedMismatch> {
         self.batches.range(offsets).find_map(|(base, committed)| match replica.stored.content_at(*base) {
             OffsetContent::Batch(held) if self.is_copy_of(held, *committed) => None,
             OffsetContent::Unseen => None,
@@ -129,7 +133,7 @@ impl CommittedLog {
     }
 
     /// Whether a replica's batch is the `committed` one.
-    pub fn is_copy_of(&self, held: HeldBatch, committed: HeldBatch) -> bool {
+    pub(crate) fn is_copy_of(&self, held: HeldBatch, committed: HeldBatch) -> bool {
         held == committed || self.has_lost_epochs && HeldBatch { epoch: committed.epoch, ..held } == committed
     }
 
@@ -143,13 +147,13 @@ impl CommittedLog {
     }
 
     /// The last committed batch that begins below this offset, even if it was compacted or deleted.
-    pub fn last_committed_below(&self, offset: Offset) -> Option<FirstAppend> {
+    pub(crate) fn last_committed_below(&self, offset: Offset) -> Option<FirstAppend> {
         let mut appends = self.first_appends.range(..(offset.min(self.committed_end.0), LeaderEpoch::NONE));
         appends.rfind(|((base, epoch), _)| self.origins.epoch_at(*base) == Some(*epoch)).map(|(_, append)| *append)
     }
 
     /// Whether a node was neither in the ISR nor in the ELR just before this leader epoch.
-    pub fn was_outside_isr_and_elr(&self, node: NodeId, epoch: LeaderEpoch) -> bool {
+    pub(crate) fn was_outside_isr_and_elr(&self, node: NodeId, epoch: LeaderEpoch) -> bool {
         self.electable.range(..epoch).next_back().is_some_and(|(_, electable)| !electable.contains(&node))
     }
 
@@ -164,12 +168,12 @@ impl CommittedLog {
     }
 
     /// Records that a replica may have compacted or deleted the batches below `end`.
-    pub fn record_removal_below(&mut self, end: Offset) {
+    pub(crate) fn record_removal_below(&mut self, end: Offset) {
         self.cleaned_below = self.cleaned_below.max(OffsetOrZero(end));
         self.batches.remove_below(&self.cleaned_below.0);
     }
 
-    pub fn record_compaction(&mut self, node: NodeId, end: Offset) {
+    pub(crate) fn record_compaction(&mut self, node: NodeId, end: Offset) {
         self.record_removal_below(end);
         self.compacted_below = self.compacted_below.max(OffsetOrZero(end));
         for election in &mut self.elections {
@@ -178,7 +182,7 @@ impl CommittedLog {
     }
 
     /// Records a state that the controller has committed. Returns whether the state is new.
-    pub fn record_state(&mut self, state: CommittedState, eligible: &[NodeId]) -> bool {
+    pub(crate) fn record_state(&mut self, state: CommittedState, eligible: &[NodeId]) -> bool {
         // A restarted quorum leader reports old states again.
         if self.states.last().is_some_and(|known| known.partition_epoch >= state.partition_epoch) {
             return false;

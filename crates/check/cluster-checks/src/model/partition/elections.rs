@@ -34,7 +34,7 @@ const UNCLEAN_ELECTION: i8 = 1;
 
 impl Model {
     /// Records an ElectLeaders request. It permits one unclean election in each partition that it names.
-    pub fn record_election_request(&mut self, request: &ElectLeadersRequest) {
+    pub(crate) fn record_election_request(&mut self, request: &ElectLeadersRequest) {
         if request.election_type != UNCLEAN_ELECTION {
             return;
         }
@@ -51,7 +51,7 @@ impl Model {
     /// Withdraws the permission in each partition for which the response rejects the request. The permission stays if
     /// the controller has just elected uncleanly, because it may have read the request twice and accepted the first
     /// copy.
-    pub fn record_election_response(&mut self, request: &ElectLeadersRequest, response: &ElectLeadersResponse) {
+    pub(crate) fn record_election_response(&mut self, request: &ElectLeadersRequest, response: &ElectLeadersResponse) {
         // After these errors the controller may have elected, or may still get the request.
         const UNCERTAIN: [ErrorCode; 4] =
             [ErrorCode::None, ErrorCode::RequestTimedOut, ErrorCode::NotController, ErrorCode::UnknownServerError];
@@ -236,7 +236,7 @@ impl CommittedLog {
     /// already lost these offsets, adds the batches to those losses. Returns the end of the offsets that survive.
     ///
     /// Without the leader's `replica`, only the batches of its own epoch are known.
-    pub fn apply_later_elections(
+    pub(crate) fn apply_later_elections(
         &mut self,
         replica: Option<&Replica>,
         epoch: LeaderEpoch,
@@ -270,7 +270,7 @@ impl CommittedLog {
 
     /// The offset below which the leader of `epoch` must have all committed records. A node that was disconnected may
     /// report late that it leads an epoch that is already over. That node need not have what later leaders committed.
-    pub fn required_end_of(&self, epoch: LeaderEpoch) -> Offset {
+    pub(crate) fn required_end_of(&self, epoch: LeaderEpoch) -> Offset {
         let mut required_end = self.committed_end.max(self.acknowledged_end).0;
         if self.leaders.iter().any(|(later, (_, end))| *later > epoch && *end > Offset::NONE) {
             let own = self.leaders.range(..=epoch).map(|(led, (_, end))| self.end_after_losses(*led, *end)).max();

@@ -91,14 +91,14 @@ impl Lineage {
         self.epochs.entry(epoch).or_insert(new);
     }
 
-    pub fn record_high_watermark(&mut self, epoch: LeaderEpoch, high_watermark: Offset) {
+    pub(crate) fn record_high_watermark(&mut self, epoch: LeaderEpoch, high_watermark: Offset) {
         if let Some(known) = self.epochs.get_mut(&epoch) {
             known.high_watermark = known.high_watermark.max(high_watermark);
         }
     }
 
     /// Records that the leader of `epoch` writes the offsets `base..next`.
-    pub fn record_write(&mut self, epoch: LeaderEpoch, base: Offset, next: Offset, at: Time) -> WriteStamp {
+    pub(crate) fn record_write(&mut self, epoch: LeaderEpoch, base: Offset, next: Offset, at: Time) -> WriteStamp {
         self.serial += 1;
         self.has_unobserved_batches |= !self.epochs.contains_key(&epoch);
         if let Some(known) = self.epochs.get_mut(&epoch) {
@@ -111,7 +111,7 @@ impl Lineage {
     }
 
     /// Records that a replica whose log ends in the epoch `last` has compacted the log below `end`.
-    pub fn record_compaction(&mut self, last: LeaderEpoch, mut end: Offset) {
+    pub(crate) fn record_compaction(&mut self, last: LeaderEpoch, mut end: Offset) {
         let mut next = Some(last);
         while let Some(epoch) = next.and_then(|epoch| self.epochs.get_mut(&epoch)) {
             epoch.compacted = epoch.compacted.max(end);
@@ -122,7 +122,7 @@ impl Lineage {
 
     /// Records that a node has compacted or fetched these offsets. A fetch is ignored if no replica has compacted its
     /// offsets.
-    pub fn add_gaps(&mut self, node: NodeId, offsets: Range<Offset>, origin: GapOrigin) {
+    pub(crate) fn add_gaps(&mut self, node: NodeId, offsets: Range<Offset>, origin: GapOrigin) {
         if matches!(origin, GapOrigin::Compacted(..)) {
             self.compacted_below = self.compacted_below.max(Some(offsets.end));
         }
@@ -133,13 +133,13 @@ impl Lineage {
 
     /// Whether a node may lack the record at `offset`, because it compacted that offset or fetched it after a
     /// compaction.
-    pub fn may_have_gap(&self, node: NodeId, offset: Offset) -> bool {
+    pub(crate) fn may_have_gap(&self, node: NodeId, offset: Offset) -> bool {
         Some(offset) < self.compacted_below
             && self.gaps.iter().any(|it| it.node == node && it.offsets.contains(&offset))
     }
 
     /// Whether the last time that a node fetched a batch, the source may have lacked the batch because of compaction.
-    pub fn has_copied_gap(&self, node: NodeId, batch: WriteStamp) -> bool {
+    pub(crate) fn has_copied_gap(&self, node: NodeId, batch: WriteStamp) -> bool {
         let mut has_copied = false;
         self.trace_gaps(batch.offset, batch, |gaps, lacks| {
             if gaps.node == node && matches!(gaps.origin, GapOrigin::Copied(_)) {
@@ -175,7 +175,7 @@ impl Lineage {
     }
 
     /// The log whose last batch has this epoch, or `None` if the epoch's election was not observed.
-    pub fn view_of_epoch(&self, last: LeaderEpoch) -> Option<LogView<'_>> {
+    pub(crate) fn view_of_epoch(&self, last: LeaderEpoch) -> Option<LogView<'_>> {
         Some(LogView { lineage: self, last_epoch: last, epoch: self.epochs.get(&last)? })
     }
 }
@@ -228,7 +228,7 @@ impl LogView<'_> {
 
     /// Whether this log's leader may lack the record at `offset`, because the leader or a replica that it fetched from
     /// compacted the record while having the `later` record.
-    pub fn may_lack_by_compaction(self, offset: Offset, later: WriteStamp) -> bool {
+    pub(crate) fn may_lack_by_compaction(self, offset: Offset, later: WriteStamp) -> bool {
         let mut leader_lacks = false;
         self.lineage.trace_gaps(offset, later, |gaps, lacks| {
             if gaps.node == self.epoch.leader {
@@ -239,18 +239,18 @@ impl LogView<'_> {
     }
 
     /// The offset up to which the leader of the parent epoch has committed this log.
-    pub fn inherited_high_watermark(self) -> Offset {
+    pub(crate) fn inherited_high_watermark(self) -> Offset {
         let parent = self.epoch.parent.and_then(|parent| self.lineage.epochs.get(&parent));
         parent.map_or(Offset::ZERO, |parent| parent.high_watermark.min(self.epoch.start))
     }
 
     /// Whether the epochs of all offsets in this log are known.
-    pub const fn has_all_epochs(self) -> bool {
+    pub(crate) const fn has_all_epochs(self) -> bool {
         self.epoch.is_whole
     }
 
     /// Whether the write of every batch in this log was observed.
-    pub const fn is_fully_observed(self) -> bool {
+    pub(crate) const fn is_fully_observed(self) -> bool {
         self.epoch.is_whole || !self.lineage.has_unobserved_batches
     }
 }

@@ -64,7 +64,7 @@ impl Partition {
         self.replicas.get(&node).filter(|replica| replica.stored.exists)
     }
 
-    pub fn ensure_replica(&mut self, node: NodeId) -> &mut Replica {
+    pub(crate) fn ensure_replica(&mut self, node: NodeId) -> &mut Replica {
         self.replicas.entry(node).or_insert_with(|| Replica::new(self.name.clone()))
     }
 
@@ -122,7 +122,7 @@ impl Partition {
     }
 
     /// Closes or reopens the data-loss events, after an event that may have changed a replica.
-    pub fn update_data_losses(&mut self, event: &Stamped) {
+    pub(crate) fn update_data_losses(&mut self, event: &Stamped) {
         for election in &mut self.committed.elections {
             election.observe(event, &self.replicas);
         }
@@ -172,7 +172,7 @@ impl Partitions {
     }
 
     /// Returns the id of a partition, and adds the partition if it is new.
-    pub fn ensure_id(&mut self, name: &TopicPartition) -> PartitionId {
+    pub(crate) fn ensure_id(&mut self, name: &TopicPartition) -> PartitionId {
         *self.ids.get_or_insert_with(name, || {
             self.all.push(Partition {
                 name: name.clone(),
@@ -186,7 +186,7 @@ impl Partitions {
     }
 
     /// Returns a partition, and adds the partition if it is new.
-    pub fn ensure(&mut self, name: &TopicPartition) -> &mut Partition {
+    pub(crate) fn ensure(&mut self, name: &TopicPartition) -> &mut Partition {
         let id = self.ensure_id(name);
         &mut self[id]
     }
@@ -201,12 +201,12 @@ impl Partitions {
         self.all.iter_mut()
     }
 
-    pub fn replicas_on(&mut self, node: NodeId) -> impl Iterator<Item = &mut Replica> {
+    pub(crate) fn replicas_on(&mut self, node: NodeId) -> impl Iterator<Item = &mut Replica> {
         self.iter_mut().filter_map(move |partition| partition.replicas.get_mut(&node))
     }
 
     /// Replaces a node's replica of `former` by a replica of `id`, the same partition in a recreated topic.
-    pub fn replace_replica(&mut self, node: NodeId, former: PartitionId, id: PartitionId) {
+    pub(crate) fn replace_replica(&mut self, node: NodeId, former: PartitionId, id: PartitionId) {
         let [former, new] = self.all.get_disjoint_mut([former.0, id.0]).expect("two different partitions");
         new.ensure_replica(node).take_over_from(former.ensure_replica(node));
     }

@@ -45,7 +45,7 @@ impl Origins {
 
     /// Whether a known batch contains this offset. For any other offset, the getters below answer for the batch before
     /// it.
-    pub fn has_batch_at(&self, offset: Offset) -> bool {
+    pub(crate) fn has_batch_at(&self, offset: Offset) -> bool {
         let next = self.covered.partition_point(|it| it.end <= offset);
         self.covered.get(next).is_some_and(|it| it.contains(&offset))
     }
@@ -58,7 +58,7 @@ impl Origins {
         Some(self.run_at(offset)?.epoch)
     }
 
-    pub fn producer_at(&self, offset: Offset) -> Option<i64> {
+    pub(crate) fn producer_at(&self, offset: Offset) -> Option<i64> {
         self.run_at(offset)?.producer
     }
 }

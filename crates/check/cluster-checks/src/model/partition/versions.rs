@@ -44,7 +44,7 @@ impl<T> Versions<T> {
     }
 
     /// The values that any leader has written, newest first.
-    pub fn all_values(&self) -> impl Iterator<Item = &T> {
+    pub(crate) fn all_values(&self) -> impl Iterator<Item = &T> {
         self.list.iter().rev().filter_map(|(_, value)| value.as_ref())
     }
 
@@ -65,7 +65,7 @@ impl<T> Versions<T> {
 
     /// The exemption for a leader that lacks the newest value for which `is_relevant` is true. It applies if compaction
     /// has removed that value in favour of a later version, and an election has then lost the later version.
-    pub fn compaction_loss_reason(&self, view: LogView<'_>, is_relevant: impl Fn(&T) -> bool) -> Option<Reason> {
+    pub(crate) fn compaction_loss_reason(&self, view: LogView<'_>, is_relevant: impl Fn(&T) -> bool) -> Option<Reason> {
         let is_lost = |stamp: WriteStamp| view.holds(stamp) == Some(false);
         let is_skipped =
             |(stamp, value): &&Version<T>| is_lost(*stamp) || value.as_ref().is_some_and(|it| !is_relevant(it));
@@ -82,13 +82,13 @@ impl<T> Versions<T> {
 
     /// Whether the leader may lack `version`, because it or a replica that it fetched from compacted the version while
     /// having a later one.
-    pub fn may_lack_by_compaction(&self, view: LogView<'_>, version: WriteStamp) -> bool {
+    pub(crate) fn may_lack_by_compaction(&self, view: LogView<'_>, version: WriteStamp) -> bool {
         let mut stamps = self.list.iter().rev().map(|(stamp, _)| stamp);
         stamps.any(|later| later.offset > version.offset && view.may_lack_by_compaction(version.offset, *later))
     }
 
     /// The key's state in the part of a log below `end`.
-    pub fn state_below(&self, view: LogView<'_>, end: Offset) -> Option<KeyState<'_, T>> {
+    pub(crate) fn state_below(&self, view: LogView<'_>, end: Offset) -> Option<KeyState<'_, T>> {
         match self.in_log(view).find(|version| version.is_none_or(|(stamp, _)| stamp.offset < end)) {
             Some(version) => version.map(state),
             None => Some(None),
@@ -96,17 +96,17 @@ impl<T> Versions<T> {
     }
 
     /// The key's newest state in a log, committed or not.
-    pub fn newest_state(&self, view: LogView<'_>) -> Option<KeyState<'_, T>> {
+    pub(crate) fn newest_state(&self, view: LogView<'_>) -> Option<KeyState<'_, T>> {
         self.state_below(view, Offset(i64::MAX))
     }
 
     /// The key's newest value in a log; `None` if the key is absent or its state is unknown.
-    pub fn newest_value(&self, view: LogView<'_>) -> Option<&T> {
+    pub(crate) fn newest_value(&self, view: LogView<'_>) -> Option<&T> {
         self.newest_state(view)?.map(|(_, value)| value)
     }
 
     /// The key's state just below the offset `from`, and all its later states.
-    pub fn states_since(&self, view: LogView<'_>, from: Offset) -> Option<KeyStates<'_, T>> {
+    pub(crate) fn states_since(&self, view: LogView<'_>, from: Offset) -> Option<KeyStates<'_, T>> {
         let mut states = KeyStates { list: Vec::new(), committed: view.epoch.high_watermark.max(from) };
         for version in self.in_log(view) {
             let version = version?;
@@ -148,7 +148,7 @@ impl<'a, T> KeyStates<'a, T> {
     }
 
     /// Whether the condition holds for a value that is committed by now.
-    pub fn any_committed(&self, holds: impl Fn(&T) -> bool) -> bool {
+    pub(crate) fn any_committed(&self, holds: impl Fn(&T) -> bool) -> bool {
         self.list.iter().flatten().any(|(stamp, value)| stamp.offset < self.committed && holds(value))
     }
 }

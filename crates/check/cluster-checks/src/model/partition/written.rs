@@ -53,7 +53,7 @@ pub enum WriteKind {
 
 impl ProducerWrite {
     /// Returns `None` if the batch has no producer id, or is a marker that cannot be read.
-    pub fn from_batch(batch: &Batch) -> Option<Self> {
+    pub(crate) fn from_batch(batch: &Batch) -> Option<Self> {
         let header = &batch.header;
         if !header.has_producer() {
             return None;
@@ -72,13 +72,13 @@ impl ProducerWrite {
     }
 
     /// Whether the producer has an open transaction after this batch.
-    pub const fn leaves_transaction_open(self) -> bool {
+    pub(crate) const fn leaves_transaction_open(self) -> bool {
         matches!(self.kind, WriteKind::Records { is_transactional: true, .. })
     }
 }
 
 /// Reads the records of an uncompressed batch that a broker has built. Their offsets are relative to the batch's base.
-pub fn read_relative_records(batch: &Batch) -> Option<Vec<LogRecord>> {
+pub(crate) fn read_relative_records(batch: &Batch) -> Option<Vec<LogRecord>> {
     let mut records = Vec::new();
     read_batch_records(&Bytes::from(batch.bytes.to_vec()), &mut records)?;
     for record in records.iter_mut() {
@@ -127,12 +127,12 @@ pub struct WrittenLog {
 
 impl WrittenLog {
     /// Records that the leader of `epoch` has moved its high watermark.
-    pub fn record_high_watermark(&mut self, epoch: LeaderEpoch, to: Offset) {
+    pub(crate) fn record_high_watermark(&mut self, epoch: LeaderEpoch, to: Offset) {
         self.lineage.record_high_watermark(epoch, to);
         self.highest_high_watermark = self.highest_high_watermark.max(Some(to));
     }
 
-    pub fn record_producer_write(&mut self, stamp: WriteStamp, producer: i64, written: ProducerWrite) {
+    pub(crate) fn record_producer_write(&mut self, stamp: WriteStamp, producer: i64, written: ProducerWrite) {
         self.producers.entry(producer).or_default().push(stamp, Some(written));
         if let WriteKind::Marker { commits, .. } = written.kind {
             self.markers.entry((producer, stamp.offset)).or_default().push(Marker { stamp, commits });
@@ -167,7 +167,12 @@ impl WrittenLog {
     }
 
     /// The last batch of a producer in the part of a log below `end`; `None` if that is not known.
-    pub fn last_write_of(&self, view: LogView<'_>, producer: i64, end: Offset) -> Option<KeyState<'_, ProducerWrite>> {
+    pub(crate) fn last_write_of(
+        &self,
+        view: LogView<'_>,
+        producer: i64,
+        end: Offset,
+    ) -> Option<KeyState<'_, ProducerWrite>> {
         match self.producers.get(&producer) {
             Some(versions) => versions.state_below(view, end),
             None => view.is_fully_observed().then_some(None),
@@ -176,7 +181,7 @@ impl WrittenLog {
 
     /// The base sequence that the next batch of a producer id and epoch must have in the part of a log below `end`, and
     /// the position of the batch from which that follows. Returns `None` if it is not known.
-    pub fn next_sequence(
+    pub(crate) fn next_sequence(
         &self,
         view: LogView<'_>,
         (producer, epoch): (i64, i16),
@@ -200,7 +205,13 @@ impl WrittenLog {
     }
 
     /// How the transaction that contains the offset `record` ends in the part of a log below `end`.
-    pub fn transaction_end(&self, view: LogView<'_>, producer: i64, record: Offset, end: Offset) -> TransactionEnd {
+    pub(crate) fn transaction_end(
+        &self,
+        view: LogView<'_>,
+        producer: i64,
+        record: Offset,
+        end: Offset,
+    ) -> TransactionEnd {
         for (_, markers) in self.markers.range((producer, record)..(producer, end.max(record))) {
             for marker in markers {
                 match view.holds(marker.stamp) {
@@ -215,13 +226,13 @@ impl WrittenLog {
 
     /// Whether a node may have the records of a transaction without its marker. The node's own cleaner removes the
     /// marker last, so this can happen only if the node fetched from a replica that had already compacted the marker.
-    pub fn may_lack_marker(&self, node: NodeId, marker: Marker) -> bool {
+    pub(crate) fn may_lack_marker(&self, node: NodeId, marker: Marker) -> bool {
         self.lineage.has_copied_gap(node, marker.stamp)
     }
 
     /// Whether the leader may lack a transactional record, because a replica compacted the record while it had a later
     /// marker of that producer, and this log lacks that marker.
-    pub fn was_compacted_for_lost_marker(&self, view: LogView<'_>, producer: i64, record: Offset) -> bool {
+    pub(crate) fn was_compacted_for_lost_marker(&self, view: LogView<'_>, producer: i64, record: Offset) -> bool {
         let mut later_markers =
             self.markers.range((producer, record)..(producer, Offset(i64::MAX))).flat_map(|(_, all)| all);
         later_markers
@@ -229,7 +240,7 @@ impl WrittenLog {
     }
 
     /// The exemption for a leader that no longer knows this batch of a producer, if there is one.
-    pub fn forgotten_batch_reason(&self, producer: i64, stamp: WriteStamp) -> Option<Reason> {
+    pub(crate) fn forgotten_batch_reason(&self, producer: i64, stamp: WriteStamp) -> Option<Reason> {
         if self.producers_expired_at.get(&producer).is_some_and(|at| *at >= stamp.at) {
             return Some(PRODUCER_EXPIRED);
         }

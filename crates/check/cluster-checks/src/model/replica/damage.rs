@@ -43,13 +43,13 @@ pub struct LogDamage {
 impl LogDamage {
     /// Forgets the damaged files at a process start, when the disk shows them anew. What earlier processes have derived
     /// from corrupt bytes stays.
-    pub fn forget_files(&mut self) {
+    pub(crate) fn forget_files(&mut self) {
         self.segments.clear();
         self.has_damaged_epochs = false;
     }
 
     /// Adds damage that is on the disk when a process starts.
-    pub fn add_found_at_start(&mut self, file: LogFile, damage: &Damage, disk: &HostDisk) {
+    pub(crate) fn add_found_at_start(&mut self, file: LogFile, damage: &Damage, disk: &HostDisk) {
         let dir = damage.path.rsplit_once('/').map_or("", |(dir, _)| dir);
         let damaged_base = parse_base_offset(&damage.path);
         let names = disk.files.keys().filter(|path| path.rsplit_once('/').is_some_and(|(of, _)| of == dir));
@@ -81,7 +81,7 @@ impl LogDamage {
     }
 
     /// Records that the log was opened with the log end offset `end`.
-    pub fn record_open(&mut self, at: Time, end: Offset) {
+    pub(crate) fn record_open(&mut self, at: Time, end: Offset) {
         self.record_truncation(at, end);
         if std::mem::take(&mut self.has_damaged_epochs) {
             self.misread_epochs = Some(end);
@@ -89,7 +89,7 @@ impl LogDamage {
     }
 
     /// Records that the log was truncated to `to`, and that the replica has rebuilt its producer state from the rest.
-    pub fn record_truncation(&mut self, at: Time, to: Offset) {
+    pub(crate) fn record_truncation(&mut self, at: Time, to: Offset) {
         self.misread_epochs = self.misread_epochs.map(|below| below.min(to));
         self.misread_batches.take_if(|misread| to <= misread.start);
         for segment in self.segments.iter_mut().filter(|it| it.removed_at == Time::NEVER) {
@@ -110,7 +110,7 @@ impl LogDamage {
     }
 
     /// Records the log start offset. Damage below it has been deleted.
-    pub fn record_log_start(&mut self, at: Time, start: Offset) {
+    pub(crate) fn record_log_start(&mut self, at: Time, start: Offset) {
         self.misread_epochs.take_if(|below| *below <= start);
         self.misread_batches.take_if(|misread| misread.end <= start);
         for segment in self.segments.iter_mut().filter(|it| it.end <= start) {
@@ -118,28 +118,28 @@ impl LogDamage {
         }
     }
 
-    pub fn record_compaction(&mut self, end: Offset) {
+    pub(crate) fn record_compaction(&mut self, end: Offset) {
         self.compacted_below = self.compacted_below.max(Some(end));
     }
 
     /// Whether the replica has rebuilt its state from corrupt batches. The log may then lack batches of its epochs, or
     /// the replica may not know them.
-    pub const fn has_misread_batches(&self) -> bool {
+    pub(crate) const fn has_misread_batches(&self) -> bool {
         self.misread_batches.is_some()
     }
 
-    pub const fn has_misread_epochs(&self) -> bool {
+    pub(crate) const fn has_misread_epochs(&self) -> bool {
         self.misread_epochs.is_some()
     }
 
     /// The exemption for a read at `offset` that began at `since`, if the read may have met damage.
-    pub fn read_exemption(&self, offset: Offset, since: Time) -> Option<Reason> {
+    pub(crate) fn read_exemption(&self, offset: Offset, since: Time) -> Option<Reason> {
         self.segments_at(offset, since).next().map(|_| DAMAGED)
     }
 
     /// The exemption for a wrong index entry at `offset`, if an index there is damaged. A corrupt batch exempts no
     /// wrong entry, because the broker must detect that corruption.
-    pub fn index_exemption(&self, offset: Offset, since: Time) -> Option<Reason> {
+    pub(crate) fn index_exemption(&self, offset: Offset, since: Time) -> Option<Reason> {
         self.segments_at(offset, since).any(|it| it.is_index).then_some(DAMAGED)
     }
 
@@ -152,7 +152,7 @@ impl LogDamage {
     }
 
     /// The exemption for a read of the whole log that began at `since`, if the log has had damage since then.
-    pub fn full_scan_exemption(&self, since: Time) -> Option<Reason> {
+    pub(crate) fn full_scan_exemption(&self, since: Time) -> Option<Reason> {
         self.segments.iter().any(|it| it.removed_at >= since).then_some(DAMAGED)
     }
 }

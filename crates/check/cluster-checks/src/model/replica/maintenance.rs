@@ -171,7 +171,7 @@ impl Maintenance {
 
     /// Records that a producer expired when the log's next offset was `next`. `end` is the end of the completed
     /// appends.
-    pub fn expire_producer(&mut self, id: i64, next: Offset, end: Offset) {
+    pub(crate) fn expire_producer(&mut self, id: i64, next: Offset, end: Offset) {
         self.producers.remove(&id);
         if next > end {
             self.expired.insert(id, next);

@@ -139,28 +139,28 @@ impl Replica {
     }
 
     /// Since when the replica has been the leader without interruption, over any number of epochs.
-    pub fn leader_since(&self) -> Option<Time> {
+    pub(crate) fn leader_since(&self) -> Option<Time> {
         self.role.holds_since(Time::ZERO, Role::is_leader)
     }
 
-    pub fn current_role(&self) -> ReplicaRole {
+    pub(crate) fn current_role(&self) -> ReplicaRole {
         self.role.now().kind
     }
 
     /// Whether this replica's records are certainly in the log of the leader of `epoch`. A follower learns a new epoch
     /// before it truncates its log, and until then it may serve records that the election has lost.
-    pub fn agrees_with_leader_of(&self, epoch: LeaderEpoch) -> bool {
+    pub(crate) fn agrees_with_leader_of(&self, epoch: LeaderEpoch) -> bool {
         self.current_role() == ReplicaRole::Leader || self.stored.last_epoch() == epoch
     }
 
     /// The high watermark, or [`Offset::NONE`] until the current process has reported one.
-    pub fn current_high_watermark(&self) -> Offset {
+    pub(crate) fn current_high_watermark(&self) -> Offset {
         self.process_high_watermark.min(*self.high_watermark.now())
     }
 
     /// The first offset that a consumer takes from the batch at `base`. A consumer skips the records below the log
     /// start.
-    pub fn first_served_offset(&self, base: Offset) -> Offset {
+    pub(crate) fn first_served_offset(&self, base: Offset) -> Offset {
         let start = *self.start.now();
         let has_start = self.stored.batches(base, base.plus(1)).any(|(_, batch)| start <= batch.last);
         if has_start { base.max(start) } else { base }
@@ -168,7 +168,7 @@ impl Replica {
 
     /// Notes that a fault has damaged a file of the node. That affects this log only if the replica may still read the
     /// file.
-    pub fn note_damaged_file(&mut self, file: &DamagedFile) {
+    pub(crate) fn note_damaged_file(&mut self, file: &DamagedFile) {
         if file.is_read_by(&self.partition, self.is_open) {
             self.stored.add_loss_cause(LossCause::Damage);
         }
@@ -176,7 +176,7 @@ impl Replica {
 
     /// Continues the history of `former`, the node's replica in an earlier topic of the same name. Only the partition
     /// name and the stored log stay with each replica.
-    pub fn take_over_from(&mut self, former: &mut Self) {
+    pub(crate) fn take_over_from(&mut self, former: &mut Self) {
         std::mem::swap(self, former);
         std::mem::swap(&mut self.partition, &mut former.partition);
         std::mem::swap(&mut self.stored, &mut former.stored);
@@ -200,7 +200,7 @@ impl Replica {
 
     /// The end of a compaction gap that may begin at `offset`. A read at `offset` certainly finds a batch if the read
     /// may go beyond the returned offset.
-    pub fn last_possible_gap(&self, offset: Offset) -> Offset {
+    pub(crate) fn last_possible_gap(&self, offset: Offset) -> Offset {
         self.truncated_in_gap_at.map_or(offset, |end| end.max(offset))
     }
 
@@ -211,7 +211,7 @@ impl Replica {
     }
 
     /// Forgets the log's last epoch, so that it is no longer known which batches the replica has.
-    pub fn forget_epochs(&mut self) {
+    pub(crate) fn forget_epochs(&mut self) {
         self.last_epoch = None;
         self.role_epoch = LeaderEpoch::NONE;
     }

@@ -143,7 +143,7 @@ impl StoredLog {
     }
 
     /// What the replica holds at `base`, the first offset of a batch.
-    pub fn content_at(&self, base: Offset) -> OffsetContent {
+    pub(crate) fn content_at(&self, base: Offset) -> OffsetContent {
         if let Some((_, batch)) = self.batches.get(self.count_batches_before(base)).filter(|(found, _)| *found == base)
         {
             OffsetContent::Batch(*batch)
@@ -155,18 +155,18 @@ impl StoredLog {
     }
 
     /// The base offset of this batch, if it is known to be one of the last five batches of its producer.
-    pub fn offset_of_recent_batch(&self, batch: ProducerBatch) -> Option<Offset> {
+    pub(crate) fn offset_of_recent_batch(&self, batch: ProducerBatch) -> Option<Offset> {
         self.producers.get(&batch.id)?.iter().find(|(known, _)| *known == batch).map(|(_, at)| *at)
     }
 
     /// The base offset of a producer's last batch that is not a marker, if that is among its last five batches.
-    pub fn last_data_offset_of(&self, id: i64) -> Option<Offset> {
+    pub(crate) fn last_data_offset_of(&self, id: i64) -> Option<Offset> {
         self.producers.get(&id)?.iter().rfind(|(batch, _)| batch.base_sequence >= 0).map(|(_, at)| *at)
     }
 
     /// The offset below which the replica need not remember a producer's batches when it appends at `next`, and why.
     /// Expirations above `next` are ignored: they can be reported while earlier appends still wait for the disk.
-    pub fn forgotten_below(&self, id: i64, next: Offset) -> Option<(Offset, Forgetting)> {
+    pub(crate) fn forgotten_below(&self, id: i64, next: Offset) -> Option<(Offset, Forgetting)> {
         let expired = self.expired.get(&id).and_then(|ends| ends.iter().rfind(|below| **below <= next));
         let expired = expired.filter(|below| **below >= self.producers_known_from);
         if expired.is_some() && self.expired[&id].last().is_some_and(|latest| *latest > next) {
@@ -200,17 +200,17 @@ impl StoredLog {
     }
 
     /// Whether the disk certainly has all batches that are known here. After a fault, only the next opening shows that.
-    pub fn is_intact(&self) -> bool {
+    pub(crate) fn is_intact(&self) -> bool {
         self.exists && self.loss_cause.is_none() && !self.is_damaged()
     }
 
     /// Whether the log had the offsets below `end` until a fault removed some of them.
-    pub fn has_lost_up_to(&self, end: Offset) -> bool {
+    pub(crate) fn has_lost_up_to(&self, end: Offset) -> bool {
         self.lost_end.is_some_and(|lost| end <= lost.former_end)
     }
 
     /// Notes a fault by which the log may have lost or changed bytes.
-    pub fn add_loss_cause(&mut self, cause: LossCause) {
+    pub(crate) fn add_loss_cause(&mut self, cause: LossCause) {
         if self.exists {
             self.loss_cause = self.loss_cause.max(Some(cause));
         }
@@ -223,14 +223,14 @@ impl StoredLog {
     }
 
     /// Notes that the node's disk is copied for a duplicate broker.
-    pub fn copy_to_other_disk(&mut self) {
+    pub(crate) fn copy_to_other_disk(&mut self) {
         self.other_disk.clone_from(&self.batches);
     }
 
     /// Notes that the process on the node's other host takes over. That process lacks everything from the first batch
     /// that its disk has in a different epoch. Returns the number of those batches, which no check can compare from now
     /// on.
-    pub fn switch_disk(&mut self) -> usize {
+    pub(crate) fn switch_disk(&mut self) -> usize {
         let new_disk = std::mem::replace(&mut self.other_disk, self.batches.clone());
         let differs = |base, epoch| matches!(self.content_at(base), OffsetContent::Batch(held) if held.epoch != epoch);
         let first_difference = new_disk.iter().find(|(base, batch)| differs(*base, batch.epoch)).map(|(base, _)| *base);
@@ -246,14 +246,14 @@ impl StoredLog {
     }
 
     /// Records an append of the superseded process, which writes to the other disk.
-    pub fn append_on_other_disk(&mut self, base: Offset, batch: HeldBatch) {
+    pub(crate) fn append_on_other_disk(&mut self, base: Offset, batch: HeldBatch) {
         self.exists = true;
         self.other_disk.truncate(self.other_disk.partition_point(|(first, _)| *first < base));
         self.other_disk.push((base, batch));
     }
 
     /// Records that the replica has expired a producer when the log's next offset was `next`.
-    pub fn expire_producer(&mut self, id: i64, next: Offset) {
+    pub(crate) fn expire_producer(&mut self, id: i64, next: Offset) {
         self.exists = true;
         self.expired.entry(id).or_default().push(next);
     }

@@ -9,7 +9,7 @@ use crate::ending::{GroupAnswer, GroupEnd};
 use crate::file::fields::{Field, Fields, Read};
 
 /// In place of a step's `heard_ns`: the same as in the step before.
-pub const AS_BEFORE: u64 = u64::MAX;
+pub(crate) const AS_BEFORE: u64 = u64::MAX;
 
 const WITH_OFFSET: &str = "[topic, partition, offset]";
 

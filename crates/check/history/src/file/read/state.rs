@@ -76,7 +76,7 @@ pub fn number_of(names: &mut SortedMap<ValueName, u64>, field: Field<'_>) -> Rea
 }
 
 /// A partition of any topic, also of one without a line.
-pub fn any_partition(topic: Field<'_>, partition: Field<'_>) -> Read<TopicPartition> {
+pub(crate) fn any_partition(topic: Field<'_>, partition: Field<'_>) -> Read<TopicPartition> {
     Ok(TopicPartition::new(&*topic.text()?, partition.within(0..=i32::MAX.into())?))
 }
 

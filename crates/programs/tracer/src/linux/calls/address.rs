@@ -6,14 +6,14 @@ use std::net::{IpAddr, SocketAddr};
 use crate::linux::calls::call::Call;
 
 /// Reads the address of `bind` or `connect`.
-pub fn read_address(call: &Call<'_>) -> io::Result<Vec<u8>> {
+pub(crate) fn read_address(call: &Call<'_>) -> io::Result<Vec<u8>> {
     let mut address = vec![0; (call.int(2) as usize).min(size_of::<libc::sockaddr_storage>())];
     call.tracee.read(call.arguments[1], &mut address)?;
     Ok(address)
 }
 
 /// Writes the address that `accept`, `getsockname` or `getpeername` returns.
-pub fn write_address(call: &Call<'_>, address: SocketAddr) -> io::Result<()> {
+pub(crate) fn write_address(call: &Call<'_>, address: SocketAddr) -> io::Result<()> {
     let [_, buffer, length, ..] = call.arguments;
     if buffer == 0 {
         return Ok(());
@@ -25,7 +25,7 @@ pub fn write_address(call: &Call<'_>, address: SocketAddr) -> io::Result<()> {
 }
 
 /// Reads a `sockaddr_in` or a `sockaddr_in6`.
-pub fn decode_address(bytes: &[u8]) -> Option<SocketAddr> {
+pub(crate) fn decode_address(bytes: &[u8]) -> Option<SocketAddr> {
     let (family, rest) = bytes.split_first_chunk()?;
     let (port, rest) = rest.split_first_chunk()?;
     let ip = match i32::from(u16::from_ne_bytes(*family)) {

@@ -14,16 +14,16 @@ use crate::linux::view::View;
 /// Computing takes no simulated time, so these costs keep a loop of calls from running at infinite speed. Calls on
 /// files are free: the number of files in `/proc` or in a cache differs between runs, and would shift all later times.
 /// The costs are lower than real ones, because all threads share one clock and would otherwise wait for each other.
-pub const CALL_COST: Duration = Duration::from_nanos(500);
-pub const IO_COST: Duration = Duration::from_micros(2);
-pub const CONNECT_COST: Duration = Duration::from_micros(500);
+pub(crate) const CALL_COST: Duration = Duration::from_nanos(500);
+pub(crate) const IO_COST: Duration = Duration::from_micros(2);
+pub(crate) const CONNECT_COST: Duration = Duration::from_micros(500);
 
 /// Linux ends a timed wait this much later by default.
 const TIMER_SLACK: Duration = Duration::from_micros(50);
 
 /// The units of the second field of `timespec` and `timeval`.
-pub const NANOSECOND: Duration = Duration::from_nanos(1);
-pub const MICROSECOND: Duration = Duration::from_micros(1);
+pub(crate) const NANOSECOND: Duration = Duration::from_nanos(1);
+pub(crate) const MICROSECOND: Duration = Duration::from_micros(1);
 
 pub enum Action {
     /// The kernel executes the call.
@@ -87,7 +87,7 @@ impl<'a> Call<'a> {
         self.arguments[index] as i32
     }
 
-    pub fn own_process(&mut self) -> &mut Process {
+    pub(crate) fn own_process(&mut self) -> &mut Process {
         self.system.process(self.process)
     }
 
@@ -97,7 +97,7 @@ impl<'a> Call<'a> {
     }
 
     /// Notes that the thread has given work to another thread or process.
-    pub fn note_handover(&mut self) {
+    pub(crate) fn note_handover(&mut self) {
         self.system.thread(self.thread).has_handed_over = true;
     }
 
@@ -129,7 +129,7 @@ impl<'a> Call<'a> {
     }
 
     /// The deadline for a timeout that began with the call.
-    pub fn deadline_after(&self, timeout: Option<Duration>) -> Duration {
+    pub(crate) fn deadline_after(&self, timeout: Option<Duration>) -> Duration {
         match (self.resumption, timeout) {
             (Some(resumption), _) => resumption.deadline,
             (None, Some(timeout)) => {
@@ -141,12 +141,12 @@ impl<'a> Call<'a> {
     }
 
     /// The deadline at which a clock shows this value.
-    pub fn deadline_at(&self, reading: Option<Duration>) -> Duration {
+    pub(crate) fn deadline_at(&self, reading: Option<Duration>) -> Duration {
         self.deadline_after(reading.map(|reading| self.system.page.time_of(reading).saturating_sub(self.now())))
     }
 
     /// Reads a `timespec` or a `timeval`. `None` if the pointer is null.
-    pub fn read_time(&self, address: u64, unit: Duration) -> io::Result<Option<Duration>> {
+    pub(crate) fn read_time(&self, address: u64, unit: Duration) -> io::Result<Option<Duration>> {
         if address == 0 {
             return Ok(None);
         }
@@ -158,12 +158,12 @@ impl<'a> Call<'a> {
     }
 
     /// Writes a `timespec` or a `timeval`, unless the pointer is null.
-    pub fn write_time(&self, address: u64, time: Duration, unit: Duration) -> io::Result<()> {
+    pub(crate) fn write_time(&self, address: u64, time: Duration, unit: Duration) -> io::Result<()> {
         self.tracee.write_words(address, [time.as_secs(), (time.subsec_nanos() / unit.subsec_nanos()).into()])
     }
 
     /// Reads the signal mask that a call installs while it waits.
-    pub fn read_mask(&self, address: u64) -> io::Result<Interruption> {
+    pub(crate) fn read_mask(&self, address: u64) -> io::Result<Interruption> {
         if address == 0 {
             return Ok(Interruption::Unblocked);
         }

@@ -31,7 +31,7 @@ fn read_cpu_clock(call: &mut Call<'_>, id: i32) -> Duration {
     }
 }
 
-pub fn gettimeofday(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn gettimeofday(call: &mut Call<'_>) -> io::Result<Action> {
     call.write_time(call.arguments[0], call.system.page.read_clock(libc::CLOCK_REALTIME), MICROSECOND)?;
     call.tracee.write_words(call.arguments[1], [0])?;
     Ok(Action::Return(0))

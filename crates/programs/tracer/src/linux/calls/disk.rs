@@ -13,7 +13,7 @@ use crate::linux::scheduler::{Blocker, NEVER};
 use crate::linux::system::{Interruption, Wait};
 
 /// The calls that stop only for the sake of the disk. So does `mmap` with `MAP_SHARED`.
-pub const FURTHER_CALLS: [i64; 8] = [
+pub(crate) const FURTHER_CALLS: [i64; 8] = [
     libc::SYS_pwrite64,
     libc::SYS_pwritev,
     libc::SYS_pwritev2,
@@ -38,7 +38,7 @@ enum Meaning {
 }
 
 /// `None` if the call's usual handler is to go on with it.
-pub fn intercept(call: &mut Call<'_>) -> io::Result<Option<Action>> {
+pub(crate) fn intercept(call: &mut Call<'_>) -> io::Result<Option<Action>> {
     let Some(root) = call.view().and_then(|view| view.machine.disk.clone()) else { return Ok(None) };
     if call.system.disks.answers.contains_key(&call.thread) {
         return finish(call, &root);

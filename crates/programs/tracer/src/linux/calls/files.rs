@@ -88,7 +88,7 @@ fn view<'a>(call: &'a mut Call<'_>) -> &'a mut View {
     call.view().expect("only jobs on a machine stop at these calls")
 }
 
-pub fn read_path(call: &Call<'_>, mut address: u64) -> io::Result<PathBuf> {
+pub(crate) fn read_path(call: &Call<'_>, mut address: u64) -> io::Result<PathBuf> {
     let mut path = Vec::new();
     let mut piece = [0; 256];
     while address != 0 && path.len() < libc::PATH_MAX as usize {
@@ -184,7 +184,7 @@ pub fn translate(call: &mut Call<'_>, paths: &[PathArgument]) -> io::Result<Acti
     }
 }
 
-pub fn with_terminator(path: &Path) -> Vec<u8> {
+pub(crate) fn with_terminator(path: &Path) -> Vec<u8> {
     [path.as_os_str().as_bytes(), &[0]].concat()
 }
 
@@ -231,7 +231,7 @@ pub fn stat(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// `statfs` and `fstatfs`. Brokers report their free space.
-pub fn statfs(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn statfs(call: &mut Call<'_>) -> io::Result<Action> {
     let arguments = call.arguments;
     let translated = if call.number == libc::SYS_statfs { translate(call, &[plain(0)])? } else { Action::Pass };
     let result = match translated {
@@ -245,7 +245,7 @@ pub fn statfs(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// Sorts the entries that one call returns, because their order depends on the file system.
-pub fn list_directory(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn list_directory(call: &mut Call<'_>) -> io::Result<Action> {
     let arguments = call.arguments;
     let result = call.inject(call.number, &arguments)?;
     let mut bytes = vec![0; result.max(0) as usize];
@@ -263,7 +263,7 @@ pub fn list_directory(call: &mut Call<'_>) -> io::Result<Action> {
     Ok(Action::Return(result))
 }
 
-pub fn getcwd(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn getcwd(call: &mut Call<'_>) -> io::Result<Action> {
     let Ok(real) = std::fs::read_link(format!("/proc/{}/cwd", call.tracee.tid)) else { return Ok(Action::Pass) };
     let shown = with_terminator(&view(call).show_path(&real));
     if shown.len() as u64 > call.arguments[1] {
@@ -282,7 +282,7 @@ pub fn sync(call: &mut Call<'_>) -> io::Result<Action> {
 
 /// Whether the call is the `msync` of a file that has not changed since the last one. That has nothing to write, and
 /// Kafka makes two of them for each `fsync` of a log.
-pub fn is_needless_sync(call: &mut Call<'_>) -> io::Result<bool> {
+pub(crate) fn is_needless_sync(call: &mut Call<'_>) -> io::Result<bool> {
     if call.number != libc::SYS_msync || call.int(2) & libc::MS_SYNC == 0 || call.wake().is_some() {
         return Ok(false);
     }

@@ -7,7 +7,7 @@ use crate::linux::calls::call::{Action, CALL_COST, Call, NANOSECOND};
 use crate::linux::scheduler::{Blocker, NEVER, Wake};
 use crate::linux::sys::page::PAGE_SIZE;
 
-pub fn futex(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn futex(call: &mut Call<'_>) -> io::Result<Action> {
     call.charge(CALL_COST);
     let address = call.arguments[0];
     let is_private = call.int(1) & libc::FUTEX_PRIVATE_FLAG != 0;

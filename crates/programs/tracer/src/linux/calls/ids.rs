@@ -84,14 +84,14 @@ const fn info_argument(number: i64) -> Option<usize> {
 }
 
 /// Gives the call's handler the real ids.
-pub fn resolve_arguments(call: &mut Call<'_>) {
+pub(crate) fn resolve_arguments(call: &mut Call<'_>) {
     for &index in id_arguments(call.number) {
         call.arguments[index] = call.system.ids.resolve(call.int(index)) as u64;
     }
 }
 
 /// Whether the thread must stop again when the kernel has executed the call, for [`finish`].
-pub fn needs_finish(call: &Call<'_>) -> bool {
+pub(crate) fn needs_finish(call: &Call<'_>) -> bool {
     call.arguments != call.tracee.arguments() || returns_id(call.number) || info_argument(call.number).is_some()
 }
 
@@ -118,7 +118,7 @@ pub fn finish(ids: &Ids, began: &Tracee) -> io::Result<()> {
 
 /// Replaces the id of the process that has sent a signal, or whose end it reports. glibc ignores its own signals unless
 /// that id is the result of `getpid`.
-pub fn show_sender(ids: &Ids, info: &mut SignalFields) {
+pub(crate) fn show_sender(ids: &Ids, info: &mut SignalFields) {
     let [signal, _, code, ..] = *info;
     if signal == libc::SIGCHLD || matches!(code, libc::SI_USER | libc::SI_TKILL) {
         info[PID_FIELD] = ids.show(info[PID_FIELD]);
@@ -132,7 +132,7 @@ pub fn own_id(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// `capget` and `capset`, which have the id behind a version number.
-pub fn capabilities(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn capabilities(call: &mut Call<'_>) -> io::Result<Action> {
     let version = call.tracee.read_int(call.arguments[0])?;
     let shown = call.tracee.read_int(call.arguments[0] + 4)?;
     let real = call.system.ids.resolve(shown);
@@ -144,7 +144,7 @@ pub fn capabilities(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// The calls that look at a file, which may be in the folder of a process in `/proc`.
-pub fn resolve_path(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn resolve_path(call: &mut Call<'_>) -> io::Result<Action> {
     let has_directory = !matches!(call.number, libc::SYS_open | libc::SYS_stat | libc::SYS_readlink | libc::SYS_access);
     let index = usize::from(has_directory);
     let given = read_path(call, call.arguments[index])?;

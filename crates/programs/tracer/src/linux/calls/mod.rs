@@ -145,7 +145,7 @@ const REAL_COMPUTER_HANDLERS: &[(i64, Handler)] = &[
     (libc::SYS_access, ids::resolve_path),
 ];
 
-pub fn traced_calls(has_machine: bool) -> impl Iterator<Item = i64> {
+pub(crate) fn traced_calls(has_machine: bool) -> impl Iterator<Item = i64> {
     let mut numbers = Vec::from_iter(HANDLERS.iter().map(|(number, _)| *number));
     numbers.extend(ids::CALLS);
     if has_machine {

@@ -21,7 +21,7 @@ struct Request {
     interruption: Interruption,
 }
 
-pub fn epoll_wait(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn epoll_wait(call: &mut Call<'_>) -> io::Result<Action> {
     let timeout = match call.number {
         libc::SYS_epoll_pwait2 => call.read_time(call.arguments[3], NANOSECOND)?,
         _ => from_milliseconds(call.int(3)),

@@ -72,7 +72,7 @@ pub fn kill(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// `tkill` and `tgkill`.
-pub fn kill_thread(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn kill_thread(call: &mut Call<'_>) -> io::Result<Action> {
     let tid = call.int(if call.number == libc::SYS_tgkill { 1 } else { 0 });
     let target = call.system.threads.iter().find(|(_, thread)| thread.tid.as_raw() == tid);
     if let Some((&thread, &Thread { process, .. })) = target {
@@ -83,7 +83,7 @@ pub fn kill_thread(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// The rare calls that send a signal. Any thread may get it.
-pub fn kill_any(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn kill_any(call: &mut Call<'_>) -> io::Result<Action> {
     if call.number == libc::SYS_pidfd_send_signal && call.int(1) == libc::SIGKILL {
         let info = std::fs::read_to_string(format!("/proc/{}/fdinfo/{}", call.tracee.tid, call.int(0)));
         let target = info.unwrap_or_default().lines().find_map(|line| line.strip_prefix("Pid:")?.trim().parse().ok());
@@ -98,7 +98,7 @@ pub fn kill_any(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// `pause`, `sigsuspend` and `sigtimedwait`.
-pub fn wait_for_signal(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn wait_for_signal(call: &mut Call<'_>) -> io::Result<Action> {
     call.charge(CALL_COST);
     match call.wake() {
         Some(Wake::Signal) => return Ok(Action::Pass),
@@ -118,7 +118,7 @@ pub fn wait_for_signal(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// Every program sees one core. Runtimes then do not spin while they wait for another thread.
-pub fn sched_getaffinity(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn sched_getaffinity(call: &mut Call<'_>) -> io::Result<Action> {
     if (call.int(1) as usize) < size_of::<u64>() {
         return Ok(Action::error(libc::EINVAL));
     }

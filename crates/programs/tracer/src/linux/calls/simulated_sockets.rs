@@ -173,7 +173,7 @@ fn find_registrations(call: &mut Call<'_>, fd: i32) -> Vec<Registration> {
 }
 
 /// `epoll_create` and `epoll_create1`.
-pub fn create_epoll(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn create_epoll(call: &mut Call<'_>) -> io::Result<Action> {
     let arguments = call.arguments;
     let fd = call.inject(call.number, &arguments)?;
     if fd >= 0 {
@@ -221,7 +221,7 @@ fn socket_of(call: &mut Call<'_>) -> io::Result<Option<SharedSocket>> {
 }
 
 /// `getpeername` and `getsockname`.
-pub fn get_address(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn get_address(call: &mut Call<'_>) -> io::Result<Action> {
     let Some(socket) = socket_of(call)? else { return Ok(Action::Pass) };
     let socket = socket.lock();
     let address = if call.number == libc::SYS_getsockname { Some(socket.local) } else { peer_of(&socket) };
@@ -230,7 +230,7 @@ pub fn get_address(call: &mut Call<'_>) -> io::Result<Action> {
     Ok(Action::Return(0))
 }
 
-pub fn getsockopt(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn getsockopt(call: &mut Call<'_>) -> io::Result<Action> {
     let Some(socket) = socket_of(call)? else { return Ok(Action::Pass) };
     let mut socket = socket.lock();
     let value = match (call.int(1), call.int(2)) {

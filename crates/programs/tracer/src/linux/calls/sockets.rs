@@ -142,7 +142,7 @@ pub fn accept(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// A program must neither turn Nagle's algorithm back on, nor change the buffers of a simulated socket.
-pub fn setsockopt(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn setsockopt(call: &mut Call<'_>) -> io::Result<Action> {
     let Some(stream) = call.stream(call.int(0))? else { return Ok(Action::Pass) };
     let is_ignored = match (call.int(1), call.int(2)) {
         (libc::SOL_SOCKET, libc::SO_RCVTIMEO | libc::SO_SNDTIMEO) => false,

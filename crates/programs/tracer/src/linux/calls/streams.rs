@@ -130,7 +130,7 @@ fn may_block(call: &Call<'_>, stream: &Stream) -> io::Result<bool> {
 }
 
 /// Returns `None` if a blocking call on the stream can proceed.
-pub fn wait_until_ready(call: &Call<'_>, stream: Rc<Stream>, events: PollFlags) -> io::Result<Option<Action>> {
+pub(crate) fn wait_until_ready(call: &Call<'_>, stream: Rc<Stream>, events: PollFlags) -> io::Result<Option<Action>> {
     if !stream.events(events)?.is_empty() {
         return Ok(None);
     }

@@ -28,7 +28,7 @@ pub fn alarm(call: &mut Call<'_>) -> io::Result<Action> {
 }
 
 /// `getitimer` and `setitimer`.
-pub fn itimer(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn itimer(call: &mut Call<'_>) -> io::Result<Action> {
     // Profilers use the timers of CPU time, which never expire here.
     if call.int(0) != libc::ITIMER_REAL {
         return Ok(Action::Return(0));
@@ -49,7 +49,7 @@ fn alarm_timer<'a>(call: &'a mut Call<'_>) -> &'a mut Timer {
     call.system.timers.0.entry((call.process, TimerId::Alarm)).or_insert(Timer::disarmed(notification))
 }
 
-pub fn timer_create(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn timer_create(call: &mut Call<'_>) -> io::Result<Action> {
     let [_, event, result, ..] = call.arguments;
     let mut id = 0;
     while call.system.timers.0.contains_key(&(call.process, TimerId::Posix(id))) {
@@ -77,7 +77,7 @@ pub fn timer_create(call: &mut Call<'_>) -> io::Result<Action> {
     Ok(Action::Return(0))
 }
 
-pub fn timer_delete(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn timer_delete(call: &mut Call<'_>) -> io::Result<Action> {
     let removed = call.system.timers.0.remove(&(call.process, TimerId::Posix(call.int(0))));
     Ok(if removed.is_some() { Action::Return(0) } else { Action::error(libc::EINVAL) })
 }
@@ -110,7 +110,7 @@ fn counter_id_of(timer: &Timer) -> Option<u32> {
 }
 
 /// Ends the timer of a descriptor among `closed`, unless the process keeps a duplicate.
-pub fn close_descriptor(call: &mut Call<'_>, fd: i32, closed: &RangeInclusive<i32>) {
+pub(crate) fn close_descriptor(call: &mut Call<'_>, fd: i32, closed: &RangeInclusive<i32>) {
     let Some(timer) = call.system.timers.0.remove(&(call.process, TimerId::Descriptor(fd))) else { return };
     let Some(id) = counter_id_of(&timer) else { return };
 
@@ -124,7 +124,7 @@ pub fn close_descriptor(call: &mut Call<'_>, fd: i32, closed: &RangeInclusive<i3
 }
 
 /// `timer_gettime` and `timerfd_gettime`.
-pub fn get_time(call: &mut Call<'_>) -> io::Result<Action> {
+pub(crate) fn get_time(call: &mut Call<'_>) -> io::Result<Action> {
     exchange(call, id_of(call), None, call.arguments[1], NANOSECOND)
 }
 

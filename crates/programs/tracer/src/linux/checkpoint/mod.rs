@@ -7,5 +7,5 @@ mod file;
 mod resume;
 mod save;
 
-pub use resume::resume_if_saved;
-pub use save::save_if_asked;
+pub(crate) use resume::resume_if_saved;
+pub(crate) use save::save_if_asked;

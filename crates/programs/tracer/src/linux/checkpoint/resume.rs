@@ -37,7 +37,7 @@ const THREAD_FLAGS: i32 = libc::CLONE_VM
     | libc::CLONE_CHILD_CLEARTID;
 
 /// `call` is that of a process which has not run its first instruction yet. Returns whether it was resumed.
-pub fn resume_if_saved(call: &mut Call<'_>) -> io::Result<bool> {
+pub(crate) fn resume_if_saved(call: &mut Call<'_>) -> io::Result<bool> {
     let Some(Checkpoint::Resume(file)) = call.view().and_then(|view| view.machine.checkpoint.clone()) else {
         return Ok(false);
     };

@@ -24,7 +24,7 @@ const MIN_GAP_BYTES: u64 = 256 << 10;
 const RETRY_INTERVAL: Duration = Duration::from_millis(1);
 
 /// `None` if the call's usual handler is to go on with it.
-pub fn save_if_asked(call: &mut Call<'_>) -> io::Result<Option<Action>> {
+pub(crate) fn save_if_asked(call: &mut Call<'_>) -> io::Result<Option<Action>> {
     if call.number != libc::SYS_openat {
         return Ok(None);
     }

@@ -17,11 +17,11 @@ use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 
 pub const PAGE_SIZE: u64 = 4096;
 /// Where every process has the code. The variables follow in the next page.
-pub const VDSO_ADDRESS: u64 = 0x6f00_0000_0000;
+pub(crate) const VDSO_ADDRESS: u64 = 0x6f00_0000_0000;
 /// Memory for the arguments of injected calls.
-pub const SCRATCH_ADDRESS: u64 = VDSO_ADDRESS + PAGE_SIZE + 1024;
+pub(crate) const SCRATCH_ADDRESS: u64 = VDSO_ADDRESS + PAGE_SIZE + 1024;
 /// The code that ends an injected call.
-pub const TRAMPOLINE_OFFSET: usize = 2048;
+pub(crate) const TRAMPOLINE_OFFSET: usize = 2048;
 
 /// A loop that waits by reading the clock must make progress.
 const READ_COST: Duration = Duration::from_nanos(100);
@@ -96,12 +96,12 @@ impl Page {
         Duration::from_nanos(self.variables().monotonic_ns.load(Relaxed)).saturating_sub(UPTIME)
     }
 
-    pub fn advance_to(&self, time: Duration) {
+    pub(crate) fn advance_to(&self, time: Duration) {
         self.variables().monotonic_ns.fetch_max((UPTIME + time).as_nanos() as u64, Relaxed);
     }
 
     /// Does what the vDSO does, for a program that makes the system call instead.
-    pub fn read_clock(&self, id: i32) -> Duration {
+    pub(crate) fn read_clock(&self, id: i32) -> Duration {
         self.charge(READ_COST);
         self.reading((0..32).contains(&id) && DATE_CLOCKS & (1 << id) != 0)
     }
@@ -127,14 +127,14 @@ impl Page {
         self.now().saturating_add(reading.saturating_sub(self.reading(reading > self.date / 2)))
     }
 
-    pub fn start_turn(&self, calls: i64, monotonic_ahead_ns: i64, date_ahead_ns: i64) {
+    pub(crate) fn start_turn(&self, calls: i64, monotonic_ahead_ns: i64, date_ahead_ns: i64) {
         let variables = self.variables();
         variables.turn.store(calls, Relaxed);
         variables.monotonic_offset_ns.store(monotonic_ahead_ns, Relaxed);
         variables.date_offset_ns.store(self.date.saturating_sub(UPTIME).as_nanos() as i64 + date_ahead_ns, Relaxed);
     }
 
-    pub fn is_turn_over(&self) -> bool {
+    pub(crate) fn is_turn_over(&self) -> bool {
         self.variables().turn.load(Relaxed) <= 0
     }
 

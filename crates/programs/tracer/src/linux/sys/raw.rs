@@ -17,17 +17,17 @@ pub fn resume(tid: Pid, signal: i32) -> io::Result<()> {
 }
 
 /// The same, and the thread stops again when it is about to return from its present call.
-pub fn resume_until_return(tid: Pid) -> io::Result<()> {
+pub(crate) fn resume_until_return(tid: Pid) -> io::Result<()> {
     Ok(ptrace::syscall(tid, None)?)
 }
 
 /// A `siginfo_t`.
 pub type SignalFields = [i32; size_of::<libc::siginfo_t>() / 4];
 /// The index of `si_pid`.
-pub const PID_FIELD: usize = 4;
+pub(crate) const PID_FIELD: usize = 4;
 
 /// Changes the signal that a stopped thread is about to get.
-pub fn change_signal(tid: Pid, change: impl FnOnce(&mut SignalFields)) -> io::Result<()> {
+pub(crate) fn change_signal(tid: Pid, change: impl FnOnce(&mut SignalFields)) -> io::Result<()> {
     let mut info = SignalFields::default();
     // SAFETY: the kernel writes one `siginfo_t`, whose size `info` has.
     Errno::result(unsafe { libc::ptrace(libc::PTRACE_GETSIGINFO, tid.as_raw(), 0_usize, &raw mut info) })?;
@@ -38,7 +38,7 @@ pub fn change_signal(tid: Pid, change: impl FnOnce(&mut SignalFields)) -> io::Re
 }
 
 /// Sets the signal mask of a stopped thread, and returns the previous one.
-pub fn replace_signal_mask(tid: Pid, mask: u64) -> io::Result<u64> {
+pub(crate) fn replace_signal_mask(tid: Pid, mask: u64) -> io::Result<u64> {
     let mut previous = 0_u64;
     // SAFETY: both pointers are valid for the size that is given.
     unsafe {
@@ -109,7 +109,7 @@ pub fn send_signal(pid: Pid, tid: Option<Pid>, info: SignalInfo) -> io::Result<(
 }
 
 /// Makes the command's process stop before its first instruction, as a tracee of the thread that spawns it.
-pub fn trace_from_start(command: &mut Command) {
+pub(crate) fn trace_from_start(command: &mut Command) {
     let prepare = || {
         // SAFETY: the call takes no pointer. Most containers refuse it, and most programs repeat anyway.
         unsafe { libc::personality(libc::ADDR_NO_RANDOMIZE as libc::c_ulong) };

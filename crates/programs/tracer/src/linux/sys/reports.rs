@@ -57,7 +57,7 @@ impl Reports {
     }
 
     /// Waits until a new thread has stopped before its first instruction.
-    pub fn wait_for_start(&mut self, tid: Pid) -> io::Result<()> {
+    pub(crate) fn wait_for_start(&mut self, tid: Pid) -> io::Result<()> {
         if !self.early.remove(&tid) {
             self.wait_for(tid)?;
         }
@@ -65,7 +65,7 @@ impl Reports {
     }
 
     /// Waits until a dying thread is gone, and forgets it.
-    pub fn wait_for_end(&mut self, tid: Pid) -> io::Result<ExitStatus> {
+    pub(crate) fn wait_for_end(&mut self, tid: Pid) -> io::Result<ExitStatus> {
         loop {
             if let Some(status) = self.ended.remove(&tid) {
                 return Ok(status);
@@ -80,7 +80,7 @@ impl Reports {
     }
 
     /// Says whether a thread is neither the first one of its process nor about to execute a program.
-    pub fn set_independent(&mut self, tid: Pid, is_independent: bool) {
+    pub(crate) fn set_independent(&mut self, tid: Pid, is_independent: bool) {
         if is_independent {
             self.independent.insert(tid);
         } else {

@@ -31,7 +31,7 @@ impl Tracee {
     }
 
     /// The system call in which the thread is, or a negative number.
-    pub const fn call_number(&self) -> i64 {
+    pub(crate) const fn call_number(&self) -> i64 {
         self.registers.orig_rax as i64
     }
 
@@ -40,17 +40,17 @@ impl Tracee {
         [registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8, registers.r9]
     }
 
-    pub const fn stack_pointer(&self) -> u64 {
+    pub(crate) const fn stack_pointer(&self) -> u64 {
         self.registers.rsp
     }
 
     /// When the thread continues, the kernel skips its call and returns this result.
-    pub fn set_result(&self, result: i64) -> io::Result<()> {
+    pub(crate) fn set_result(&self, result: i64) -> io::Result<()> {
         Ok(ptrace::setregs(self.tid, user_regs_struct { orig_rax: NO_CALL, rax: result as u64, ..self.registers })?)
     }
 
     /// When the thread continues, it makes its call again from the instruction `syscall` on.
-    pub fn repeat_call(&self) -> io::Result<()> {
+    pub(crate) fn repeat_call(&self) -> io::Result<()> {
         let user_regs_struct { orig_rax: number, rip, .. } = self.registers;
         let registers =
             user_regs_struct { orig_rax: NO_CALL, rax: number, rip: rip - SYSCALL_LENGTH, ..self.registers };
@@ -58,7 +58,7 @@ impl Tracee {
     }
 
     /// When the thread continues, the kernel executes its call with these arguments.
-    pub fn set_arguments(&self, arguments: &[u64]) -> io::Result<()> {
+    pub(crate) fn set_arguments(&self, arguments: &[u64]) -> io::Result<()> {
         Ok(ptrace::setregs(self.tid, self.with_arguments(arguments))?)
     }
 
@@ -68,11 +68,11 @@ impl Tracee {
     }
 
     /// Sets the registers of a thread that is stopped at the end of a call.
-    pub fn set_return(&self, arguments: &[u64], result: i64) -> io::Result<()> {
+    pub(crate) fn set_return(&self, arguments: &[u64], result: i64) -> io::Result<()> {
         Ok(ptrace::setregs(self.tid, user_regs_struct { rax: result as u64, ..self.with_arguments(arguments) })?)
     }
 
-    pub fn read_signal_fields(&self, address: u64) -> io::Result<SignalFields> {
+    pub(crate) fn read_signal_fields(&self, address: u64) -> io::Result<SignalFields> {
         let mut fields = SignalFields::default().map(i32::to_ne_bytes);
         self.read(address, fields.as_flattened_mut())?;
         Ok(fields.map(i32::from_ne_bytes))
@@ -91,20 +91,20 @@ impl Tracee {
         if is_whole { Ok(()) } else { Err(Errno::EFAULT.into()) }
     }
 
-    pub fn read_int(&self, address: u64) -> io::Result<i32> {
+    pub(crate) fn read_int(&self, address: u64) -> io::Result<i32> {
         let mut bytes = [0; 4];
         self.read(address, &mut bytes)?;
         Ok(i32::from_ne_bytes(bytes))
     }
 
-    pub fn read_words<const N: usize>(&self, address: u64) -> io::Result<[u64; N]> {
+    pub(crate) fn read_words<const N: usize>(&self, address: u64) -> io::Result<[u64; N]> {
         let mut words = [[0; 8]; N];
         self.read(address, words.as_flattened_mut())?;
         Ok(words.map(u64::from_ne_bytes))
     }
 
     /// Does nothing if the address is null, as the kernel does for optional results.
-    pub fn write_words<const N: usize>(&self, address: u64, words: [u64; N]) -> io::Result<()> {
+    pub(crate) fn write_words<const N: usize>(&self, address: u64, words: [u64; N]) -> io::Result<()> {
         if address == 0 { Ok(()) } else { self.write(address, words.map(u64::to_ne_bytes).as_flattened()) }
     }
 
@@ -123,7 +123,7 @@ impl Tracee {
 
     /// Lets `prepare` inject calls into a process that is about to run its first instruction, and so has no trampoline
     /// yet. `filter` is the address of a seccomp filter, unless the process has inherited one.
-    pub fn before_first_instruction(
+    pub(crate) fn before_first_instruction(
         &self,
         reports: &mut Reports,
         filter: Option<u64>,

@@ -97,7 +97,7 @@ pub async fn validate(caller: &mut Caller, topic: &Topic) -> Outcome {
 }
 
 /// Lets a controller validate a change.
-pub async fn validate_at_controller(caller: &mut Caller, to: To<'_>) -> Outcome {
+pub(crate) async fn validate_at_controller(caller: &mut Caller, to: To<'_>) -> Outcome {
     let row = caller.pick(AT_CONTROLLERS);
     validate_row(caller, to, row, caller.name(OWN)).await
 }

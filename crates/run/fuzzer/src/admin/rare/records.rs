@@ -110,7 +110,7 @@ pub async fn read(caller: &mut Caller, topic: &Topic) -> Outcome {
 }
 
 /// Writes a record, and deletes everything below the high watermark.
-pub async fn delete_all(caller: &mut Caller, topic: &Topic) -> Outcome {
+pub(crate) async fn delete_all(caller: &mut Caller, topic: &Topic) -> Outcome {
     let to = To::Leader(&topic.name, 0);
     let since = caller.now();
     let response = caller.ask(to, produce(vec![ProducePart::new(topic, 0, zeros(caller, Codec::None, 1))])).await?;

@@ -52,7 +52,7 @@ pub struct ClientProperty {
 
 pub const CODECS: Form =
     Form::Words(&[("none", "none"), ("gzip", "gzip"), ("snappy", "snappy"), ("lz4", "lz4"), ("zstd", "zstd")]);
-pub const ASSIGNORS: Form = Form::Words(&[
+pub(crate) const ASSIGNORS: Form = Form::Words(&[
     ("RangeAssignor", "range"),
     ("CooperativeStickyAssignor", "cooperative-sticky"),
     ("RoundRobinAssignor", "round-robin"),
@@ -63,7 +63,7 @@ pub const ASSIGNORS: Form = Form::Words(&[
     ("sticky", "sticky"),
 ]);
 /// With the words of librdkafka. A run is shorter than any duration, so that means the start of the log.
-pub const RESETS: Form = Form::Words(&[
+pub(crate) const RESETS: Form = Form::Words(&[
     ("earliest", "earliest"),
     ("latest", "latest"),
     ("none", "none"),
@@ -74,14 +74,14 @@ pub const RESETS: Form = Form::Words(&[
     ("end", "latest"),
     ("error", "none"),
 ]);
-pub const PARTITIONERS: Form = Form::Words(&[
+pub(crate) const PARTITIONERS: Form = Form::Words(&[
     ("RoundRobinPartitioner", "round-robin"),
     ("DefaultPartitioner", "per-batch"),
     ("UniformStickyPartitioner", "per-batch"),
 ]);
-pub const ACQUIRE_MODES: Form =
+pub(crate) const ACQUIRE_MODES: Form =
     Form::Words(&[("batch_optimized", "batch_optimized"), ("record_limit", "record_limit")]);
-pub const ISOLATIONS: Form =
+pub(crate) const ISOLATIONS: Form =
     Form::Words(&[("read_committed", "read_committed"), ("read_uncommitted", "read_uncommitted")]);
 
 impl Of {

@@ -101,7 +101,7 @@ impl Scenario {
         self.cluster.hosts().contains(&host).then_some(host)
     }
 
-    pub fn set_final_leader(&mut self, host: Option<&str>) {
+    pub(crate) fn set_final_leader(&mut self, host: Option<&str>) {
         host.unwrap_or_default().clone_into(&mut self.stated_final_leader);
     }
 

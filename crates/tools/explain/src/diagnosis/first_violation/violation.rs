@@ -12,7 +12,7 @@ use crate::diagnosis::subject::Subject;
 
 /// The first violation of each check, if the check knows the step and it concerns the subject's group or transactional
 /// id.
-pub fn find_rule_violations(run: &RunIndex<'_>, subject: &Subject) -> Vec<FirstViolation> {
+pub(crate) fn find_rule_violations(run: &RunIndex<'_>, subject: &Subject) -> Vec<FirstViolation> {
     let mut steps = Vec::new();
     for check in &run.result.findings.checks {
         if let CheckOutcome::Violated(violation) = &check.outcome

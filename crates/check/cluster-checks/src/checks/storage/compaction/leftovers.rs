@@ -24,7 +24,7 @@ pub struct Leftover {
 
 /// Returns the records for which the offset range `clean` has a later committed record with the same key. `records` is
 /// the whole log, because a transaction marker beyond `clean` can commit a record within it.
-pub fn find_leftovers(records: &[LogRecord], clean: Range<i64>) -> Vec<Leftover> {
+pub(crate) fn find_leftovers(records: &[LogRecord], clean: Range<i64>) -> Vec<Leftover> {
     let mut found = Vec::new();
     // Scan backwards. Track whether each producer's next marker is a commit, and each key's last committed record.
     let mut next_marker_commits: SortedMap<i64, bool> = SortedMap::new();

@@ -13,7 +13,7 @@ use crate::diagnosis::subject::Subject;
 use crate::focus::Focus;
 
 /// Finds the first pass that wrongly removed or kept one of the keyed records that the failure names.
-pub fn find_wrong_pass_for_key(run: &RunIndex<'_>, subject: &Subject) -> Option<FirstViolation> {
+pub(crate) fn find_wrong_pass_for_key(run: &RunIndex<'_>, subject: &Subject) -> Option<FirstViolation> {
     let records = subject.records_with_same_key(run);
     let (_, first) = records.first()?;
     let partition = first.partition;
@@ -67,7 +67,7 @@ fn has_kept(run: &RunIndex<'_>, cleaning: &Cleaning, offset: i64) -> bool {
 }
 
 /// Finds the first pass that removes a transaction marker, but keeps one of these records of the transaction.
-pub fn find_early_marker_removal(
+pub(crate) fn find_early_marker_removal(
     run: &RunIndex<'_>,
     marker: &Written,
     offsets: RangeInclusive<i64>,
@@ -85,7 +85,7 @@ pub fn find_early_marker_removal(
 
 /// Finds the passes that wrongly removed a record or a marker of a group or a transactional id from the coordinator's
 /// log.
-pub fn find_wrong_coordinator_passes(run: &RunIndex<'_>, focus: &Focus) -> Vec<FirstViolation> {
+pub(crate) fn find_wrong_coordinator_passes(run: &RunIndex<'_>, focus: &Focus) -> Vec<FirstViolation> {
     let is_committed = |record: &Written, at: Moment| {
         let place = (&record.partition, record.offset);
         record.exists_at(at) && record.producer.is_none_or(|(producer, _)| run.is_committed_at(producer, place, at))

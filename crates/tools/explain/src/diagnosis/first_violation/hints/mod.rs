@@ -16,7 +16,7 @@ use crate::diagnosis::subject::{Kind, Subject};
 use crate::focus::Focus;
 
 /// Finds all hints for a failure, in no particular order.
-pub fn find_hints(
+pub(crate) fn find_hints(
     run: &RunIndex<'_>,
     subject: &Subject,
     group: Option<&Focus>,

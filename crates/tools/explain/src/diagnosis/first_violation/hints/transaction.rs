@@ -26,7 +26,7 @@ struct Append<'a> {
 
 /// Finds the transactional offset commits of a group that no marker follows. If the failure is about one data
 /// partition, commits for other partitions are left out.
-pub fn find_commits_without_marker(run: &RunIndex<'_>, group: &Focus, subject: &Subject) -> Vec<FirstViolation> {
+pub(crate) fn find_commits_without_marker(run: &RunIndex<'_>, group: &Focus, subject: &Subject) -> Vec<FirstViolation> {
     let matters = |partition: &TopicPartition| {
         !run.is_deleted(partition)
             && subject.partition.as_ref().is_none_or(|own| own == partition || group.logs.contains(own))
@@ -43,7 +43,7 @@ pub fn find_commits_without_marker(run: &RunIndex<'_>, group: &Focus, subject: &
 }
 
 /// Finds the batches and markers of a transactional id that contradict the transaction's state when they were appended.
-pub fn find_late_writes(run: &RunIndex<'_>, focus: &Focus) -> Vec<FirstViolation> {
+pub(crate) fn find_late_writes(run: &RunIndex<'_>, focus: &Focus) -> Vec<FirstViolation> {
     let mut states = run.records_of(focus);
     states.retain(|record| record.producer.is_none());
     let mut hints = Vec::new();
