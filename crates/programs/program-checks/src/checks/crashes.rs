@@ -107,20 +107,17 @@ fn find_recent_problem(view: ProgramView<'_>, requests: &Requests, recent: Range
         return None;
     }
 
-    let fault_incidents = view.instances.faults.iter();
-
     // An injected OUT_OF_ORDER_SEQUENCE_NUMBER tells the client that the broker has lost records, so the client may
     // exit.
-    let forced = ErrorCode::OutOfOrderSequenceNumber.name();
-    if fault_incidents
-        .clone()
-        .any(|it| it.text.contains(forced) && (ended_at - 2 * MIN_RETRY_PERIOD..ended_at).contains(&Time(it.at_ns)))
-    {
+    let justifies_exit = |(at, code): &(Time, i16)| {
+        *code == ErrorCode::OutOfOrderSequenceNumber.code() && (ended_at - 2 * MIN_RETRY_PERIOD..ended_at).contains(at)
+    };
+    if view.instances.forced_errors.iter().any(justifies_exit) {
         return None;
     }
 
     let fault_times: Vec<Time> =
-        fault_incidents.map(|incident| Time(incident.at_ns)).filter(|at| recent.contains(at)).collect();
+        view.instances.faults.iter().map(|incident| Time(incident.at_ns)).filter(|at| recent.contains(at)).collect();
     let first_fault_at = *fault_times.first()?;
     let errors =
         requests.errors.iter().filter(|it| it.last_at >= first_fault_at && is_passing(it.request.api, it.code));

@@ -99,6 +99,8 @@ pub(crate) struct Instances {
     pub incidents: Vec<StoryLine>,
     /// The incidents that are faults.
     pub faults: Vec<StoryLine>,
+    /// The error codes that `force_error` has put into responses, each with its time.
+    pub forced_errors: Vec<(Time, i16)>,
     /// The last incident about its host when a process ended.
     ends: SortedMap<Process, usize>,
     /// When the world was behind the wall clock, and by how much.

@@ -139,6 +139,12 @@ impl Traffic {
         };
     }
 
+    /// The fault `force_error` has written this response in place of the broker's.
+    pub fn note_forced_response(&mut self, at: Time, response: &WireMessage) {
+        let remarks = remarks_of(response.frame.api, response.version, response.body.clone());
+        self.instances.forced_errors.extend(remarks.errors.into_iter().map(|code| (at, code)));
+    }
+
     fn request_written(&mut self, request: &WireMessage) -> Option<()> {
         let by = self.instances.on(&request.route.from)?;
         let program = &mut self.instances.programs[by.program];

@@ -6,7 +6,7 @@ use cluster_checks::ProgramRecords;
 use cluster_checks::event::{Stamped, StampedFact};
 use program_checks::{Standing, Traffic};
 use protocol::run_time::Time;
-use runtime::lock;
+use runtime::{Fact, lock};
 
 /// It stays empty in a run without programs.
 #[derive(Default)]
@@ -32,7 +32,14 @@ impl Observed {
             records.observe(&fact.what);
         }
         if let Some(traffic) = &self.traffic {
-            lock(traffic).fact(Time(fact.at_ns), &fact.host, fact.node, &fact.what);
+            let mut traffic = lock(traffic);
+            if let Fact::MessageWritten(response) = &fact.what
+                && response.frame.is_answer
+                && fact.is_forced
+            {
+                traffic.note_forced_response(fact.at(), response);
+            }
+            traffic.fact(fact.at(), &fact.host, fact.node, &fact.what);
         }
     }
 }
