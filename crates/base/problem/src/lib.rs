@@ -10,7 +10,6 @@
 mod decode;
 pub mod secret;
 
-pub(crate) use decode::toml_hint;
 pub use decode::{DecodeError, Decoded, NOT_UTF8, SAVE_AS_UTF8, decode_text, look_alike, toml_error};
 
 use std::ops::Range;

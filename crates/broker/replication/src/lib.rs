@@ -25,7 +25,6 @@ mod repair;
 mod session;
 
 pub use fetcher::{FetchOrder, FetchOutcome, FetchPart, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
-pub(crate) use gather::share_out;
 pub use gather::{
     DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState, DelayedProduce, FetchEnd, PartRead, ProduceOutcome,
     ResponseBudget,

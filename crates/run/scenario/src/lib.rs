@@ -48,7 +48,6 @@ pub use fault::{
 };
 pub use generate::Plan;
 pub use metric::{Metric, Statistic};
-pub(crate) use model::GROUP_PROTOCOLS;
 pub use model::assignment::Assignment;
 pub use model::autoscale::Autoscale;
 pub use model::avro::{Avro, AvroDecodeError, AvroError};

@@ -35,10 +35,8 @@ pub use authentication::{Admission, Authentication};
 pub use budget::{Budget, ENTRY_BYTES, Reservation};
 pub use config::ServerConfig;
 pub use counters::{Counters, RequestCounters};
-pub(crate) use latencies::LATENCY_BUCKETS;
 pub use latencies::{Latencies, latency_bound};
 pub use quota::{Quota, TooMany};
-pub(crate) use service::response_body;
 pub use service::{ConnectionId, Feedback, Reply, RequestContext, RequestFrame, Service, ServiceResponse};
 pub use wrong_protocol::other_protocol;
 

@@ -13,5 +13,4 @@ pub mod rpc;
 mod task;
 pub(crate) mod voters;
 
-pub(crate) use task::machine_config;
 pub use task::{ControllerStartup, Handle, start, start_with};

@@ -219,19 +219,19 @@ impl ResponseBudget {
     }
 }
 
-/// [`ResponseBudget::allocate`] for all partitions, in the order of the request. `parts` are (bytes read, size of the
-/// first batch, the partition's limit).
-pub(crate) fn share_out(max_bytes: usize, parts: impl IntoIterator<Item = (usize, usize, usize)>) -> Vec<usize> {
-    let mut budget = ResponseBudget::new(max_bytes);
-    parts.into_iter().map(|(bytes, first_batch, limit)| budget.allocate(bytes, first_batch, limit)).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
     use protocol::Timestamp;
 
     use super::*;
+
+    /// [`ResponseBudget::allocate`] for all partitions, in the order of the request. `parts` are (bytes read, size of
+    /// the first batch, the partition's limit).
+    fn share_out(max_bytes: usize, parts: impl IntoIterator<Item = (usize, usize, usize)>) -> Vec<usize> {
+        let mut budget = ResponseBudget::new(max_bytes);
+        parts.into_iter().map(|(bytes, first_batch, limit)| budget.allocate(bytes, first_batch, limit)).collect()
+    }
 
     fn at_ms(ms: u64) -> Now {
         Now { mono: Monotonic(ms * 1_000_000), wall: Timestamp(0) }

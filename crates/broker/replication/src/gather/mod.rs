@@ -4,6 +4,5 @@
 mod fetch;
 mod produce;
 
-pub(crate) use fetch::share_out;
 pub use fetch::{DelayedFetchEffect, DelayedFetchEvent, DelayedFetchState, FetchEnd, PartRead, ResponseBudget};
 pub use produce::{DelayedProduce, ProduceOutcome};

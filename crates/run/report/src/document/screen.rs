@@ -106,7 +106,7 @@ fn lay_out(document: &Document) -> Vec<Candidate> {
     let mut blocks = Vec::new();
     if !document.verdict.is_empty() {
         let Document { verdict, tone, title, headline, exit_code, style, .. } = document;
-        let text = verdict_paragraph(verdict, tone, headline.as_ref().unwrap_or(title), *exit_code, *style);
+        let text = verdict_paragraph(verdict, *tone, headline.as_ref().unwrap_or(title), *exit_code, *style);
         blocks.push(Block::lines(first_lines(&text, MAX_PARAGRAPH_LINES)));
     }
     for block in document.blocks.iter().filter(|block| block.is_on_screen) {

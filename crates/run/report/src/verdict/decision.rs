@@ -9,7 +9,7 @@ use crate::result::findings::RunFindings;
 use crate::result::measurements::Measurements;
 use crate::result::not_checked;
 use crate::result::parts::RunParts;
-use crate::result::rows::{CheckOutcome, CheckRow, SloVerdict};
+use crate::result::rows::{CheckOutcome, CheckRow, RecoveryPhase, SloVerdict};
 use crate::text::format::{count, duration};
 use crate::verdict::reason::{Verdict, VerdictReason, VerdictReasons};
 
@@ -136,7 +136,7 @@ fn report_unchecked_slos(run: &RunParts) -> Option<VerdictReason> {
 fn report_unchecked_durability(findings: &RunFindings, allowed: &[String]) -> Option<VerdictReason> {
     // If the scenario allows partitions to stay unavailable until the end, their records cannot be read back.
     let overload = StuckClass::Overload.to_string();
-    if findings.stuck.iter().any(|row| row.allowed && row.phase == "end" && row.class != overload) {
+    if findings.stuck.iter().any(|row| row.allowed && row.phase == RecoveryPhase::End && row.class != overload) {
         return None;
     }
 
