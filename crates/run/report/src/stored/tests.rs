@@ -29,7 +29,7 @@ fn with_optional_keys() -> RunResult {
     result.measurements.usage.errors =
         vec![PredictionError { figure: "p50".to_owned(), least_percent: -5, most_percent: 9 }];
     result.measurements.usage.work =
-        vec![WorkRow { of: crate::HostKind::Nodes, kind: "all", cpu_ns: 7, ..WorkRow::default() }];
+        vec![WorkRow { of: HostKind::Nodes, kind: "all", cpu_ns: 7, ..WorkRow::default() }];
     result.measurements.counters.happened = vec![EventCount { event: "fenced", times: 2 }];
     result.measurements.delivery.readers = vec![ReaderRow::default()];
     result.measurements.measured.phases[1].delivery.expired = 3;

@@ -29,12 +29,8 @@ fn producers_brokers_and_consumers_pay_for_their_codec() {
         let records = ["load.writers.record=2KiB", "load.writers.compressible=3x"];
         let result = passed(&[&["hardware.profile=kafka", &codec][..], &records].concat());
         let work = &result.measurements.usage.work;
-        [
-            (report::HostKind::Clients, "compress"),
-            (report::HostKind::Nodes, "decompress"),
-            (report::HostKind::Clients, "decompress"),
-        ]
-        .map(|wanted| work.iter().find(|row| (row.of, row.kind) == wanted).expect("a row").cpu_ns)
+        [(HostKind::Clients, "compress"), (HostKind::Nodes, "decompress"), (HostKind::Clients, "decompress")]
+            .map(|wanted| work.iter().find(|row| (row.of, row.kind) == wanted).expect("a row").cpu_ns)
     };
     assert_eq!(cpu_ns("none"), [0; 3]);
     for (lz4, gzip) in cpu_ns("lz4").into_iter().zip(cpu_ns("gzip")) {
