@@ -8,6 +8,7 @@
 //! | file | has |
 //! |---|---|
 //! | `context` | how a rule counts a checked item and reports a violation |
+//! | `name` | the names that a violation shows as evidence |
 //! | `skip` | how a rule returns early, if it does not apply or lacks information |
 //! | `exchange` | a request paired with its response |
 //! | `partitions` | the partition entries of requests and responses |
