@@ -21,7 +21,6 @@ const UNNAMED_TYPES: &[Exception] = &[
     item("world/src/hardware/placement.rs", "accounts"),
     item("world/src/hardware/placement.rs", "task_accounts"),
     item("metadata/src/delta.rs", "removed_topics"),
-    item("replication/src/gather/fetch.rs", "share_out"),
     item("history-checks/src/judge.rs", "Findings"),
     // The trait `Files`, and its implementations.
     item("deployment/src/tests.rs", "read"),

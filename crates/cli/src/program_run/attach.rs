@@ -35,7 +35,7 @@ impl Test<'_> {
 
     /// The host whose command is a debugger.
     pub(super) fn debugged_host(&self) -> Option<String> {
-        self.main_host().filter(|_| self.arguments.debug)
+        if self.arguments.debug { self.main_host() } else { None }
     }
 
     /// The receiver gets the last output lines of a program that does not connect.

@@ -19,3 +19,10 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a shard processes a Fetch response starting at a partition chosen with the kernel's entropy",
     },
 ];
+
+impl Plant {
+    /// Whether the bug makes runs nondeterministic, which only a second run of the same seed can show.
+    pub fn is_nondeterministic(&self) -> bool {
+        PLANTS.iter().any(|plant| plant.name == self.name)
+    }
+}

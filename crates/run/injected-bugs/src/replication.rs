@@ -124,6 +124,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "an incremental fetch response omits a partition whose only change is a diverging epoch",
     },
     Plant {
+        name: "session_counts_ignored_offsets",
+        source: "this broker",
+        about: "a fetch session does not repeat the high watermark that a follower ignored with a diverging epoch",
+    },
+    Plant {
         name: "caught_up_only_at_end",
         source: "KAFKA-4485",
         about: "a follower counts as caught up only if no record was appended between two of its fetches",

@@ -10,10 +10,3 @@ pub struct Plant {
     /// What goes wrong, in one sentence.
     pub about: &'static str,
 }
-
-impl Plant {
-    /// Whether the bug makes runs nondeterministic, which only a second run of the same seed can show.
-    pub fn is_nondeterministic(&self) -> bool {
-        crate::nondeterminism::PLANTS.iter().any(|plant| plant.name == self.name)
-    }
-}

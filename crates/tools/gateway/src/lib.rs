@@ -33,6 +33,7 @@ mod silence;
 pub mod supervisor;
 
 use std::collections::VecDeque;
+use std::sync::mpsc::Receiver;
 
 use collections::SortedMap;
 use program_host::{Input, Output, Outside, Time};
@@ -132,6 +133,21 @@ impl Gateway {
         self.was_port_in_use |= !self.is_interrupted && matches!(error, GatewayError::AddressInUse { .. });
         self.interrupt(error.to_string());
         self.has_given_up = true;
+    }
+
+    /// The receiver gets the last output lines of this instance if nothing connects soon after its first start.
+    pub fn watch_silence(&mut self, host: String) -> Receiver<Vec<String>> {
+        let (watch, receiver) = SilenceWatch::new(host);
+        self.silence = Some(watch);
+        receiver
+    }
+
+    fn report_silence(&mut self) {
+        if let Some(watch) = self.silence.take_if(|watch| watch.is_due(self.last_poll))
+            && self.last_connection == 0
+        {
+            watch.report(&self.processes);
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use program_host::Time;
 
-use crate::Gateway;
+use crate::process::Process;
 
 /// The user is told if no program has connected this long after its start.
 const SILENCE: Duration = Duration::from_secs(5);
@@ -17,27 +17,25 @@ pub(crate) struct SilenceWatch {
     last_lines: Sender<Vec<String>>,
 }
 
-impl Gateway {
-    /// The receiver gets the last output lines of this instance if nothing connects soon after its first start.
-    pub fn watch_silence(&mut self, host: String) -> Receiver<Vec<String>> {
+impl SilenceWatch {
+    pub fn new(host: String) -> (Self, Receiver<Vec<String>>) {
         let (last_lines, receiver) = channel();
-        self.silence = Some(SilenceWatch { host, has_just_started: false, due: Time::NEVER, last_lines });
-        receiver
+        (Self { host, has_just_started: false, due: Time::NEVER, last_lines }, receiver)
     }
 
-    pub(crate) fn report_silence(&mut self) {
+    /// Whether the time for the first connection is over.
+    pub fn is_due(&mut self, now: Time) -> bool {
         // The clock has its origin only after the first start.
-        if let Some(watch) = &mut self.silence
-            && std::mem::take(&mut watch.has_just_started)
-        {
-            watch.due = self.last_poll + SILENCE;
+        if std::mem::take(&mut self.has_just_started) {
+            self.due = now + SILENCE;
         }
-        if let Some(watch) = self.silence.take_if(|watch| watch.due <= self.last_poll)
-            && self.last_connection == 0
-            && let Some(process) =
-                self.processes.iter().find(|process| process.id.host == watch.host && process.id.start == 1)
-        {
-            drop(watch.last_lines.send(process.last_lines()));
+        self.due <= now
+    }
+
+    /// Sends the last output lines of the instance's first process.
+    pub fn report(self, processes: &[Process]) {
+        if let Some(process) = processes.iter().find(|process| process.id.host == self.host && process.id.start == 1) {
+            drop(self.last_lines.send(process.last_lines()));
         }
     }
 }

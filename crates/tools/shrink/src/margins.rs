@@ -33,7 +33,10 @@ fn changing_faults(case: &Case, more_time: u64, change: impl Fn(&mut FaultLine))
     let count = case.plan.faults.len();
     let mut plans = Vec::new();
     for range in std::iter::once(0..count).chain((0..count).map(|index| index..index + 1)) {
-        let mut plan = case.with(|plan| plan.faults[range].iter_mut().for_each(&change));
+        let mut plan = case.plan.clone();
+        for fault in &mut plan.faults[range] {
+            change(fault);
+        }
         if plan != case.plan {
             lengthen(&mut plan, more_time);
             plans.push(plan);
@@ -103,17 +106,25 @@ pub(crate) fn other_times(case: &Case) -> Vec<Scenario> {
 
 /// Faults last longer or shorter, or follow their events at another distance.
 pub(crate) fn other_durations(case: &Case) -> Vec<Scenario> {
-    let mut plans = changing_faults(case, 2 * SECOND, |fault| {
-        lengths_of(fault).for_each(|length| *length *= 2);
-        if let Action::Network(NetworkAction::LateMessage { by, .. }) = &mut fault.action {
-            *by *= 2;
-        }
-    });
-    plans.extend(changing_faults(case, 0, |fault| {
-        lengths_of(fault).for_each(|length| *length = (*length / 2).next_multiple_of(MILLISECOND));
-    }));
-    plans.extend(changing_faults(case, 0, |fault| fault.on.iter_mut().for_each(|trigger| trigger.delay = 0)));
-    plans.extend(changing_faults(case, 0, |fault| fault.on.iter_mut().for_each(|trigger| trigger.delay *= 2)));
+    let mut plans = Vec::new();
+    for (percent, more_time) in [(200, 2 * SECOND), (50, 0)] {
+        plans.extend(changing_faults(case, more_time, |fault| {
+            let scale = |time: u64| (time * percent / 100).next_multiple_of(MILLISECOND);
+            for length in lengths_of(fault) {
+                *length = scale(*length);
+            }
+            if let Action::Network(NetworkAction::LateMessage { by, .. }) = &mut fault.action {
+                *by = scale(*by);
+            }
+        }));
+    }
+    for factor in [0, 2] {
+        plans.extend(changing_faults(case, 0, |fault| {
+            if let Some(trigger) = &mut fault.on {
+                trigger.delay *= factor;
+            }
+        }));
+    }
     plans
 }
 

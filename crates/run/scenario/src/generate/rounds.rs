@@ -56,6 +56,7 @@ timeline.faults = [
   { at = "1s", lost_message = "Produce answers b1 -> writers-1", label = "lost" },
   { at = "0s", on = "struck(lost)", pause = "b2", for = "1s" },
 ]
+expect.safety = "all"
 "#;
 
     #[test]

@@ -12,7 +12,7 @@ use tracer::driver::{Driver, Event};
 use tracer::{SocketRequest, Tracer};
 
 use super::handshakes::{Accepted, Handshakes};
-use super::{Clock, Step};
+use super::interface::{Clock, Step};
 use crate::broker_ports::{BrokerPort, BrokerPorts};
 use crate::limits::GatewayError;
 use crate::process::{Launch, Process, ProcessId};

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use program_host::{Signal, Time};
 
-use super::{Clock, Step};
+use super::interface::{Clock, Step};
 use crate::broker_ports::BrokerPort;
 use crate::limits::GatewayError;
 use crate::port::Port;

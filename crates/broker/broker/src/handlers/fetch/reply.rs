@@ -195,10 +195,12 @@ fn summarize_for_session(response: &PartitionData) -> PartitionResponse {
     let has_records = response.records.as_ref().is_some_and(|records| !records.is_empty());
     let mut is_diverging = response.diverging_epoch.epoch >= 0;
     inject!(session_omits_divergence, is_diverging = false);
+    let has_data = has_records || is_diverging || response.preferred_read_replica >= 0;
+    inject!(session_counts_ignored_offsets, is_diverging = false);
     PartitionResponse {
         is_error: response.error_code != 0,
         is_diverging,
-        has_data: has_records || is_diverging || response.preferred_read_replica >= 0,
+        has_data,
         high_watermark: Offset(response.high_watermark),
         log_start_offset: Offset(response.log_start_offset),
     }

@@ -30,10 +30,6 @@ history_checks::rules! {
 history_checks::reasons! {
     /// Used by `work-done`. Covers overdue replication. The throttle's rate is not checked.
     THROTTLED: Unchecked = "replication-throttled", "replication is throttled for the topic";
-    /// Used by `work-done`. A follower takes no high watermark from a response with a diverging epoch, and a fetch
-    /// session does not send the value again.
-    HIGH_WATERMARK_NOT_RESENT: ByDesign = "high-watermark-sent-with-divergence",
-        "the leader's high watermark has not changed since it returned DivergingEpoch";
 }
 
 /// How long each other partition of a follower may delay the fetch of one partition.
@@ -111,14 +107,7 @@ pub(crate) fn check_follower_catches_up<'a>(node: &Node<'a>, log: &Log<'a>, node
     } else if log.high_watermark < leader_log.high_watermark {
         let detail =
             format_args!("the follower has {}, but {name} has {}", log.high_watermark, leader_log.high_watermark);
-        let was_sent_with_divergence = log.maintenance.truncated_to.is_some()
-            && leader_log.maintenance.high_watermark_at <= log.maintenance.truncated_at;
-        let worker = worker.keyed_by_state(&[log.high_watermark.0, was_sent_with_divergence.into()]);
-        worker.exempt_if(was_sent_with_divergence, HIGH_WATERMARK_NOT_RESENT).must_finish(
-            fetch_period(node),
-            FOLLOWER_HIGH_WATERMARK,
-            detail,
-        );
+        worker.keyed_by_state(&[log.high_watermark.0]).must_finish(fetch_period(node), FOLLOWER_HIGH_WATERMARK, detail);
     }
 
     if log.start < leader_log.start && leader_log.start <= log.high_watermark {

@@ -48,7 +48,7 @@ pub(super) fn crashes(result: &RunResult) -> Vec<Block> {
     }
     for stop in &result.findings.stops {
         let head = format!("  stopped  {:>9}  {:<6} ", story_time(stop.at_ns), stop.host);
-        blocks.push(Block::words(&head, &stop.message));
+        blocks.push(Block::words(&head, &stop.message.replace('\n', "; ")));
     }
     blocks
 }
