@@ -305,7 +305,7 @@ pub fn distribution(text: &str) -> Result<Distribution, ParseError> {
 /// `5%`, `0.01%`, `100%` in parts per million; never 0.
 pub fn share(text: &str) -> Result<u32, ParseError> {
     let label = "expected a percentage above 0% and up to 100%, like `5%` or `0.1%`";
-    match percent(text).map(|hundredths| hundredths * 100) {
+    match text.strip_suffix('%').and_then(|number| scaled(number.trim(), 10_000)) {
         Some(share @ 1..=1_000_000) => Ok(u32::try_from(share).expect("at most a million")),
         Some(_) => {
             Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is not a valid percentage"))
@@ -522,8 +522,8 @@ mod tests {
         }
 
         #[test]
-        fn shares_read_back(hundredths in 1u32..=10_000) {
-            prop_assert_eq!(share(&show_share(hundredths * 100)), Ok(hundredths * 100));
+        fn shares_read_back(millionths in 1u32..=1_000_000) {
+            prop_assert_eq!(share(&show_share(millionths)), Ok(millionths));
         }
 
         #[test]
