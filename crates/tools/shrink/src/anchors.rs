@@ -52,6 +52,17 @@ fn following(case: &Case, index: usize, event: &PrecedingEvent, began: Time) -> 
     }))
 }
 
+/// All faults name roles instead of hosts. Another round of faults then hits the node that has the role by then.
+pub(crate) fn with_all_roles(case: &Case) -> Vec<Scenario> {
+    let mut plan = case.plan.clone();
+    for (index, fault) in case.plan.faults.iter().enumerate() {
+        let roles = case.failure.anchors.of_fault(&fault.label).into_iter().flat_map(|anchors| &anchors.roles);
+        let names = Vec::from_iter(roles.map(|(host, role)| (host.as_str(), role.as_str())));
+        plan = renamed(&plan, Some(index), &names).unwrap_or(plan);
+    }
+    vec![plan]
+}
+
 /// One fault names a role that its host had, instead of the host.
 pub(crate) fn with_roles(case: &Case) -> Vec<Scenario> {
     let mut plans = Vec::new();

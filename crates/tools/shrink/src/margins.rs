@@ -2,13 +2,13 @@
 
 use protocol::run_time::{MILLISECOND, SECOND};
 use scenario::hardware::{disk_of, world_config};
-use scenario::{Action, At, DiskAction, FaultLine, FaultOrigin, NetworkAction, Scenario, Work};
+use scenario::{Action, At, DiskAction, FaultLine, FaultOrigin, NetworkAction, Pace, Produce, Scenario, Work};
 
 use crate::case::{Case, due, length, lengths_of};
 
 /// No change takes a value beyond these limits, so that a run stays cheap and no load becomes an overload.
 const MAX_LENGTH: u64 = 120 * SECOND;
-const MAX_RECORDS_PER_SECOND: u64 = 500;
+const MAX_RECORDS_PER_SECOND: u64 = 200;
 const MAX_CLIENTS: u32 = 8;
 const MAX_PARTITIONS: u32 = 12;
 const MAX_LATENCY: u64 = 30 * MILLISECOND;
@@ -60,17 +60,28 @@ pub(crate) fn optional_faults(case: &Case) -> Vec<Scenario> {
     })
 }
 
-/// One load has a higher rate, more clients or more aborts, or one topic has more partitions.
-pub(crate) fn more_traffic(case: &Case) -> Vec<Scenario> {
+/// One load has a higher rate, or never falls silent.
+pub(crate) fn busier_loads(case: &Case) -> Vec<Scenario> {
+    let mut plans = Vec::new();
+    for index in 0..case.plan.loads.len() {
+        plans.push(case.with(|plan| plan.loads[index].options.silence = 0));
+        plans.push(case.with(|plan| {
+            // Rates are in thousandths.
+            if let Work::Produce(Produce { pace: Pace { rate, .. }, .. }) | Work::Fuzzer { rate, .. } =
+                &mut plan.loads[index].work
+                && *rate * 4 <= MAX_RECORDS_PER_SECOND * 1_000
+            {
+                *rate *= 4;
+            }
+        }));
+    }
+    plans
+}
+
+/// One load has more clients or more aborts, or one topic has more partitions.
+pub(crate) fn more_clients(case: &Case) -> Vec<Scenario> {
     let mut plans = Vec::new();
     for (index, load) in case.plan.loads.iter().enumerate() {
-        // Rates are in thousandths.
-        if let Work::Produce(mut produce) = load.work.clone()
-            && produce.pace.rate * 4 <= MAX_RECORDS_PER_SECOND * 1_000
-        {
-            produce.pace.rate *= 4;
-            plans.push(case.with(|plan| plan.loads[index].work = Work::Produce(produce)));
-        }
         if load.clients * 2 <= MAX_CLIENTS {
             plans.push(case.with(|plan| plan.loads[index].clients *= 2));
         }

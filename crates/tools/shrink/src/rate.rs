@@ -20,6 +20,13 @@ impl Rate {
         self.hits as f64 / self.runs.max(1) as f64
     }
 
+    /// The share that a change must reach, so that chance alone seldom makes the plan larger. A low rate may rise in
+    /// small steps, because a single failure is then all that a trial can show.
+    pub(crate) fn clearly_higher_share(self) -> f64 {
+        let share = self.share();
+        (share + 0.2 * (1.0 - share)).min(1.5 * share + 0.02)
+    }
+
     pub(crate) fn standard_error(self) -> f64 {
         (self.share() * (1.0 - self.share()) / self.runs.max(1) as f64).sqrt()
     }

@@ -67,9 +67,8 @@ pub fn search<R: Runner>(
     let Search { mut best, mut spending, .. } = search;
     let mut strength = None;
     if is_repeatable {
-        spending.limit = budget;
         let mut strengthening = Strengthening::new(best, &first_plan, &mut spending);
-        strength = Some(strengthening.run()?);
+        strength = Some(strengthening.run(budget)?);
         best = strengthening.best;
     }
     Ok(Found { best, runs: spending.runs, has_stopped_early, strength })

@@ -7,7 +7,7 @@ use collections::SortedSet;
 use protocol::run_time::MILLISECOND;
 use scenario::Scenario;
 
-use crate::budget::Spending;
+use crate::budget::{Budget, Spending};
 use crate::case::Case;
 use crate::failure::Failure;
 use crate::rate::{Rate, Strength};
@@ -17,20 +17,20 @@ use crate::{anchors, margins};
 
 /// The number of seeds with which a change is tried. Expensive runs get fewer.
 const MAX_TRIALS: usize = 40;
-const MIN_TRIALS: usize = 4;
+const MIN_TRIALS: usize = 6;
 
 /// The number of seeds for the rates that the file states.
 const FINAL_TRIALS: usize = 20;
 const CONTROL_TRIALS: usize = 10;
 
-/// A margin must remove this share of the passing seeds, so that chance alone seldom makes the plan larger.
-const MIN_GAIN: f64 = 0.1;
+/// The share of the budget after which no change is tried, so that the result can still be measured.
+const PERCENT_TO_SEARCH: u32 = 88;
 
 type Step<'a> = &'a dyn Fn(&Case) -> Vec<Scenario>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Keep {
-    /// For anchors. One anchor often helps only together with another.
+    /// For the anchors that other changes rely on.
     UnlessWorse,
     IfBetter,
 }
@@ -44,66 +44,92 @@ pub(crate) struct Strengthening<'a, 'r, R> {
     rate: Rate,
     /// Whether `best` passes without the injected bug, if there is one.
     passes_control: bool,
-    trials: usize,
     next_seed: u64,
     tried: SortedSet<String>,
 }
 
 impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
     pub fn new(best: Case, first: &'a Scenario, spending: &'a mut Spending<'r, R>) -> Self {
-        let trials = (spending.runs_left() / 12).clamp(MIN_TRIALS, MAX_TRIALS);
         let tried = SortedSet::from_iter([best.plan.resolved()]);
-        Self { best, first, spending, rate: Rate::default(), passes_control: true, trials, next_seed: 1_000, tried }
+        Self { best, first, spending, rate: Rate::default(), passes_control: true, next_seed: 1_000, tried }
     }
 
     /// Changes the plan until all seeds fail, no change helps, or the budget is used up. Then measures the result.
-    pub fn run(&mut self) -> Result<Strength, R::Error> {
+    pub fn run(&mut self, budget: Budget) -> Result<Strength, R::Error> {
+        self.spending.limit = budget;
         let plan = self.best.plan.clone();
-        self.rate = self.count_failures(&[plan.resolved()], self.trials, 0.0)?.0;
+        self.rate = self.count_failures(&[plan.resolved()], self.trials(), 0.0)?.0;
         self.passes_control = self.check_control(&plan)?;
 
-        while self.apply_all_steps()? {}
+        loop {
+            self.spending.limit = budget.percent(PERCENT_TO_SEARCH);
+            while self.apply_all_steps()? {}
+            let seemed_strong = self.is_strong();
 
-        // The rate of the chosen plan is too high by chance, so it is measured again. A low rate needs more seeds.
+            // The rate of the chosen plan is too high by chance, so it is measured again on new seeds.
+            self.spending.limit = budget;
+            let strength = self.measure()?;
+            self.rate = strength.fails;
+            self.spending.limit = budget.percent(PERCENT_TO_SEARCH);
+            if !seemed_strong || self.is_finished() {
+                return Ok(strength);
+            }
+        }
+    }
+
+    fn measure(&mut self) -> Result<Strength, R::Error> {
         let text = self.best.plan.resolved();
-        let trials = if self.rate.share() < 0.25 { 10 * FINAL_TRIALS } else { FINAL_TRIALS };
         let mut passes_without_bug = None;
         if self.spending.runner.has_planted_bug() {
-            passes_without_bug = Some(self.count_passes(&text, CONTROL_TRIALS.min(self.trials))?);
+            let trials = CONTROL_TRIALS.min(self.spending.runs_left() / 3);
+            passes_without_bug = Some(self.count_passes(&text, trials)?);
         }
+        // A low rate needs more seeds.
+        let trials = if self.rate.share() < 0.25 { 10 * FINAL_TRIALS } else { FINAL_TRIALS };
         Ok(Strength { fails: self.count_failures(&[text], trials, 0.0)?.0, passes_without_bug })
     }
 
-    /// Returns whether the plan has changed.
+    /// The steps that help most often come first. Returns whether the plan has changed.
     fn apply_all_steps(&mut self) -> Result<bool, R::Error> {
         let before = self.best.plan.clone();
         if !self.passes_control {
             self.apply(&margins::optional_faults, Keep::IfBetter)?;
         }
         self.apply(&anchors::with_assignments, Keep::UnlessWorse)?;
-        self.apply(&anchors::after_events, Keep::UnlessWorse)?;
+        self.apply(&anchors::with_all_roles, Keep::UnlessWorse)?;
 
         // More load, more time or slower hardware would miss an SLO for other reasons.
-        if !self.best.failure.is_of_slo() {
+        let may_add_margins = !self.best.failure.is_of_slo();
+        if may_add_margins {
+            self.apply(&margins::busier_loads, Keep::IfBetter)?;
+            self.apply(&margins::more_rounds, Keep::IfBetter)?;
+        }
+        self.apply(&anchors::after_events, Keep::IfBetter)?;
+        if may_add_margins {
             let first = self.first;
-            self.apply(&margins::more_traffic, Keep::IfBetter)?;
-            self.apply(&|case| margins::restored(case, first), Keep::IfBetter)?;
             self.apply(&margins::slower_hardware, Keep::IfBetter)?;
             self.apply(&margins::wider_faults, Keep::IfBetter)?;
-            self.apply(&anchors::with_roles, Keep::UnlessWorse)?;
-            self.apply(&margins::more_rounds, Keep::IfBetter)?;
-            self.apply(&margins::other_times, Keep::IfBetter)?;
+            self.apply(&margins::more_clients, Keep::IfBetter)?;
             self.apply(&margins::other_durations, Keep::IfBetter)?;
+            self.apply(&margins::other_times, Keep::IfBetter)?;
+            self.apply(&|case| margins::restored(case, first), Keep::IfBetter)?;
         }
-        self.apply(&anchors::with_roles, Keep::UnlessWorse)?;
+        self.apply(&anchors::with_roles, Keep::IfBetter)?;
         self.apply(&anchors::with_message_conditions, Keep::IfBetter)?;
         Ok(self.best.plan != before)
     }
 
+    /// The number of seeds for one change, such that the budget still allows several changes.
+    fn trials(&self) -> usize {
+        (self.spending.runs_left() / 5).clamp(MIN_TRIALS, MAX_TRIALS)
+    }
+
+    const fn is_strong(&self) -> bool {
+        self.rate.hits == self.rate.runs && self.passes_control
+    }
+
     fn is_finished(&self) -> bool {
-        let runs_to_measure = (FINAL_TRIALS + CONTROL_TRIALS).min(2 * self.trials);
-        let is_strong = self.rate.hits == self.rate.runs && self.passes_control;
-        is_strong || self.spending.runs_left() < runs_to_measure + self.trials
+        self.is_strong() || self.spending.runs_left() < 2 * MIN_TRIALS
     }
 
     /// Tries each plan of a step once. A plan that is kept is the base for the remaining ones.
@@ -134,27 +160,21 @@ impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
         }
 
         // An anchor that describes the failed run correctly also fails with the seed of that run.
-        let mut failure = None;
-        if keep == Keep::UnlessWorse {
-            failure = self.run_with_own_seed(&text)?;
-            if failure.is_none() && self.rate.share() < 0.5 {
-                return Ok(false);
-            }
-        }
+        let failure = if keep == Keep::UnlessWorse { self.run_with_own_seed(&text)? } else { None };
 
-        let share = self.rate.share();
+        let trials = self.trials();
         let needed = if keep == Keep::IfBetter && self.passes_control {
-            share + (1.0 - share) * MIN_GAIN
+            self.rate.clearly_higher_share()
         } else {
-            share - self.rate.standard_error()
+            self.rate.share() - self.rate.standard_error()
         };
         // Every other seed has slower links, so that the plan does not depend on the timing of this build.
         let mut slower = plan.clone();
         slower.hardware.link.latency = Some(margins::link_latency(&plan) + MILLISECOND / 8);
-        let (rate, new_failure) = self.count_failures(&[text, slower.resolved()], self.trials, needed)?;
+        let (rate, new_failure) = self.count_failures(&[text, slower.resolved()], trials, needed)?;
 
         let Some(failure) = new_failure.or(failure) else { return Ok(false) };
-        if rate.runs < self.trials || rate.share() < needed || self.passes_control && !self.check_control(&plan)? {
+        if rate.runs < trials || rate.share() < needed || self.passes_control && !self.check_control(&plan)? {
             return Ok(false);
         }
         self.best = Case { plan, failure, kept_harm: self.best.kept_harm.take() };
@@ -200,7 +220,7 @@ impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
         if !self.spending.runner.has_planted_bug() {
             return Ok(true);
         }
-        let rate = self.count_passes(&plan.resolved(), self.trials.div_ceil(3))?;
+        let rate = self.count_passes(&plan.resolved(), self.trials().div_ceil(4))?;
         Ok(rate.runs > 0 && rate.hits == rate.runs)
     }
 

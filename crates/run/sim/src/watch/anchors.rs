@@ -22,7 +22,7 @@ const MAX_ROLES: usize = 6;
 pub struct AnchorRecorder {
     /// The last occurrence of each event, by its term.
     last_events: SortedMap<String, PrecedingEvent>,
-    /// The replicas that each partition had when it was first seen, by topic and partition.
+    /// The replicas that each partition had when it was first seen, with its leader first. By topic and partition.
     replicas: SortedMap<String, SortedMap<i32, Vec<NodeId>>>,
     faults: Vec<FaultAnchors>,
 }
@@ -63,7 +63,11 @@ impl AnchorRecorder {
         }
         for (partition, state) in &cluster.partitions {
             let topic = self.replicas.entry(partition.topic.to_string()).or_default();
-            topic.entry(partition.partition).or_insert_with(|| state.replicas.to_vec());
+            topic.entry(partition.partition).or_insert_with(|| {
+                let mut replicas = state.replicas.to_vec();
+                replicas.stable_sort_by_key(|replica| *replica != state.leader);
+                replicas
+            });
         }
     }
 

@@ -55,6 +55,8 @@ pub struct ReplicaActions {
 pub struct Maintenance {
     /// Whether the replica has reported a role since the log was opened.
     pub has_role: bool,
+    /// When the high watermark last moved.
+    pub high_watermark_at: Time,
     /// The log is certainly durable below this offset.
     pub durable_end: Offset,
     /// The records from this offset on are certainly not flushed.
@@ -93,6 +95,7 @@ impl Maintenance {
     pub fn new(at: Time) -> Self {
         Self {
             has_role: false,
+            high_watermark_at: at,
             durable_end: Offset::ZERO,
             unflushed_from: Offset::ZERO,
             isr_size: 0,
@@ -155,9 +158,12 @@ impl Maintenance {
                 self.durable_end = *end;
                 self.unflushed_from = self.unflushed_from.max(*end);
             }
-            Observation::HighWatermark { role: ReplicaRole::Leader, min_isr, .. } => {
-                let least = &mut self.actions.get_mut().lowest_min_isr;
-                *least = Some(least.unwrap_or(usize::MAX).min(*min_isr as usize));
+            Observation::HighWatermark { role, min_isr, .. } => {
+                self.high_watermark_at = at;
+                if *role == ReplicaRole::Leader {
+                    let least = &mut self.actions.get_mut().lowest_min_isr;
+                    *least = Some(least.unwrap_or(usize::MAX).min(*min_isr as usize));
+                }
             }
             _ => {}
         }
