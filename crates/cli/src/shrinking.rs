@@ -108,7 +108,11 @@ pub(crate) fn shrink_run(
 
     // Repeat the original run, to learn which failure each smaller candidate must reproduce.
     let outcome = run_original(&subject, &child, at_once)?;
-    let Some(line) = &outcome.line else { return Err(nothing_to_shrink(&subject, &outcome.last_line, terminal)) };
+    let Some(line) = &outcome.line else {
+        let why =
+            format!("its plan did not run; `simctl explain -o` writes it for `simctl check`: {}", outcome.last_line);
+        return Err(nothing_to_shrink(&subject, &why, terminal));
+    };
     let Some(failure) = failure_of(line) else {
         return Err(nothing_to_shrink(&subject, "it violates no invariant and misses no SLO", terminal));
     };
@@ -145,7 +149,7 @@ pub(crate) fn shrink_run(
             terminal.progress(&format!("smallest so far: {}", case.size_in_words()));
         }
     };
-    let Found { best, runs, has_stopped_early, strength } =
+    let Found { best, smallest, runs, has_stopped_early, strength } =
         seed_search::shrink::search(first, Budget::Cpu(arguments.budget), &runner, &mut on_smaller)?;
 
     let end = if has_stopped_early {
@@ -154,9 +158,12 @@ pub(crate) fn shrink_run(
         "no smaller candidate reproduced the failure"
     };
     if is_brief {
-        print(terminal, &format!("shrunk to {}\n{}\n{before}", best.size_in_words(), kept_symptoms(&best)));
+        print(terminal, &format!("shrunk to {}\n{}\n{before}", smallest.size_in_words(), kept_symptoms(&best)));
     }
-    print(terminal, &row("after", &best.sizes()));
+    print(terminal, &row("after", &smallest.sizes()));
+    if best.plan != smallest.plan {
+        print(terminal, &row("strong", &best.sizes()));
+    }
     print(terminal, &format!("\nsearch {runs} runs, CPU {}: {end}", times::short(runner.cpu_used())));
     if arguments.keep_harm && harm.is_none() {
         print(terminal, "note   --keep-harm had no effect: no check of what clients see failed in this run");

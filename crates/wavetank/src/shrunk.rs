@@ -88,7 +88,7 @@ pub(crate) fn smallest(scenario: &Scenario, seed: u64, max_runs: usize, run: Run
     };
     let first = Case::first(scenario.plan(seed), failure);
     let runner = InProcess { run, has_programs: !scenario.programs().is_empty() };
-    let Ok(Found { best, runs, has_stopped_early, strength }) =
+    let Ok(Found { best, runs, has_stopped_early, strength, .. }) =
         shrink::search(first, Budget::Runs(max_runs), &runner, &mut |_| {});
 
     let seed = best.failure.seed;

@@ -43,6 +43,8 @@ impl Rate {
 pub struct Strength {
     /// The seeds that fail in the same way.
     pub fails: Rate,
+    /// How many of the other seeds fail too, with another first violation.
+    pub other_failures: usize,
     /// The seeds that pass without the injected bug, if there is one.
     pub passes_without_bug: Option<Rate>,
 }
@@ -55,11 +57,17 @@ impl Strength {
             return vec!["The budget left no runs for other seeds, so a pass of this file proves nothing.".to_owned()];
         }
 
-        let mut lines = vec![format!("It fails in the same way on {hits} of {runs} other seeds.")];
+        let others = match self.other_failures {
+            0 => String::new(),
+            count => format!(", and in another way on {count}"),
+        };
+        let mut lines = vec![format!("It fails in the same way on {hits} of {runs} other seeds{others}.")];
         if let Some(Rate { hits, runs }) = self.passes_without_bug {
             lines.push(format!("Without the injected bug, it passes on {hits} of {runs} seeds."));
         }
-        if self.fails.share() < STRONG_SHARE {
+
+        let hits = hits + self.other_failures;
+        if (Rate { hits, runs }).share() < STRONG_SHARE {
             // With so many seeds, a sweep misses the failure once in a hundred times.
             let seeds = (0.01_f64.ln() / (1.0 - hits.max(1) as f64 / (runs + 1) as f64).ln()).ceil();
             let bound = if hits == 0 { "more than" } else { "at least" };
@@ -71,7 +79,7 @@ impl Strength {
 
 #[test]
 fn a_weak_plan_says_how_many_seeds_a_sweep_needs() {
-    let describe = |hits, runs| Strength { fails: Rate { hits, runs }, passes_without_bug: None }.describe().join(" ");
+    let describe = |hits, runs| Strength { fails: Rate { hits, runs }, ..Strength::default() }.describe().join(" ");
     assert_eq!(describe(18, 20), "It fails in the same way on 18 of 20 other seeds.");
     assert!(describe(20, 199).ends_with("a sweep of at least 44 seeds."));
     assert!(describe(0, 99).ends_with("a sweep of more than 459 seeds."));

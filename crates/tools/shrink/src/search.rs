@@ -32,6 +32,8 @@ type IsBetter<'a> = &'a dyn Fn(&Case, &Case) -> bool;
 #[derive(Clone, Debug)]
 pub struct Found {
     pub best: Case,
+    /// The smallest case, which strengthening may have made larger again.
+    pub smallest: Case,
     /// The number of runs, with that of the first case.
     pub runs: usize,
     /// Whether the budget or an interrupt ended the search for a smaller case.
@@ -65,13 +67,14 @@ pub fn search<R: Runner>(
     let has_stopped_early = search.must_stop();
 
     let Search { mut best, mut spending, .. } = search;
+    let smallest = best.clone();
     let mut strength = None;
     if is_repeatable {
         let mut strengthening = Strengthening::new(best, &first_plan, &mut spending);
         strength = Some(strengthening.run(budget)?);
         best = strengthening.best;
     }
-    Ok(Found { best, runs: spending.runs, has_stopped_early, strength })
+    Ok(Found { best, smallest, runs: spending.runs, has_stopped_early, strength })
 }
 
 struct Search<'a, R> {

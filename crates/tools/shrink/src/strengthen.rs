@@ -86,7 +86,16 @@ impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
         }
         // A low rate needs more seeds.
         let trials = if self.rate.share() < 0.25 { 10 * FINAL_TRIALS } else { FINAL_TRIALS };
-        Ok(Strength { fails: self.count_failures(&[text], trials, 0.0)?.0, passes_without_bug })
+        let texts = [text];
+        let candidates = self.with_new_seeds(&texts, trials, false);
+        let mut strength = Strength { passes_without_bug, ..Strength::default() };
+        self.spending.run_all(&candidates, &mut |_, trial| {
+            let is_same = trial.failure.as_ref().map(|failure| self.best.is_reproduced_by(failure));
+            strength.fails.add(is_same == Some(true));
+            strength.other_failures += usize::from(is_same == Some(false));
+            true
+        })?;
+        Ok(strength)
     }
 
     /// The steps that help most often come first. Returns whether the plan has changed.

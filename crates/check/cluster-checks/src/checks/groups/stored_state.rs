@@ -206,7 +206,9 @@ impl CoordinatorState {
         let mut logs: SortedMap<TopicPartition, ReplicaLog> = SortedMap::new();
         for disk in &run.disks {
             let parsed = model.parsed_disks.get_or_parse(disk, &run.setup);
-            for log in parsed.intact.iter().filter(|log| log.partition.topic == OFFSETS_TOPIC) {
+            // Corruption does not count if it is in a segment that compaction has replaced since.
+            let replaced = parsed.damaged.iter().filter(|log| !has_damaged_log(disk, &log.partition));
+            for log in parsed.intact.iter().chain(replaced).filter(|log| log.partition.topic == OFFSETS_TOPIC) {
                 match read_log_records(&disk.files, log) {
                     Ok(records) => {
                         let found = ReplicaLog { is_leader: model.leader(&log.partition) == Some(disk.node), records };
