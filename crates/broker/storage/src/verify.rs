@@ -342,6 +342,7 @@ impl Verifier {
             if size > self.buffer.len() as u64 && self.position + size <= self.readable_end {
                 return self.request_bytes(size - self.buffer.len() as u64);
             }
+            self.reserve_offsets_of_misplaced_batch();
             let following = self.buffer.slice((size as usize).min(self.buffer.len()), self.buffer.len());
             match self.check_batch(&following, self.position + size) {
                 BatchCheck::NeedsBytes(bytes) => return self.request_bytes(bytes),
@@ -363,6 +364,16 @@ impl Verifier {
             }
         }
         self.end_range(None)
+    }
+
+    /// If the rejected batch has a valid CRC, it is known how many offsets it takes. The next batch cannot begin within
+    /// them, so a lowered base offset there is noticed too.
+    fn reserve_offsets_of_misplaced_batch(&mut self) {
+        let CorruptRange { header: Some(span), offsets, .. } = self.open_range().range.clone() else { return };
+        let bytes = self.buffer.slice(0, (span.size as usize).min(self.buffer.len()));
+        if bytes.len() == span.size as usize && (StoredBatch { span, bytes }).check_crc().is_ok() {
+            self.expected.start = offsets.start.plus(span.end().0 - span.base.0).min(offsets.end);
+        }
     }
 
     /// The distance to the next position that has a plausible base offset and magic byte. It is at least 1.
@@ -417,7 +428,10 @@ impl Verifier {
                 range.next_epoch = Some(next.epoch);
                 self.expected.start = next.base;
             }
-            None => self.position = self.end,
+            None => {
+                self.position = self.end;
+                self.expected.start = range.offsets.start;
+            }
         }
 
         let mut are_zeros_content = open.range.has_zeroed_sector && open.has_at_most_one_flipped_bit();

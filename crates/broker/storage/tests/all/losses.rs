@@ -233,6 +233,23 @@ fn a_raised_base_offset_after_a_corrupt_batch_does_not_lengthen_the_log() {
 }
 
 #[test]
+fn a_lowered_base_offset_after_a_corrupt_batch_does_not_move_records() {
+    let source = SourceReplica::plain();
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.config.compacted = true;
+    replica.config.index_interval_bytes = 1;
+    // The batch at offset 4 moves to 0, and the batch at offset 6 takes its place.
+    replica.flip_bit(0, 2 * BATCH_BYTES + BASE_OFFSET_LOW_BYTE, 2);
+    replica.flip_bit(0, 3 * BATCH_BYTES + BASE_OFFSET_LOW_BYTE, 1);
+
+    replica.open(after_crash());
+
+    replica.read(4, false).expect_err("the batch at offset 4 is corrupt");
+    replica.repair(&source);
+    assert!(replica.content() == source.bytes_below(END));
+}
+
+#[test]
 fn a_lost_first_segment_is_repaired_if_the_log_starts_within_a_batch() {
     let source = SourceReplica::plain();
     let mut replica = Replica::copy_of(&source, 2 * BATCH_BYTES);
