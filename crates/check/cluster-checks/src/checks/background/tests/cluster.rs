@@ -90,15 +90,12 @@ fn a_follower_must_catch_up_with_the_leaders_log_end_high_watermark_and_log_star
 }
 
 #[test]
-fn after_a_truncation_a_followers_high_watermark_may_lag_until_the_leaders_moves() {
+fn after_a_truncation_a_follower_must_still_learn_the_high_watermark() {
     let mut lab = Lab::new(&[]);
     lab.append(&[1], 10, START_TIME_MS);
     lab.wait_without_violation(20);
     let leader_epoch = LeaderEpoch(0);
     lab.emit_event(2, Observation::Truncated { partition: orders(), from: Offset(12), to: Offset(11), leader_epoch });
-    lab.wait_without_violation(2_000);
-    lab.append(&[1], 11, START_TIME_MS);
-    lab.report_append(2, &orders(), 11);
     lab.assert_violation_after(FETCH_CYCLE_MS, "work-done/follower-high-watermark");
 }
 
