@@ -29,6 +29,8 @@ pub(crate) struct Spending<'a, R> {
     pub runner: &'a R,
     /// The part of the budget that the present steps may use.
     pub limit: Budget,
+    /// The number of runs that the present steps must leave for later ones.
+    pub reserved_runs: usize,
     /// With the run of the first case.
     pub runs: usize,
     /// The CPU time of a run, as a moving average.
@@ -39,7 +41,7 @@ pub(crate) struct Spending<'a, R> {
 impl<'a, R: Runner> Spending<'a, R> {
     pub fn new(runner: &'a R, limit: Budget) -> Self {
         let cpu = runner.cpu_used();
-        Self { runner, limit, runs: 1, run_cost: cpu, cpu_at_last_run: cpu }
+        Self { runner, limit, reserved_runs: 0, runs: 1, run_cost: cpu, cpu_at_last_run: cpu }
     }
 
     pub fn count_runs(&mut self, runs: usize) {
@@ -56,10 +58,10 @@ impl<'a, R: Runner> Spending<'a, R> {
     pub fn runs_left(&self) -> usize {
         match self.limit {
             _ if self.runner.is_interrupted() => 0,
-            Budget::Runs(runs) => runs.saturating_sub(self.runs),
+            Budget::Runs(runs) => runs.saturating_sub(self.runs + self.reserved_runs),
             Budget::Cpu(cpu) => {
                 let runs = cpu.saturating_sub(self.runner.cpu_used()).as_micros() / self.run_cost.as_micros().max(1);
-                (runs as usize).saturating_sub(VERIFICATION_RUNS)
+                (runs as usize).saturating_sub(VERIFICATION_RUNS + self.reserved_runs)
             }
         }
     }

@@ -173,6 +173,13 @@ pub(crate) fn slower_hardware(case: &Case) -> Vec<Scenario> {
     ]
 }
 
+/// The first of the `earlier` plans that has nearly as few faults as the last one, and the one halfway from there.
+pub(crate) fn less_reduced(earlier: &[Scenario]) -> Vec<Scenario> {
+    let max_faults = earlier.last().map_or(0, |last| last.faults.len()) + 2;
+    let first = earlier.iter().position(|plan| plan.faults.len() <= max_faults).unwrap_or(0);
+    vec![earlier[first.midpoint(earlier.len())].clone(), earlier[first].clone()]
+}
+
 /// The hardware, the properties or the behaviour of the loads are again those of `first`, the plan before shrinking.
 pub(crate) fn restored(case: &Case, first: &Scenario) -> Vec<Scenario> {
     let mut with_properties = case.plan.clone();

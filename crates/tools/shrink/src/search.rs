@@ -53,9 +53,9 @@ pub fn search<R: Runner>(
     let is_repeatable = !runner.has_programs() || runner.has_repeatable_programs();
     // A limit on runs is usually small, so strengthening then gets only what the reduction leaves.
     let percent_to_reduce = if matches!(budget, Budget::Runs(_)) { 100 } else { 60 };
-    let first_plan = first.plan.clone();
     let mut search = Search {
         short: first.failure.simulated / 5,
+        plans: vec![first.plan.clone()],
         best: first,
         spending: Spending::new(runner, budget.percent(percent_to_reduce)),
         runner,
@@ -66,12 +66,13 @@ pub fn search<R: Runner>(
     search.run()?;
     let has_stopped_early = search.must_stop();
 
-    let Search { mut best, mut spending, .. } = search;
+    let Search { mut best, plans, mut spending, .. } = search;
     let smallest = best.clone();
     let mut strength = None;
     if is_repeatable {
-        let mut strengthening = Strengthening::new(best, &first_plan, &mut spending);
-        strength = Some(strengthening.run(budget)?);
+        spending.limit = budget;
+        let mut strengthening = Strengthening::new(best, &plans, &mut spending);
+        strength = Some(strengthening.run()?);
         best = strengthening.best;
     }
     Ok(Found { best, smallest, runs: spending.runs, has_stopped_early, strength })
@@ -80,6 +81,8 @@ pub fn search<R: Runner>(
 struct Search<'a, R> {
     /// The smallest case so far.
     best: Case,
+    /// The plan of each case that has been the smallest.
+    plans: Vec<Scenario>,
     spending: Spending<'a, R>,
     /// The simulated time that a case may take to count as small: a fifth of that of the first one.
     short: Duration,
@@ -250,6 +253,7 @@ impl<R: Runner> Search<'_, R> {
             let untried = plans.get(from..).unwrap_or_default();
             let Some(index) = self.first_that_fails(untried, is_better)? else { break };
             from += index;
+            self.plans.push(self.best.plan.clone());
             (self.on_smaller)(&self.best);
         }
         Ok(())

@@ -7,7 +7,7 @@ use collections::SortedSet;
 use protocol::run_time::MILLISECOND;
 use scenario::Scenario;
 
-use crate::budget::{Budget, Spending};
+use crate::budget::Spending;
 use crate::case::Case;
 use crate::failure::Failure;
 use crate::rate::{Rate, Strength};
@@ -23,8 +23,8 @@ const MIN_TRIALS: usize = 6;
 const FINAL_TRIALS: usize = 20;
 const CONTROL_TRIALS: usize = 10;
 
-/// The share of the budget after which no change is tried, so that the result can still be measured.
-const PERCENT_TO_SEARCH: u32 = 88;
+/// A failure is rare if a smaller share of the seeds shows it.
+const RARE_SHARE: f64 = 0.2;
 
 type Step<'a> = &'a dyn Fn(&Case) -> Vec<Scenario>;
 
@@ -37,8 +37,8 @@ enum Keep {
 
 pub(crate) struct Strengthening<'a, 'r, R> {
     pub best: Case,
-    /// The plan before it was shrunk.
-    first: &'a Scenario,
+    /// The plans through which the reduction went, beginning with the original one.
+    earlier: &'a [Scenario],
     spending: &'a mut Spending<'r, R>,
     /// The measured rate of `best`.
     rate: Rate,
@@ -49,28 +49,34 @@ pub(crate) struct Strengthening<'a, 'r, R> {
 }
 
 impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
-    pub fn new(best: Case, first: &'a Scenario, spending: &'a mut Spending<'r, R>) -> Self {
+    pub fn new(best: Case, earlier: &'a [Scenario], spending: &'a mut Spending<'r, R>) -> Self {
         let tried = SortedSet::from_iter([best.plan.resolved()]);
-        Self { best, first, spending, rate: Rate::default(), passes_control: true, next_seed: 1_000, tried }
+        Self { best, earlier, spending, rate: Rate::default(), passes_control: true, next_seed: 1_000, tried }
     }
 
     /// Changes the plan until all seeds fail, no change helps, or the budget is used up. Then measures the result.
-    pub fn run(&mut self, budget: Budget) -> Result<Strength, R::Error> {
-        self.spending.limit = budget;
+    pub fn run(&mut self) -> Result<Strength, R::Error> {
+        let runs_to_measure = (FINAL_TRIALS + CONTROL_TRIALS).min(self.spending.runs_left() / 3);
+        self.spending.reserved_runs = runs_to_measure;
         let plan = self.best.plan.clone();
         self.rate = self.count_failures(&[plan.resolved()], self.trials(), 0.0)?.0;
         self.passes_control = self.check_control(&plan)?;
 
+        // The reduction keeps a plan that fails on a single seed, so it may have removed what most seeds need.
+        let earlier = self.earlier;
+        if self.rate.share() < RARE_SHARE {
+            self.apply(&|_| margins::less_reduced(earlier), Keep::IfBetter)?;
+        }
+
         loop {
-            self.spending.limit = budget.percent(PERCENT_TO_SEARCH);
             while self.apply_all_steps()? {}
             let seemed_strong = self.is_strong();
 
             // The rate of the chosen plan is too high by chance, so it is measured again on new seeds.
-            self.spending.limit = budget;
+            self.spending.reserved_runs = 0;
             let strength = self.measure()?;
             self.rate = strength.fails;
-            self.spending.limit = budget.percent(PERCENT_TO_SEARCH);
+            self.spending.reserved_runs = runs_to_measure;
             if !seemed_strong || self.is_finished() {
                 return Ok(strength);
             }
@@ -85,7 +91,7 @@ impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
             passes_without_bug = Some(self.count_passes(&text, trials)?);
         }
         // A low rate needs more seeds.
-        let trials = if self.rate.share() < 0.25 { 10 * FINAL_TRIALS } else { FINAL_TRIALS };
+        let trials = if self.rate.share() < RARE_SHARE { 10 * FINAL_TRIALS } else { FINAL_TRIALS };
         let texts = [text];
         let candidates = self.with_new_seeds(&texts, trials, false);
         let mut strength = Strength { passes_without_bug, ..Strength::default() };
@@ -115,7 +121,7 @@ impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
         }
         self.apply(&anchors::after_events, Keep::IfBetter)?;
         if may_add_margins {
-            let first = self.first;
+            let first = &self.earlier[0];
             self.apply(&margins::slower_hardware, Keep::IfBetter)?;
             self.apply(&margins::wider_faults, Keep::IfBetter)?;
             self.apply(&margins::more_clients, Keep::IfBetter)?;
@@ -160,7 +166,7 @@ impl<'a, 'r, R: Runner> Strengthening<'a, 'r, R> {
     /// Makes `plan` the best one if enough seeds fail.
     fn try_plan(&mut self, plan: &Scenario, keep: Keep) -> Result<bool, R::Error> {
         let text = plan.resolved();
-        if !margins::is_short(plan, self.first) || !self.tried.insert(text.clone()) {
+        if !margins::is_short(plan, &self.earlier[0]) || !self.tried.insert(text.clone()) {
             return Ok(false);
         }
         let Some(plan) = parse(&text) else { return Ok(false) };
