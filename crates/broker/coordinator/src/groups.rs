@@ -190,7 +190,8 @@ impl Coordinator {
                 match expiry {
                     None => expire(core, &name, Since::Commit, |_, _| false),
                     Some((Some(since), group)) => {
-                        let topics = subscribed_topics(group).unwrap_or_default();
+                        let mut topics = subscribed_topics(group).unwrap_or_default();
+                        inject!(active_group_offsets_expire if group.phase == Phase::Stable, topics.clear());
                         expire(core, &name, since, |_, topic| topics.contains(topic))
                     }
                     Some((None, _)) => false,

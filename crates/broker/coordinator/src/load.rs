@@ -111,6 +111,11 @@ fn replay(
                 assert!(state.members.contains_key(key), "the tombstone of an unknown member");
             }
         });
+        inject!(load_refuses_two_owners, {
+            if let Record::Assignment(key, _) = &decoded {
+                crate::consumer::Index::of(state, &key.group).check_owners();
+            }
+        });
         inject!(empty_since_lost, {
             if let Record::Classic(_, Some(group)) = &mut decoded {
                 group.current_state_timestamp = -1;

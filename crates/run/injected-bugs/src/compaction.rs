@@ -104,4 +104,14 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-4529",
         about: "the retention of a tombstone is measured from its timestamp, so the first cleaning can remove it",
     },
+    Plant {
+        name: "clean_past_open_transaction",
+        source: "Redpanda #6487",
+        about: "compaction passes the last stable offset, so records of open transactions replace committed ones",
+    },
+    Plant {
+        name: "cleaned_offset_below_start",
+        source: "KAFKA-1641",
+        about: "the cleaner fails if the segment with its first dirty offset has been deleted",
+    },
 ];

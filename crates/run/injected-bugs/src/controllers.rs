@@ -114,4 +114,14 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-13841",
         about: "the controller cannot place replicas on a registered, fenced broker for which it has no heartbeat",
     },
+    Plant {
+        name: "stopping_broker_elected",
+        source: "KAFKA-13944",
+        about: "a broker in controlled shutdown is elected leader, so that its shutdown does not complete",
+    },
+    Plant {
+        name: "shutdown_outlives_restart",
+        source: "LinkedIn's Kafka #187",
+        about: "a broker that restarts after a controlled shutdown still counts as shutting down",
+    },
 ];

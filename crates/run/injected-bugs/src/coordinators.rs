@@ -68,4 +68,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-16973",
         about: "until its first write, a newly loaded coordinator responds from state that is not committed yet",
     },
+    Plant {
+        name: "load_refuses_two_owners",
+        source: "KAFKA-19862",
+        about: "a coordinator's load fails if concurrent compaction hides that a member has released a partition",
+    },
 ];

@@ -193,4 +193,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "Kafka's rule for checkpoints",
         about: "the recovery point checkpoint keeps the entry of a removed log",
     },
+    Plant {
+        name: "close_ignores_failed_sync",
+        source: "KAFKA-19221",
+        about: "an I/O error while a segment is closed is ignored, so the shutdown counts as clean",
+    },
 ];

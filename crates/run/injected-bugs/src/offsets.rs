@@ -98,4 +98,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-16371",
         about: "an offset that is rejected for its metadata size stays pending, so stable offset fetches fail",
     },
+    Plant {
+        name: "active_group_offsets_expire",
+        source: "KIP-211, KAFKA-4682",
+        about: "a stable classic group's offset for a subscribed topic expires if it is not committed again",
+    },
 ];

@@ -89,4 +89,14 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-5747",
         about: "a producer snapshot that is empty or has an unknown version prevents the log from being loaded",
     },
+    Plant {
+        name: "no_snapshot_no_producers",
+        source: "KAFKA-5435",
+        about: "startup assumes that a log without a producer snapshot has no producers, and replays no batches",
+    },
+    Plant {
+        name: "snapshots_survive_truncation",
+        source: "KAFKA-5249",
+        about: "a truncation keeps the producer snapshots above the new log end offset, which are loaded later",
+    },
 ];

@@ -148,4 +148,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-13357",
         about: "metadata snapshots omit the next producer ID, so IDs are assigned again after one is loaded",
     },
+    Plant {
+        name: "vote_forgotten_in_epoch",
+        source: "CCF #8094",
+        about: "a voter that becomes unattached in the same epoch, as after a lost pre-vote, forgets its vote",
+    },
 ];

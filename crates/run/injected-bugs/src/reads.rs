@@ -93,4 +93,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-9196",
         about: "consumers can read uncommitted records when a new segment begins exactly at the high watermark",
     },
+    Plant {
+        name: "last_stable_offset_inclusive",
+        source: "Redpanda #3036",
+        about: "a read_committed fetch can return the record at the last stable offset, whose transaction is undecided",
+    },
 ];

@@ -243,4 +243,14 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "Kafka's rule for the ISR",
         about: "a follower that has fetched in this epoch holds the high watermark back after it has left the ISR",
     },
+    Plant {
+        name: "isr_change_not_retried",
+        source: "the class of KAFKA-14010",
+        about: "an ISR change that gets a retriable error is not sent again, and blocks later changes",
+    },
+    Plant {
+        name: "open_transaction_stops_follower",
+        source: "KAFKA-12153",
+        about: "a follower that must empty its log stops replicating if that log has an undecided transaction",
+    },
 ];

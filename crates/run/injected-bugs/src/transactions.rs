@@ -163,4 +163,14 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-16352",
         about: "a marker response from an earlier coordinator epoch leaves its transactions prepared indefinitely",
     },
+    Plant {
+        name: "rotated_producer_id_not_written",
+        source: "KAFKA-20310",
+        about: "the transaction log omits the previous and the next producer id, so a new coordinator lacks them",
+    },
+    Plant {
+        name: "txn_offsets_not_verified",
+        source: "KAFKA-15449",
+        about: "a TxnOffsetCommit that arrives after its marker is not verified, so its offsets stay pending",
+    },
 ];

@@ -2,6 +2,7 @@
 //! all changes that were pending when it was sent.
 
 use collections::SortedMap;
+use instrument::inject;
 use metadata::LeaderRecovery;
 use protocol::messages::alter_partition_request::{AlterPartitionRequest, BrokerState, PartitionData, TopicData};
 use protocol::messages::alter_partition_response::{self, AlterPartitionResponse};
@@ -48,6 +49,7 @@ pub async fn run(node: NodeId, status: SharedStatus, mut channel: ControllerChan
         match channel.attempt(&request, Monotonic::NEVER).await {
             Attempt::Answer(response) if response.error_code == ErrorCode::NotController.code() => {
                 instrument::sometimes!("controller_moved");
+                inject!(isr_change_not_retried, pending.clear());
             }
             Attempt::Answer(response) => {
                 complete_changes(std::mem::take(&mut pending), &response);

@@ -50,3 +50,4 @@ mod upgrade;
 mod valid;
 
 pub use groups::Groups;
+pub(crate) use index::Index;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use instrument::inject;
 use protocol::messages::TransactionLogValue;
 use protocol::messages::transaction_log_value::PartitionsSchema;
 use protocol::{Bytes, DecodeError, Decoder, EncodeError, Encoder, Str, TopicPartition, versioned};
@@ -189,6 +190,10 @@ fn value(transaction: &Transaction, version: i16) -> TransactionLogValue {
         value.previous_producer_id = transaction.previous_id;
         value.next_producer_id = transaction.next_id;
         value.client_transaction_version = transaction.version;
+        inject!(rotated_producer_id_not_written, {
+            value.previous_producer_id = NO_ID;
+            value.next_producer_id = NO_ID;
+        });
     }
     value
 }

@@ -79,6 +79,9 @@ pub fn dirty(
     // The log was cut or removed below or above the place that the last cleaning had reached.
     let from = cleaned.filter(|cleaned| (log_start..=active.end).contains(cleaned)).unwrap_or(log_start);
     inject!(cleaner_start_in_active, assert!(from <= active.base, "the dirty part ends before it begins"));
+    inject!(cleaned_offset_below_start if cleaned.is_some(), {
+        assert!(cleaned >= Some(segments[0].base), "the dirty part begins before the first segment");
+    });
     let later = || finished.iter().filter(|segment| segment.end > from);
     let is_young = |segment: &&SegmentAge| segment.newest.0 > now.0.saturating_sub(rules.min_lag_ms);
     let young = if rules.min_lag_ms > 0 { later().find(is_young) } else { None };

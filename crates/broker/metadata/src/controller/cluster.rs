@@ -114,7 +114,7 @@ impl Work<'_> {
                 NEXT_ATTEMPT.ran_out_for(id.0, self.now.mono.since(contact + self.config.session_timeout));
             }
         }
-        let record = RegisterBrokerRecord {
+        let mut record = RegisterBrokerRecord {
             broker_id: id.0,
             incarnation_id: request.incarnation_id,
             broker_epoch: epoch.0,
@@ -146,6 +146,9 @@ impl Work<'_> {
             cordoned_log_dirs: same.and_then(|known| known.cordoned.clone()),
             ..Default::default()
         };
+        inject!(shutdown_outlives_restart if known.as_ref().is_some_and(|known| known.in_controlled_shutdown), {
+            record.in_controlled_shutdown = true;
+        });
         self.push(record.into());
         if let Some(previous) = known.filter(|known| known.epoch != epoch) {
             self.mark_replaced_directories(&previous);

@@ -334,6 +334,9 @@ impl State {
 
     /// Whether a broker is active, and its replica of the partition is not in an offline directory.
     pub(super) fn can_lead(&self, id: NodeId, partition: &PartitionRegistration) -> bool {
+        inject!(stopping_broker_elected if self.brokers.get(&id).is_some_and(|it| it.in_controlled_shutdown), {
+            return self.brokers.get(&id).is_some_and(|broker| !broker.fenced && !broker.has_offline(partition));
+        });
         self.brokers.get(&id).is_some_and(|broker| broker.is_active() && !broker.has_offline(partition))
     }
 

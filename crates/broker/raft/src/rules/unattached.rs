@@ -4,6 +4,7 @@
 //! A voter becomes Prospective when its election timeout expires. Entering Unattached again keeps the deadline, so that
 //! a series of ever higher epochs cannot postpone the node's own election forever.
 
+use instrument::inject;
 use protocol::{LeaderEpoch, Monotonic, NodeId, Now};
 
 use crate::event::{Effects, Election};
@@ -20,7 +21,8 @@ impl Quorum {
         out: &mut Effects,
     ) {
         let deadline = self.unattached_deadline(now);
-        let voted = if epoch == self.election.epoch { self.election.voted } else { None };
+        let mut voted = if epoch == self.election.epoch { self.election.voted } else { None };
+        inject!(vote_forgotten_in_epoch, voted = None);
         self.transition_to(Role::Unattached(Unattached { deadline }), Election { epoch, leader, voted }, out);
     }
 

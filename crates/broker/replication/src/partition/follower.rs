@@ -245,6 +245,9 @@ impl Follower {
 
     /// Empties the log in order to fetch everything from the leader's log start offset.
     fn restart_at_leader_start(&mut self, replica: &mut Replica, leader_start: Offset, out: &mut Effects) {
+        inject!(open_transaction_stops_follower if replica.undecided.first().is_some(), {
+            return self.stop_fetching("a first unstable offset outside the log", out);
+        });
         self.is_reconciled = true;
 
         // The response may not have had a log start offset. In that case start at 0, and let the next fetch find it.

@@ -77,6 +77,9 @@ impl Partition {
         } else {
             (replica.high_watermark, ReadLimit::HighWatermark)
         };
+        inject!(last_stable_offset_inclusive if kind == ReadLimit::LastStable && limit < replica.high_watermark, {
+            limit = limit.plus(1);
+        });
         inject!(dirty_visible if !is_follower && !replica.watches.has_kind(super::WatchKind::Replicated), {
             limit = replica.log_end_offset;
             kind = ReadLimit::HighWatermark;

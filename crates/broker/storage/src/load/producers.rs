@@ -63,6 +63,9 @@ impl Loader<'_> {
             self.disk.sync_dir(self.dir).await.map_err(disk_error("sync the names in", self.dir))?;
         }
 
+        inject!(no_snapshot_no_producers if newest.is_none() && end > segments[0].base, {
+            newest = Some((end, ProducerSnapshot::default()));
+        });
         self.replay_batches(segments, newest, end).await
     }
 

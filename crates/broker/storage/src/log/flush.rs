@@ -307,6 +307,7 @@ impl Log {
     pub(super) fn on_segment_synced(&mut self, id: SegmentId, result: DiskResult) {
         self.running_flush().ops_in_flight -= 1;
         let Err(error) = result else { return };
+        inject!(close_ignores_failed_sync if self.running_flush().close_ticket.is_some(), return);
         let segment = self.segment_mut(id).expect("a segment is not dropped while a flush runs");
         // If the file could not be created for lack of space, then no fsync has failed and no data is lost.
         let lacks_file = segment.lacks_file;

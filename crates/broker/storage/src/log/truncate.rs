@@ -138,11 +138,12 @@ impl Log {
 
     /// Deletes the producer snapshots above the truncation offset, and then continues with the segments.
     fn remove_snapshots(&mut self) {
-        let keep = match self.truncation().goal {
+        let mut keep = match self.truncation().goal {
             TruncationGoal::Truncate(to) => to,
             TruncationGoal::DiscardFailedAppends => self.log_end_offset,
             TruncationGoal::Reset(_) => Offset::NONE,
         };
+        inject!(snapshots_survive_truncation if keep != Offset::NONE, keep = keep.max(self.log_end_offset));
         let obsolete = self.producer_snapshots.truncate(keep);
         if obsolete.is_empty() {
             return self.truncate_last_segment();

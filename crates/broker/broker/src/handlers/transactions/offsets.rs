@@ -2,6 +2,7 @@
 //! it gets the transaction's marker.
 
 use coordinator::{Request, Response};
+use instrument::inject;
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_commit_response::OffsetCommitResponseTopic;
 use protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestTopic;
@@ -27,8 +28,9 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
     let image = broker.image.load();
     let producer_id = request.producer_id;
     let producer_epoch = request.producer_epoch;
-    let transaction =
+    let mut transaction =
         to_verify(broker, &image, request.transactional_id, context.api_version >= IMPLICIT_ADD_MIN_VERSION);
+    inject!(txn_offsets_not_verified if context.api_version < IMPLICIT_ADD_MIN_VERSION, transaction = None);
 
     // Convert the request into an OffsetCommit, so that both share their validation.
     let mut request = OffsetCommitRequest {

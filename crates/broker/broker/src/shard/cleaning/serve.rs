@@ -155,6 +155,9 @@ impl HostedPartition {
         inject!(clean_past_hw if self.view.last_stable_offset == self.view.high_watermark, {
             return self.view.log_end_offset;
         });
+        inject!(clean_past_open_transaction if self.view.last_stable_offset < self.view.high_watermark, {
+            return self.view.high_watermark;
+        });
         self.view.last_stable_offset
     }
 }
