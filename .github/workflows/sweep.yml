@@ -1,5 +1,5 @@
 # Runs scripts/night. A pull request gets the same 600 seeds of `swarm` each time. Each night gets 10,000 new ones, the
-# tagged scenarios, and for a third of its time the focused scenarios. A sweep is red for a critical or repeated failure
+# tagged scenarios, and for half of its time the focused scenarios. A sweep is red for a critical or repeated failure
 # that scenarios/swarm.known.toml does not cover, and if it lacks a seed; it only lists the suspects (--suspects). The
 # artefact `report` has report.html and a shrunk scenario for each failure; a cache keeps the past nights.
 # The night has the guided build, and compares its traces with those of the plain one.

@@ -18,8 +18,8 @@ use crate::model::metadata::settings::millis;
 
 history_checks::rules! {
     /// A clean election is due immediately, or after `broker.session.timeout.ms` if the replica's log was opened after
-    /// a crash or a disk fault. An unclean one is due after the unclean election interval. The election of the last
-    /// known leader is checked by `progress`.
+    /// a crash or a disk fault, or if the metadata have no directory ids. An unclean one is due after the unclean
+    /// election interval. The election of the last known leader is checked by `progress`.
     ELECTION = "work-done/election", "the controller did not elect a leader although an eligible replica was available";
     /// Deadline: `leader.imbalance.check.interval.seconds`.
     PREFERRED_LEADER = "work-done/preferred-leader",
@@ -66,8 +66,10 @@ fn check_election(node: &Node<'_>, worker: &Worker<'_>, partition: &TopicPartiti
     let allows_unclean_election = settings
         .topic_text(UNCLEAN_ELECTION_KEY, UNCLEAN_ELECTION_KEY)
         .is_some_and(|it| it.eq_ignore_ascii_case("true"));
-    let may_be_incomplete =
-        |id| node.model.replica(NodeId(id), partition).is_some_and(|it| it.stored.may_be_incomplete);
+    let may_be_incomplete = |id| {
+        let replica = node.model.replica(NodeId(id), partition);
+        replica.is_some_and(|it| it.stored.may_be_incomplete || !node.model.has_directory_ids(NodeId(id)))
+    };
     let (candidate, period) = match (clean_candidate, first_available(&state.replicas)) {
         (Some(candidate), _) if may_be_incomplete(candidate) && state.replicas.len() > 1 => {
             (candidate, settings.duration("broker.session.timeout.ms", 9_000))
