@@ -104,6 +104,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "startup trusts an index that has no checksum",
     },
     Plant {
+        name: "clean_stop_ends_doubt",
+        source: "this broker",
+        about: "a log that lost records in a crash counts as complete after a clean restart, and is elected at once",
+    },
+    Plant {
         name: "clean_flag_before_recovery",
         source: "KAFKA-15375",
         about: "a broker that stops before recovering its logs leaves a clean shutdown marker",

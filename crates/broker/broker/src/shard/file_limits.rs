@@ -20,7 +20,8 @@ pub struct FileLimits {
     pub removals: Arc<Semaphore>,
     /// How many logs each shard opens or closes at a time.
     pub max_concurrent: usize,
-    /// The number of logs that still need recovery after an unclean shutdown.
+    /// The number of logs that still need recovery after an unclean shutdown. At a stop, a leaderless log counts too
+    /// while it is in doubt.
     pub unrecovered: Arc<AtomicUsize>,
     /// A flag for each log directory, by its index.
     is_disk_full: Arc<[Arc<AtomicBool>]>,

@@ -1,6 +1,7 @@
 //! Shuts a shard down, closing a few logs at a time.
 
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use protocol::Monotonic;
@@ -23,6 +24,11 @@ impl Shard {
         for (id, slot) in &mut self.slots {
             match slot {
                 Slot::Open(hosted, parts) => {
+                    // After a clean shutdown, the next process would take a log that lacks records for a complete one.
+                    let mut awaits_comparison = hosted.is_in_doubt && hosted.view.leader.is_none();
+                    instrument::inject!(clean_stop_ends_doubt, awaits_comparison = false);
+                    self.ctx.file_limits.unrecovered.fetch_add(awaits_comparison.into(), Ordering::Relaxed);
+
                     hosted.following = None;
                     hosted.unload_coordinator(&mut self.ctx);
                     queue.push_back(*id);

@@ -301,8 +301,9 @@ impl Broker {
         let mut clean_epoch = None;
         if let Some((link, shards)) = &self.broker {
             let mut has_recovered = shards.has_recovered();
-            inject!(clean_flag_before_recovery, has_recovered = true);
             shards.stop().await;
+            has_recovered &= shards.has_recovered();
+            inject!(clean_flag_before_recovery, has_recovered = true);
             if !has_recovered {
                 instrument::sometimes!("stopped_before_recovery");
             }

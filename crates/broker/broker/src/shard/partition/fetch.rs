@@ -1,5 +1,7 @@
 //! Serves Fetch for one partition: reads records, and places a watch if the request has to wait for more.
 
+use std::ops::Range;
+
 use instrument::inject;
 use log::AbortedTransaction;
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
@@ -56,6 +58,7 @@ impl HostedPartition {
                 }
                 data.aborted = part.from.read_committed.then(|| self.aborted_transactions(offset, &read));
                 inject!(delayed_fetch_omits_aborted if !fetch.is_first_read, data.aborted.take_if(|it| !it.is_empty()));
+                self.refuse_gap_before_undecided(&part.from, &read, &mut data);
                 data.set_records(read, limit, part.max_bytes);
                 (bytes, self.reply_from_memory(ctx, fetch, part, data, kind))
             }
@@ -253,6 +256,7 @@ impl HostedPartition {
             self.enqueue(Event::Tick);
         }
         data.aborted = committed_from.map(|offset| self.aborted_transactions(offset, &read));
+        self.refuse_gap_before_undecided(&from, &read, &mut data);
         data.set_records(read, limit, max_bytes);
 
         // A fetch session that got no records must learn of later changes, so it is parked here. If the partition has
@@ -271,6 +275,15 @@ impl HostedPartition {
             }
         }
         ctx.reply(&reply, FetchReply::Read(data));
+    }
+
+    /// A `read_committed` consumer cannot pass offsets whose transactions have an unknown outcome. If only a gap lies
+    /// before them, it gets the error there, and not an empty response that it would ask for again and again.
+    fn refuse_gap_before_undecided(&self, from: &FetchFrom, read: &ReadData, data: &mut PartData) {
+        let reaches = |undecided: Range<Offset>| from.offset < undecided.start && read.end >= undecided.start;
+        if from.read_committed && read.records.is_empty() && self.log.undecided_offsets().is_some_and(reaches) {
+            data.error = self.corruption_error();
+        }
     }
 
     /// Replies with `data`, whose records were in memory. A fetch session that got no records is parked at this
