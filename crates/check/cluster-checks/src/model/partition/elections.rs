@@ -179,9 +179,10 @@ impl Model {
         let has_lost_required_records = |replica: &Replica| {
             replica.stored.lost_end.is_some_and(|lost| required_end <= lost.former_end && explains_loss(lost.cause))
         };
-        // After a comparison of logs, the leader may never have had the records that a shorter log has lost.
+        // After a comparison of logs, the leader may never have had the records that another log has lost. That log
+        // must be no longer, so that its election would have lost them too.
         let replaces_shorter_log = || {
-            let mut shorter = replicas.values().filter(|other| other.stored.end < end);
+            let mut shorter = replicas.values().filter(|other| other.stored.end <= end);
             shorter.any(has_lost_required_records)
         };
         let has_lost_from_disk = budget_allows_loss

@@ -132,6 +132,21 @@ fn a_loss_is_exempted_only_if_the_elected_replica_lost_the_record_in_a_power_fai
 }
 
 #[test]
+fn a_replica_that_never_had_the_record_may_replace_an_equally_short_log() {
+    let elect_node_3 = |how| {
+        let mut fixture = with_two_committed_records(Setup { keep: Keep::Nothing, ..Setup::default() }, false);
+        for node in [1, 2] {
+            restart(&mut fixture, node, how, 1);
+        }
+        fixture.take_role(3, ReplicaRole::Leader, 2, 1);
+        fixture.set_read_back(&[0]);
+        exemptions(fixture, "C-ACK")
+    };
+    assert_eq!(elect_node_3(ProcessEnd::PowerLost), Some(vec![ELECTED_AFTER_DISK_LOSS.id]));
+    assert_eq!(elect_node_3(ProcessEnd::Killed), None, "no fault explains the loss");
+}
+
+#[test]
 fn an_isr_member_may_lack_only_the_records_that_it_lost_in_a_power_failure() {
     let advance_high_watermark = |to: i64| {
         let mut fixture = cluster_with_one_commit(Keep::Committed);
