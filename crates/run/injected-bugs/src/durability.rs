@@ -104,6 +104,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "startup trusts an index that has no checksum",
     },
     Plant {
+        name: "retry_of_corrupt_batch_refused",
+        source: "this broker",
+        about: "after a restart, the retry of a batch that is corrupt in the log is refused as out of order",
+    },
+    Plant {
         name: "clean_stop_ends_doubt",
         source: "this broker",
         about: "a log that lost records in a crash counts as complete after a clean restart, and is elected at once",

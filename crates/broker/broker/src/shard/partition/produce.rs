@@ -2,6 +2,7 @@
 
 use instrument::inject;
 use log::{BatchProducer, Verdict};
+use protocol::batch::BatchHeader;
 use protocol::{ErrorCode, Offset};
 use replication::{Event, Role, Token};
 use runtime::observation::ProducerBatch;
@@ -73,6 +74,12 @@ impl HostedPartition {
             verdict.take_if(|it| matches!(it, Verdict::Repeats(_)));
         });
         let (mut base, end, repeated) = match verdict {
+            // OUT_OF_ORDER_SEQUENCE_NUMBER would make the client write the batch again with a new epoch.
+            Some(Verdict::Refused(ErrorCode::OutOfOrderSequenceNumber))
+                if self.may_repeat_corrupt_batch(&batch.header) =>
+            {
+                return refuse(ErrorCode::KafkaStorageError, Offset::NONE);
+            }
             Some(Verdict::Refused(error)) => {
                 if error == ErrorCode::OutOfOrderSequenceNumber {
                     instrument::sometimes!("produce_out_of_order");
@@ -125,6 +132,15 @@ impl HostedPartition {
             }
             _ => {}
         }
+    }
+
+    /// Whether a batch may repeat one that the producer state lacks, because it was corrupt when the state was rebuilt.
+    fn may_repeat_corrupt_batch(&self, header: &BatchHeader) -> bool {
+        inject!(retry_of_corrupt_batch_refused, return false);
+        let producer = self.log.producers().get(header.producer_id);
+        let is_earlier = producer
+            .is_some_and(|known| known.epoch == header.producer_epoch && header.base_sequence <= known.last_sequence());
+        is_earlier && self.log.undecided_offsets().is_some()
     }
 
     /// Starts the timeouts of the requests in `untimed_produces` whose batches are written but still not acknowledged.
