@@ -89,7 +89,10 @@ impl Loader<'_> {
             self.corruption.unconfirmed_from.get_or_insert(span.base);
         }
         if !is_wrong {
-            self.epochs_contradicted |= is_durable;
+            // A checkpoint that is right about a later epoch, which begins with the next batch, is not merely outdated.
+            let next_stored = self.stored_epochs.as_ref().and_then(|epochs| epochs.epoch_of(span.end()));
+            let is_next_confirmed = following_epoch.is_some_and(|it| it > span.epoch && next_stored == Some(it));
+            self.epochs_contradicted |= is_durable || is_next_confirmed;
             return Ok(());
         }
         batch.span.epoch = expected;

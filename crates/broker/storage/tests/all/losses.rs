@@ -8,8 +8,8 @@ use storage::{Leniency, MergedSource, OpenHow, Opening, RepairError, SourceTrust
 
 use crate::support::driver::{DIR, Driver};
 use crate::support::replica::{
-    BASE_OFFSET_LOW_BYTE, BATCH_BYTES, BUG_VARIABLE, END, RECORD_BYTE, Replica, SourceReplica, epoch_checkpoint_path,
-    segment_path,
+    BASE_OFFSET_LOW_BYTE, BATCH_BYTES, BUG_VARIABLE, END, EPOCH_LOW_BYTE, RECORD_BYTE, Replica, SourceReplica,
+    epoch_checkpoint_path, segment_path,
 };
 use crate::support::{NOW, Random};
 
@@ -127,6 +127,25 @@ fn an_uncommitted_last_batch_is_fetched_again_if_the_epoch_checkpoint_contradict
     replica.open(after_crash());
 
     assert_eq!(replica.driver.log.unconfirmed_from(), Some(Offset::ZERO));
+}
+
+/// A leader that believed the batch would make its followers truncate, and copy the wrong epoch.
+#[test]
+fn a_corrupt_epoch_between_two_valid_ones_does_not_enter_the_checkpoint_after_a_crash() {
+    let mut source = SourceReplica::plain();
+    for (_, batch) in &mut source.batches[4..] {
+        batch[EPOCH_LOW_BYTE] = 4;
+    }
+    let mut replica = Replica::copy_of(&source, 1 << 20);
+    replica.close();
+    let checkpoint = replica.driver.disk.read_file(&epoch_checkpoint_path());
+    replica.flip_bit(0, 3 * BATCH_BYTES + EPOCH_LOW_BYTE, 0);
+
+    replica.open(after_crash());
+    assert_eq!(replica.driver.disk.read_file(&epoch_checkpoint_path()), checkpoint);
+
+    replica.repair(&source);
+    assert!(replica.content() == source.bytes_below(END));
 }
 
 #[test]
