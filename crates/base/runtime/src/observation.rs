@@ -233,7 +233,7 @@ pub enum Observation {
 
     /// Reported by the world, never by a broker: a fault made an operation on this file fail (`error`), or corrupted
     /// bytes of the file that had been called durable.
-    DiskFault { fault: crate::DiskFaultKind, path: String, error: bool },
+    DiskFault { fault: crate::damage::DiskFaultKind, path: String, error: bool },
 
     /// A client did something that belongs in the trace.
     Client { what: String },

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use instrument::inject;
 use protocol::Monotonic;
 use tokio::sync::oneshot;
 
@@ -26,7 +27,7 @@ impl Shard {
                 Slot::Open(hosted, parts) => {
                     // After a clean shutdown, the next process would take a log that lacks records for a complete one.
                     let mut awaits_comparison = hosted.is_in_doubt && hosted.view.leader.is_none();
-                    instrument::inject!(clean_stop_ends_doubt, awaits_comparison = false);
+                    inject!(clean_stop_ends_doubt, awaits_comparison = false);
                     self.ctx.file_limits.unrecovered.fetch_add(awaits_comparison.into(), Ordering::Relaxed);
 
                     hosted.following = None;

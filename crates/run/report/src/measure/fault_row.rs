@@ -6,12 +6,11 @@ use collections::StableSort;
 use protocol::run_time::SECOND;
 
 use crate::measure::consumption::Wait;
-use crate::measure::delivery::FaultDelivery;
 use crate::measure::fault_span::FaultSpan;
 use crate::measure::gaps::{Gap, OUTAGE_NS, Period};
 use crate::measure::input::BIN_NS;
 use crate::measure::recovery::{Baseline, Recovery};
-use crate::measure::rows::FaultRow;
+use crate::measure::rows::{FaultDelivery, FaultRow};
 use crate::measure::view::SendView;
 
 /// The periods in which one partition acknowledged nothing, or in which one reader read nothing from one partition.

@@ -78,7 +78,7 @@ use sends::SortedSends;
 
 pub use applications::{ApplicationRow, Loop, LoopCause, Scaling};
 pub use buckets::Bucket;
-pub use delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow, Spill};
+pub use delivery::{Delivery, ReaderRow};
 pub use fault_span::{FaultSpan, Leadership};
 pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
 pub use group_sizes::GroupSize;
@@ -88,7 +88,7 @@ pub use latency::Latency;
 pub use partitions::PartitionRow;
 pub use queues::QueueRow;
 pub use ramp::{RampRow, StepRow};
-pub use rows::{FaultRow, Gauge, PhaseRow, Window};
+pub use rows::{FaultDelivery, FaultRow, Gauge, PhaseDelivery, PhaseRow, Spill, Window};
 pub use series::Bin;
 pub use totals::Totals;
 

@@ -4,11 +4,10 @@ use history::SendOutcome;
 
 use crate::measure::aborted::AbortedSends;
 use crate::measure::consumption::{Reader, RecordOutcome};
-use crate::measure::delivery::Spill;
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
 use crate::measure::latency::{Elapsed, LatencyHistogram, SendLatencies};
-use crate::measure::rows::{PhaseRow, Window};
+use crate::measure::rows::{PhaseRow, Spill, Window};
 use crate::measure::series::{Bin, lag_max};
 
 /// What the rows of all phases are computed from.

@@ -4,7 +4,7 @@ use history::Seconds;
 use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
-use crate::measure::delivery::{FaultDelivery, PhaseDelivery};
+use crate::measure::buckets::Bucket;
 use crate::measure::fault_span::FaultSpan;
 use crate::measure::latency::{Latency, lower_bound_from_us};
 
@@ -141,4 +141,60 @@ pub struct FaultRow {
     /// A file has this part of the row in [`crate::StoredDelivery`].
     #[serde(skip)]
     pub delivery: FaultDelivery,
+}
+
+/// The records of a [`PhaseRow`] that expired, were aborted or outlasted a phase, and the row's histograms.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct PhaseDelivery {
+    /// Records that were deleted from their log in the phase, before a reader of their topic had read them.
+    pub expired: u64,
+    /// Acknowledgements in the phase for records that had waited for more than 500 ms when the phase began.
+    pub backlog: u64,
+    /// Records of the phase in transactions that the load aborted on purpose.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub aborted: u64,
+    pub spill: Option<Spill>,
+    /// The ages of the youngest and the oldest record of the phase that had no outcome in the end.
+    pub censored_us: Option<(u64, u64)>,
+    /// The ages of the youngest and the oldest record of the phase that never reached a consumer.
+    pub censored_e2e_us: Option<(u64, u64)>,
+    /// In a reduced run: the `latency` and the `e2e` from which percentiles are lower bounds, because no window has
+    /// measured the state in which some of the records were sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unmeasured_from_us: Option<[u64; 2]>,
+    /// The histogram of the row's `latency`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub latency_buckets: Vec<Bucket>,
+    /// The histogram of the row's `e2e`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub e2e_buckets: Vec<Bucket>,
+}
+
+pub(crate) const fn is_zero(records: &u64) -> bool {
+    *records == 0
+}
+
+/// The records of a phase that were still in flight when a fault of a later phase began.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Spill {
+    /// The label of the fault.
+    pub fault: String,
+    pub records: u64,
+    /// How many of these records were not acknowledged.
+    pub errors: u64,
+    /// The longest latency of the phase if these records count only up to the fault.
+    pub own_max_us: u64,
+    /// The longest end-to-end latency of the phase if these records count only up to the fault.
+    pub own_e2e_max_us: u64,
+}
+
+/// What one fault did to consumers.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct FaultDelivery {
+    /// The longest time in which records of a partition waited and one of its readers read none. Times in which the
+    /// scenario pauses the reader do not count. `None` without readers.
+    pub no_progress_ns: Option<u64>,
+    /// A partition or reader counts as stalled if it waits for longer than this: 500 ms, or more if long waits were
+    /// already common before the first fault.
+    pub standstill_ns: u64,
 }

@@ -7,9 +7,9 @@ use history::counts::Histogram;
 use crate::measure::benchmark::{BenchmarkMetrics, Layout, Sample};
 use crate::measure::samples::Path;
 use crate::measure::{BIN_NS, Bin, ReaderRow};
-use crate::reduced::ReducedRun;
 use crate::reduced::classify::ClassifiedSeries;
 use crate::reduced::latency::mix;
+use crate::reduced::run::ReducedRun;
 
 /// Computes the results from the final `bins` and `readers`. `None` unless the scenario is a benchmark workload.
 pub(super) fn restate(run: ReducedRun<'_>, bins: &[Bin], readers: &[ReaderRow]) -> Option<BenchmarkMetrics> {

@@ -9,7 +9,7 @@ use crate::measure::{Bin, PhaseRow, RampRow};
 use crate::metrics::amount::Amounts;
 use crate::metrics::kind::Kind;
 use crate::reduced::input::{FullSize, Pace, Period};
-use crate::reduced::{ReducedRun, first_fault_ns};
+use crate::reduced::run::{ReducedRun, first_fault_ns};
 use crate::result::measurements::Measurements;
 use crate::result::reduction::Source;
 use crate::stored::result::StoredResult;

@@ -9,10 +9,10 @@ use protocol::run_time::SECOND;
 use crate::measure::lag_trend::LagTrend;
 use crate::measure::samples::Path;
 use crate::measure::{BIN_NS, Bin, GroupRow, PhaseRow, ReaderRow, lag_max};
-use crate::reduced::ReducedRun;
 use crate::reduced::classify::ClassifiedSeries;
 use crate::reduced::input::FullSize;
 use crate::reduced::reference::count_waiting;
+use crate::reduced::run::ReducedRun;
 use crate::result::reduction::Source;
 
 /// The timeline's tables that show a lag, with the combined lag.

@@ -9,8 +9,8 @@ use scenario::{Metric, Statistic};
 use crate::measure::mixture::Mixture;
 use crate::measure::samples::Path;
 use crate::measure::{BIN_NS, Bin, Latency, PartitionRow, PhaseRow, ReaderRow, Totals};
-use crate::reduced::ReducedRun;
 use crate::reduced::classify::ClassifiedSeries;
+use crate::reduced::run::ReducedRun;
 use crate::result::reduction::Source;
 
 /// The samples that give a load new latencies on a path. A run without windows keeps the timeline's latencies.

@@ -26,6 +26,7 @@ mod latency;
 mod origins;
 mod rates;
 mod reference;
+mod run;
 mod slo;
 mod usage;
 
@@ -39,21 +40,12 @@ use crate::result::measurements::Measurements;
 use crate::result::parts::RunParts;
 use crate::result::reduction::{Reduction, Source};
 use capacity::Throughput;
-use classify::Classified;
 use lag::Lag;
+use run::{ReducedRun, first_fault_ns};
 
 pub use crate::measure::samples::RecordSamples;
 pub use input::{Disturbances, FullSize, FullSizeWindow, Pace, PauseTrial, Period, RecordBytes, Trend};
 pub use slo::needs_windows;
-
-/// The data from which the measurements of a reduced run are computed.
-#[derive(Clone, Copy)]
-struct ReducedRun<'a> {
-    scenario: &'a Scenario,
-    timeline: &'a Measurements,
-    classified: &'a Classified,
-    full_size: &'a FullSize,
-}
 
 /// Combines the result of a scaled timeline with its windows. `scenario` has the real, unscaled size.
 pub fn combine(
@@ -71,10 +63,6 @@ pub fn combine(
         let (evaluation, reduction) = slo::evaluate(run, &identity, &combined, evaluation);
         RunParts { identity, measurements: Measurements { reduction, ..combined }, findings, evaluation }
     })
-}
-
-fn first_fault_ns(timeline: &Measurements) -> u64 {
-    timeline.measured.faults.first().map_or(u64::MAX, |fault| fault.span.start_ns)
 }
 
 /// Computes the final measurements.

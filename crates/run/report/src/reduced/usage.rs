@@ -11,8 +11,8 @@ use collections::{SortedMap, SortedSet, StableSort};
 use crate::measure::bottleneck::{Bottleneck, Resource};
 use crate::measure::usage::{ResourceRow, Usage};
 use crate::measure::{PhaseRow, Window};
-use crate::reduced::ReducedRun;
 use crate::reduced::input::{FullSize, FullSizeWindow, Pace, Period, RecordBytes};
+use crate::reduced::run::ReducedRun;
 use crate::result::reduction::Source;
 
 /// Returns the usage, and the source of the busiest resource. `phases` have the final throughput.

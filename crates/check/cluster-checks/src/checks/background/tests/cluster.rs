@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::{
-    FenceBrokerRecord, NoOpRecord, OffsetCommitValue, PartitionChangeRecord, RemoveTopicRecord, TransactionLogValue,
-    WriteTxnMarkersRequest, WriteTxnMarkersResponse, transaction_log_value, write_txn_markers_request as request,
-    write_txn_markers_response as response,
+    BrokerRegistrationChangeRecord, FenceBrokerRecord, NoOpRecord, OffsetCommitValue, PartitionChangeRecord,
+    RemoveTopicRecord, TransactionLogValue, WriteTxnMarkersRequest, WriteTxnMarkersResponse, transaction_log_value,
+    write_txn_markers_request as request, write_txn_markers_response as response,
 };
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{
@@ -228,7 +228,12 @@ fn a_controller_that_can_commit_must_elect_an_available_leader() {
     let leaderless = |properties| {
         controller_after_change(properties, with!(PartitionChangeRecord { leader: -1, isr: Some(vec![2]) }))
     };
-    leaderless(&[]).assert_violation_after_repeating(0, rule, commit_no_op);
+    let mut lab = leaderless(&[]);
+    lab.commit_metadata([with!(BrokerRegistrationChangeRecord { broker_id: 2, log_dirs: vec![Uuid([7; 16])] }).into()]);
+    lab.assert_violation_after_repeating(0, rule, commit_no_op);
+
+    // Without directory ids, the controller may first wait for the logs of the other replicas.
+    leaderless(&[("broker.session.timeout.ms", "700")]).assert_violation_after_repeating(700, rule, commit_no_op);
 
     // A controller that commits nothing may have lost its quorum.
     leaderless(&[]).wait_without_violation(2_000);

@@ -101,10 +101,7 @@ impl Lab {
             lab.emit_event(id, Observation::ProcessStarted);
             lab.emit_event(id, Observation::BrokerRunning { epoch: BrokerEpoch(0) });
         }
-        let broker = |broker_id| {
-            let log_dirs = vec![Uuid([7; 16])];
-            with!(RegisterBrokerRecord { broker_id, broker_epoch: 0, fenced: false, log_dirs }).into()
-        };
+        let broker = |broker_id| with!(RegisterBrokerRecord { broker_id, broker_epoch: 0, fenced: false }).into();
         lab.commit_metadata([broker(1), broker(2)]);
         lab.create_topic(&orders(), ORDERS);
         lab.append(&[1, 2], 9, START_TIME_MS);
