@@ -10,7 +10,7 @@ use protocol::TopicPartition;
 
 use crate::measure::Measured;
 use crate::measure::buckets;
-use crate::measure::delivery::{Delivery, PhaseDelivery, ReaderRow};
+use crate::measure::delivery::{Delivery, ReaderRow};
 use crate::measure::fault_row::{Backlog, FaultContext, GapList};
 use crate::measure::fault_span::FaultSpan;
 use crate::measure::gaps::{Gap, UNSERVED_NS, unpaused};
@@ -19,7 +19,7 @@ use crate::measure::input::BIN_NS;
 use crate::measure::latency::Latency;
 use crate::measure::phase_row::empty_row;
 use crate::measure::ramp::{RampRow, busy_thread, generator_limit};
-use crate::measure::rows::{FaultRow, Gauge, PhaseRow, Window};
+use crate::measure::rows::{FaultRow, Gauge, PhaseDelivery, PhaseRow, Window};
 use crate::measure::series::{Bin, bins_from_counts, phase_at};
 use crate::measure::totals::Totals;
 use crate::text::format::{count, duration};
