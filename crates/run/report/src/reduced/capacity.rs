@@ -156,7 +156,8 @@ fn ramp_of_window(run: ReducedRun<'_>, phase: &str) -> Option<RampRow> {
 
 #[test]
 fn an_outage_at_capacity_is_kept_only_if_its_window_has_one_or_it_lasts_until_a_fault() {
-    use crate::reduced::{FullSizeWindow, RecordSamples};
+    use crate::measure::samples::RecordSamples;
+    use crate::reduced::input::FullSizeWindow;
     use crate::tests::{S, result};
 
     // The first fault begins at 10 s, and the run has an outage from then on.
