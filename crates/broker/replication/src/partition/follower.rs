@@ -220,17 +220,18 @@ impl Follower {
         replica.log_start_offset < end && !(self.is_reconciled || is_committed || is_from_leader)
     }
 
-    /// Whether all records of the log are below its start offset and may differ from the leader's. No fetch can detect
-    /// such a divergence, and the records may still be in a segment file.
+    /// Whether the log may differ from the leader's, and has no leader epoch by which a fetch could detect that. Its
+    /// records are all below its start offset, although they may still be in a segment file, or they are corrupt.
     fn has_nothing_to_compare(&self, replica: &Replica) -> bool {
         inject!(deleted_log_kept, return false);
         let end = replica.log_end_offset;
-        let is_all_deleted = end > Offset::ZERO && replica.log_start_offset == end && replica.epochs.is_empty();
+        let is_unreadable = replica.log_start_offset == end || replica.was_opened_corrupt;
+        let has_lost_epochs = end > Offset::ZERO && is_unreadable && replica.epochs.is_empty();
 
         // An unclean election removes all other replicas from the ISR and the ELR. So a member of either has deleted
         // only records that the leader also had. It must keep its log end offset, because it may be elected.
         let is_electable = || replica.elr.contains(&replica.id) || replica.isr.contains(&replica.id);
-        is_all_deleted && !self.is_reconciled && !replica.leader.is_none() && !is_electable()
+        has_lost_epochs && !self.is_reconciled && !replica.leader.is_none() && !is_electable()
     }
 
     /// Removes the offsets from `to` on, which the leader does not have. If `to` is below the log start offset, there

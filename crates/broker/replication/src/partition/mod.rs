@@ -77,6 +77,7 @@ impl Partition {
                 high_watermark: log.high_watermark.clamp(log.log_start_offset, log.log_end_offset),
                 high_watermark_after_crash: None,
                 unconfirmed_from: None,
+                was_opened_corrupt: false,
                 undecided: Undecided::new(log.open),
                 last_stable_offset: Offset::ZERO,
                 dropped_below: Offset::ZERO,
@@ -208,6 +209,11 @@ impl Partition {
     /// compaction or to a corrupt base offset. A follower fetches these batches again before it joins the ISR.
     pub const fn note_unconfirmed(&mut self, offset: Offset) {
         self.replica.unconfirmed_from = Some(offset);
+    }
+
+    /// Records that log recovery found corrupt batches, whose leader epochs may be unknown.
+    pub const fn note_corruption(&mut self) {
+        self.replica.was_opened_corrupt = true;
     }
 
     /// The log end offset, excluding the batches that log recovery could not verify.

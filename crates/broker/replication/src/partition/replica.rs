@@ -35,6 +35,8 @@ pub(super) struct Replica {
     /// The first offset that log recovery could not verify. The replica truncates to it and fetches the rest again,
     /// unless it becomes the leader first.
     pub(super) unconfirmed_from: Option<Offset>,
+    /// Whether log recovery found corrupt batches.
+    pub(super) was_opened_corrupt: bool,
     /// The transactions in the written log that are still open, or whose marker is not yet below the high watermark.
     pub(super) undecided: Undecided,
     /// Invariant: equals [`Replica::compute_last_stable_offset`] between events.

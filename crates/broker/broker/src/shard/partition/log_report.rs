@@ -19,6 +19,9 @@ impl HostedPartition {
         if !how.clean {
             self.machine.note_crash();
         }
+        if self.log.corrupt_segments() > 0 {
+            self.machine.note_corruption();
+        }
         if let Some(offset) = self.log.unconfirmed_from() {
             self.machine.note_unconfirmed(offset);
         }

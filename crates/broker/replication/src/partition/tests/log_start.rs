@@ -6,11 +6,14 @@ const LOG_START_OFFSET: Offset = Offset(80);
 
 /// Creates a follower on node 2 whose log has the offsets from 80 to `end`, all of epoch 3. Node 1 leads in epoch 5.
 fn follower(end: i64, isr: &[i32], elr: &[NodeId]) -> PartitionFixture {
-    let end = Offset(end);
     let mut epochs = LeaderEpochCache::new();
-    if LOG_START_OFFSET < end {
+    if LOG_START_OFFSET < Offset(end) {
         epochs.assign(LeaderEpoch(3), LOG_START_OFFSET);
     }
+    follower_with_epochs(Offset(end), epochs, isr, elr)
+}
+
+fn follower_with_epochs(end: Offset, epochs: LeaderEpochCache, isr: &[i32], elr: &[NodeId]) -> PartitionFixture {
     let open = OpenTransactions::new();
     let log = LogFacts { log_start_offset: LOG_START_OFFSET, log_end_offset: end, high_watermark: end, epochs, open };
     let config = PartitionConfig { min_insync_replicas: 1, lag_time_max: LAG_TIME_MAX };
@@ -68,6 +71,16 @@ fn isr_or_elr_member_with_an_empty_log_keeps_its_log_end_offset() {
     assert_eq!(follower(80, &[1, 2], &[]).fetch_offset(), LOG_START_OFFSET);
     assert_eq!(follower(80, &[1], &[NodeId(2)]).fetch_offset(), LOG_START_OFFSET);
     assert_eq!(follower(80, &[1], &[NodeId(3)]).fetch_offset(), Offset::NONE);
+}
+
+#[test]
+fn follower_whose_corrupt_log_has_no_epoch_restarts_at_the_leaders_log_start_offset() {
+    let mut fixture = follower_with_epochs(Offset(100), LeaderEpochCache::new(), &[1], &[]);
+    assert_eq!(fixture.fetch_offset(), Offset(100), "an old message format has no epochs either");
+
+    fixture.partition.note_corruption();
+    assert_eq!(fixture.fetch_offset(), Offset::NONE);
+    assert_eq!(fixture.receive_leader_offsets(10, 200), [Effect::Restart { at: Offset(10) }]);
 }
 
 #[test]
