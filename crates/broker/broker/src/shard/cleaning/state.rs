@@ -79,9 +79,13 @@ impl CleaningState {
         Arc::clone(self.alive.insert(Arc::new(())))
     }
 
+    pub fn abort(&mut self) {
+        self.alive = None;
+    }
+
     /// Aborts the running cleaning, and lowers the first dirty offset to `end` if it is higher.
     pub fn truncate_to(&mut self, end: Offset) {
-        self.alive = None;
+        self.abort();
         inject!(cut_keeps_cleaned_offset, return);
         self.is_lowered |= self.first_dirty_offset.is_some_and(|cleaned| cleaned > end);
         self.first_dirty_offset = self.first_dirty_offset.map(|cleaned| cleaned.min(end));

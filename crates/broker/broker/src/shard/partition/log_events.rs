@@ -173,7 +173,13 @@ impl HostedPartition {
                 self.closed = true;
                 self.close_error = Some(error.clone());
             }
-            Some(Purpose::Replace(reply)) => drop(reply.send(false)),
+            Some(Purpose::Replace(reply)) => {
+                // The segments are gone. The cleaner may then plan again at once, as after a truncation.
+                if matches!(error, LogError::Truncated) {
+                    self.cleaning.abort();
+                }
+                let _ = reply.send(false);
+            }
             Some(Purpose::Abandoned) | None => {}
         }
     }
