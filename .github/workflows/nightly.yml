@@ -73,3 +73,8 @@ jobs:
       - run: |
           chmod +x "$SIMCTL" "$BROKER"
           .ci/nightly "$CHECK"
+      - if: always() && matrix.check == 'apache-kafka'
+        uses: actions/upload-artifact@v7
+        with:
+          name: apache-kafka
+          path: results/runs/apache-kafka

@@ -105,6 +105,16 @@ public class Client {
         callAdmin(admin -> admin.deleteRecords(offsets).all());
     }
 
+    public void reassign(String topic, List<Integer> replicas) throws Exception {
+        var targets = Map.of(new TopicPartition(topic, 0), Optional.of(new NewPartitionReassignment(replicas)));
+        callAdmin(admin -> admin.alterPartitionReassignments(targets).all());
+    }
+
+    public boolean isReassigning(String topic) throws Exception {
+        var partitions = Set.of(new TopicPartition(topic, 0));
+        return !callAdmin(admin -> admin.listPartitionReassignments(partitions).reassignments()).isEmpty();
+    }
+
     public void moveReplica(String topic, int broker, String directory) throws Exception {
         var moves = Map.of(new TopicPartitionReplica(topic, 0, broker), directory);
         callAdmin(admin -> admin.alterReplicaLogDirs(moves).all());

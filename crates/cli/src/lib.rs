@@ -95,7 +95,11 @@ pub fn main(
             return ExitCode::from(code);
         }
     };
-    if let Command::Serve(ServeArguments { node, security, control: None, .. }) = &cli.command {
+    if let Command::Serve(ServeArguments { node, security, control: None, plant, .. }) = &cli.command {
+        if let Some(Err(error)) = plant.as_deref().map(injected_bugs::choose_plant) {
+            Terminal::new().error(&format!("error: {error}"));
+            return ExitCode::from(USAGE);
+        }
         return server::serve_with(&SERVE, node, security);
     }
 

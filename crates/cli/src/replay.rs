@@ -8,7 +8,7 @@ use cluster_checks::event::{describe, is_milestone};
 use collections::{SortedSet, StableSort};
 use explain::diagnosis::Diagnosis;
 use explain::focus::{Focus, GROUP, TRANSACTION, log_of, names, parse_partition};
-use explain::played::{AROUND, RecordedRun, USUAL};
+use explain::played::{AROUND, RecordedRun, RecordingOptions, USUAL};
 use protocol::run_time::Time;
 use report::layout::first_names;
 use report::times::exact_time;
@@ -97,8 +97,15 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> Result<u8
         return Err(CommandError::Usage(format!("--trace: {why}; `{NET}` adds their messages, `{LOG}` their log")));
     }
 
+    // A traced node logs only its warnings and errors unless it is named.
+    let is_named = |host: &String| hosts.contains(host) && words.iter().any(|word| word == LOG);
+    let mut verbose_hosts = subject.plan.cluster.hosts();
+    verbose_hosts.retain(|host| is_named(host) && subject.plan.traced_broker().is_some());
+    let has_changed_nodes = !verbose_hosts.is_empty();
+
     let mut played = if has_filter {
-        subject.transcribe(Detail { most: MAX_EVENTS, until_ns: time.end().0 })?
+        let detail = Detail { most: MAX_EVENTS, until_ns: time.end().0 };
+        subject.transcribe(RecordingOptions { verbose_hosts, ..detail.into() })?
     } else {
         subject.play(USUAL)?
     };
@@ -123,7 +130,12 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> Result<u8
     }
 
     let result = &played.result;
-    if let Some(why) = subject.describe_trace_mismatch(&played) {
+    let mismatch = subject.describe_trace_mismatch(&played);
+    if has_changed_nodes && (mismatch.is_some() || subject.trace.is_none()) {
+        let change = if mismatch.is_some() { "has changed" } else { "may have changed" };
+        terminal
+            .print(&format!("note   logging INFO lines {change} this run; `--trace {LOG}` without a host does not"))?;
+    } else if let Some(why) = mismatch {
         terminal.error(&format!("error: {why}"));
         return Ok(Verdict::Nondeterminism.exit_code());
     }

@@ -157,6 +157,7 @@ pub enum Observation {
         leader_epoch: LeaderEpoch,
         /// The end of its log at that moment.
         log_end_offset: Offset,
+        /// [`Offset::NONE`] if the node was seen from outside.
         high_watermark: Offset,
         /// The offset at which the leader's epoch begins. Without meaning for followers.
         epoch_start: Offset,
@@ -181,14 +182,21 @@ pub enum Observation {
     Truncating { partition: TopicPartition, to: Offset },
     /// A replica's log was cut: it now ends at `to`.
     Truncated { partition: TopicPartition, from: Offset, to: Offset, leader_epoch: LeaderEpoch },
-    /// A replica's log was opened when a process started. `producers` lists the producers that the replica knows.
-    LogOpened { partition: TopicPartition, start: Offset, end: Offset, clean: bool, producers: Vec<ProducerEnd> },
+    /// A replica's log was opened when a process started.
+    LogOpened {
+        partition: TopicPartition,
+        start: Offset,
+        end: Offset,
+        clean: bool,
+        /// The producers that the replica knows; `None` if the node was seen from outside.
+        producers: Option<Vec<ProducerEnd>>,
+    },
     /// This broker removes a replica's log, to delete it or to set it aside. From now on it has no replica of the
     /// partition.
     LogRemoved { partition: TopicPartition },
     /// A replica's log is durable below `end`.
     LogFlushed { partition: TopicPartition, end: Offset },
-    /// A replica's high watermark moved.
+    /// A replica's high watermark moved. From outside, that is seen only when a message shows it.
     HighWatermark {
         partition: TopicPartition,
         /// The role of the replica.
@@ -196,9 +204,9 @@ pub enum Observation {
         leader_epoch: LeaderEpoch,
         from: Offset,
         to: Offset,
-        /// The members of the leader's maximal ISR (KIP-497); empty at a follower.
+        /// The members of the leader's maximal ISR (KIP-497); empty at a follower, and from outside.
         maximal_isr: Vec<NodeId>,
-        /// The leader's ISR as the controller has committed it; empty at a follower.
+        /// The leader's ISR as the controller has committed it; empty at a follower, and from outside.
         committed_isr: Vec<NodeId>,
         /// The least size of the ISR at which the leader commits records.
         min_isr: u32,

@@ -77,6 +77,16 @@ impl Auditor {
         Self { model, checkers, enabled, following_traffic, queue: Vec::new(), queued_bytes: 0, situations: None }
     }
 
+    /// Declares that the events are derived from the nodes' files and messages, and disables the checkers that need
+    /// more. The caller runs the checks of the clients' history, for which it has other facts.
+    pub fn look_from_outside(&mut self) {
+        self.model.is_outside = true;
+        self.retain(|check| {
+            let has_history_check = history_checks::find_black_box_check(check.id).is_some() || check.id == "C-API";
+            !check.needs_inside() && (!has_history_check || check.inputs.contains(&history_checks::Input::Disks))
+        });
+    }
+
     /// Records the [`situations`] that the run reaches from now on.
     pub fn record_situations(&mut self) {
         self.situations.get_or_insert_default();

@@ -249,6 +249,16 @@ pub fn describe(what: &Observation) -> String {
             let state = if *fenced { "is fenced" } else { "is unfenced" };
             format!("broker {} (epoch {epoch}) {state}", name(*broker))
         }
+        Observation::ReplicaRole {
+            partition,
+            role,
+            leader_epoch,
+            log_end_offset,
+            high_watermark: Offset::NONE,
+            ..
+        } => {
+            format!("{} {partition} epoch {leader_epoch}, log end {}", role_verb(*role), log_end_offset.0)
+        }
         Observation::ReplicaRole { partition, role, leader_epoch, log_end_offset, high_watermark, .. } => format!(
             "{} {partition} epoch {leader_epoch}, log end {}, high watermark {}",
             role_verb(*role),

@@ -25,6 +25,9 @@
 //! 7. `crashes`, `data_loss`, `event`, `host_disk`, `snapshot`: the types of inputs and results
 //! 8. `by_partition`, `defaults`, `display`, `placement`, `reasons`: small helpers, and shared exemptions
 //!
+//! Another broker, such as Apache Kafka, reports nothing, so the simulator derives the events from its files and its
+//! messages. The same checks then run with [`Auditor::look_from_outside`], except for the rules that need more.
+//!
 //! A check never calls the code that it checks: this crate has its own file readers and does not depend on the broker.
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
@@ -60,8 +63,11 @@ pub use crate::checks::security::Policy;
 pub use crate::checks::transactions::state::Phase as TransactionPhase;
 pub use crate::crashes::Crashes;
 pub use crate::data_loss::DataLoss;
+pub use crate::disk::reader::checkpointed;
 pub use crate::host_disk::HostDisk;
 pub use crate::model::node::limits::Limits;
 pub use crate::model::node::takeovers::DiskChange;
 pub use crate::program_records::ProgramRecords;
+pub use crate::protocol_rule::partitions::{PartitionKey, Partitioned};
 pub use crate::run_end::RunEnd;
+pub use crate::topics::disks::parse_topic_id;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use collections::SortedSet;
-use history::{CoreEnd, GroupEnd, History, Loss, LossyElection, ReadBack, Recovery, Run, Setup, Stuck};
+use history::{CoreEnd, GroupEnd, History, Loss, LossyElection, ReadBack, Recovery, Rollback, Run, Setup, Stuck};
 use protocol::{NodeId, TopicPartition};
 
 use crate::crashes::Crashes;
@@ -41,6 +41,8 @@ pub struct RunEnd {
     pub overloaded: bool,
     /// The final state of each consumer group, in name order.
     pub groups: Vec<GroupEnd>,
+    /// What each group may have lost in an election, if no auditor has seen its coordinator.
+    pub rollbacks: Vec<(String, Rollback)>,
     /// When the members of all groups had ended.
     pub groups_ended_ns: u64,
     /// When all workloads had ended.
@@ -96,6 +98,9 @@ impl RunEnd {
         run.groups_ended_ns = self.groups_ended_ns;
         run.loads_ended_ns = self.loads_ended_ns;
         run.ended_ns = self.ended_ns;
+        for (group, rollback) in &self.rollbacks {
+            run.group_facts.entry(group.clone()).or_default().rollbacks.push(*rollback);
+        }
         run
     }
 }

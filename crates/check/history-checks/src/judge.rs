@@ -103,6 +103,15 @@ impl Findings {
         }
     }
 
+    /// Takes the result of a check that has had more evidence than the history, in place of any result so far.
+    pub fn replace(&mut self, finding: Finding, exempted: ExemptionCounts) {
+        let is_replaced = |slug: &str, why: &str| slug == finding.slug && exempted.keys().any(|it| it.why == why);
+        self.excused.retain(|(slug, _, why)| !is_replaced(slug, why));
+        self.set_aside.retain(|skipped| !is_replaced(skipped.slug, skipped.reason.why));
+        self.checks.retain(|known| known.id != finding.id);
+        self.add(finding.id, finding.judgement, exempted);
+    }
+
     /// Merges in the violations that an earlier evaluation of the same run found. Their evidence may have been deleted
     /// since, for example by retention. A violation of the current evaluation takes precedence.
     pub fn keep_broken(&mut self, earlier: impl IntoIterator<Item = Finding>) {

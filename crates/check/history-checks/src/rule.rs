@@ -23,8 +23,8 @@ impl Rule {
     }
 }
 
-/// What a rule is about. The first three tags say how serious a violation is, and the others select what the failure
-/// timeline shows.
+/// What a rule is about. The first three tags say how serious a violation is, and the last one where the rule is
+/// judged. The others select what the failure timeline shows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Tag {
     /// For a client, committed records, offsets or metadata are lost, changed, duplicated, wrongly visible or
@@ -48,6 +48,8 @@ pub enum Tag {
     Transaction,
     /// The rule is about the metadata quorum.
     Quorum,
+    /// This rule about requests needs only a node's files and messages, so other brokers must keep it too.
+    Outside,
 }
 
 /// The name of a rule when the check `slug` reports it: `acked-durable/gone` becomes `acks-one/gone`.

@@ -134,6 +134,14 @@ impl Check {
         id.starts_with("C-SHR-")
     }
 
+    /// Whether all rules of the check need what only a node itself knows, such as its timers. Such a check is not
+    /// judged on other brokers.
+    pub fn needs_inside(&self) -> bool {
+        const IDS: &[&str] =
+            &["C-PROMPT", "C-SESSION", "C-OWED", "C-GRP-FOLD", "C-GRP-EXP", "C-ACL", "C-LOGIN", "C-QUOTA"];
+        IDS.contains(&self.id) || Self::is_of_share_groups(self.id)
+    }
+
     /// Looks up a check by its id, such as `C-ACK`.
     pub fn of(id: &str) -> Option<&'static Self> {
         CHECKS.iter().find(|check| check.id == id)

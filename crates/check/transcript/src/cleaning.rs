@@ -14,7 +14,9 @@ pub fn difference(files: &BTreeMap<String, Chunks>, end: i64) -> (Vec<i64>, Vec<
             (base < end).then_some((base, bytes))
         })
     };
-    let Some((start, cleaned)) = segments(".log.cleaned").next_back() else { return (Vec::new(), Vec::new()) };
+    let Some((start, cleaned)) = segments(".log.cleaned").chain(segments(".log.swap")).next_back() else {
+        return (Vec::new(), Vec::new());
+    };
     let kept: Vec<i64> = offsets(cleaned).collect();
     let old = segments(".log").filter(|(base, _)| *base >= start).flat_map(|(_, bytes)| offsets(bytes));
     let removed = old.filter(|offset| kept.binary_search(offset).is_err()).collect();

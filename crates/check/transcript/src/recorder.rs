@@ -76,6 +76,21 @@ impl Recorder {
         }))
     }
 
+    /// Forgets when the records were committed. Traced nodes show that late or never.
+    pub fn forget_commits(&self) {
+        for record in &mut lock(&self.0).transcript.written {
+            record.committed = record.lost.is_none().then_some(record.at);
+        }
+    }
+
+    /// Takes a line that a node outside this process has logged.
+    pub fn add_log_line(&self, line: LogLine) {
+        let mut state = lock(&self.0);
+        if line.at.at_ns <= state.until_ns {
+            state.transcript.log.push(line);
+        }
+    }
+
     /// Takes an event. `files` gives the files of a partition on its host, `backtrace` that of the last panic.
     pub fn event(
         &self,

@@ -12,7 +12,8 @@ const RULES_INTRODUCTION: &str = "Each [check](docs/internals/checks.md) consist
     rule name or the message that a report prints. Rule names are stable across releases; messages may change. `!` \
     marks a rule that detects a lost, changed or phantom record. One violation of a *critical* rule makes a \
     [nightly sweep](docs/guides/ci.md#red-or-suspect) red; the other rules with `!` concern a step or a single \
-    copy, and a critical rule reports any loss of committed data that follows. For a \
+    copy, and a critical rule reports any loss of committed data that follows. Of the rules about requests, those \
+    marked *outside* are also judged on [Apache Kafka](docs/guides/apache-kafka.md). For a \
     [program rule](docs/reference/program-checks.md), the message is advice on how to fix the program.";
 
 const DEADLINE_TERMS: &str = "Deadlines are measured on a fault-adjusted clock, which stops while a fault holds up the \
@@ -47,7 +48,8 @@ fn rule_table(includes: impl Fn(&NamedRule) -> bool) -> String {
         let mark = if rule.has_tag(Tag::DataLoss) { " !" } else { "" };
         let message = inline(&rule.declaration.message.replace("{}", "…"));
         let critical = if rule.declaration.is_critical() { " *critical*" } else { "" };
-        rows.push(vec![format!("`{}`{mark}{critical}", rule.name), message, doc_text(rule.declaration.doc)]);
+        let outside = if rule.has_tag(Tag::Outside) { " *outside*" } else { "" };
+        rows.push(vec![format!("`{}`{mark}{critical}{outside}", rule.name), message, doc_text(rule.declaration.doc)]);
     }
     table(&["rule", "message", "details"], &rows)
 }

@@ -40,6 +40,9 @@ pub struct ServeArguments {
     #[arg(num_args = 0..=1, default_missing_value = DEFAULT_SCENARIO)]
     #[arg(conflicts_with_all = ["data", "log", "log_format", "metrics", "secure", "add_scram"])]
     pub control: Option<PathBuf>,
+    /// Inject a bug into a real node, to test the checks that look from outside
+    #[arg(long, hide = true, value_name = "NAME", conflicts_with = "control")]
+    pub plant: Option<String>,
     /// Exit when standard input closes, as it does when the parent exits
     #[arg(long, help_heading = HEADING, requires = "control")]
     pub until_stdin_ends: bool,

@@ -35,6 +35,7 @@ impl From<RunError> for CommandError {
     fn from(error: RunError) -> Self {
         match error {
             RunError::NeedsOwnBroker(_) | RunError::Traced(TracedError::BrokerFile(_)) => Self::usage(error),
+            RunError::Traced(TracedError::Interrupted) => Self::Reported(exit::INTERRUPTED),
             RunError::Traced(_) => Self::Unfit(error.to_string()),
             _ => Self::Failed(io::Error::other(error)),
         }

@@ -18,9 +18,14 @@ pub(crate) fn warm_up_all(readings: &[Reading], terminal: &mut Terminal) -> Resu
 
 /// Otherwise the process of the first seed would do this, silently and as a part of its own cost.
 pub fn warm_up(scenario: &Scenario, terminal: &mut Terminal) -> Result<(), sim::RunError> {
-    sim::warm_up_brokers(scenario, &simulation_options("", &[], 0), &mut |broker| {
-        terminal.error(&format!("warming up a JVM for {broker}, which takes about a minute; later runs reuse it"));
-    })
+    sim::warm_up_brokers(
+        scenario,
+        &simulation_options("", &[], 0),
+        Some(local_machine::interrupt::is_requested),
+        &mut |broker| {
+            terminal.error(&format!("warming up a JVM for {broker}, which takes about a minute; later runs reuse it"));
+        },
+    )
 }
 
 fn with_distinct_brokers(readings: &[Reading]) -> Vec<&Scenario> {

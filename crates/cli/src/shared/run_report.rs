@@ -114,6 +114,9 @@ impl Printer<'_> {
         if has_programs && !result.identity.is_served {
             lines.push(format!("output {run}/*.log"));
         }
+        if self.played.node_log.is_some() && result.verdict() != Verdict::Pass {
+            lines.push(format!("log    {}", folder.join("nodes.log").display()));
+        }
         lines.push(format!("page   {}", folder.join("report.html").display()));
         lines.join("\n")
     }

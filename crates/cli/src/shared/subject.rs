@@ -8,11 +8,10 @@ use explain::journal::{Journal, run_name};
 use explain::played::{PlayError, RecordedRun, RecordingOptions};
 use local_machine::folder;
 use local_machine::program::build;
-use report::{command_options, shell_word};
+use report::{TracedBroker, command_options, shell_word};
 use scenario::traced::is_broker_set;
 use scenario::{Rejection, Scenario};
 use seed_search::token::{PREFIX, Token, build_name, digest};
-use sim::Detail;
 
 use super::load::{load_any, load_of_token, load_stored, simulation_options};
 use super::named_brokers;
@@ -225,8 +224,8 @@ impl Subject {
     }
 
     /// Repeats the run in this process, and also records a transcript of its messages and log lines.
-    pub fn transcribe(&self, detail: Detail) -> Result<RecordedRun, PlayError> {
-        self.rerun(detail.into(), true)
+    pub fn transcribe(&self, recording: impl Into<RecordingOptions>) -> Result<RecordedRun, PlayError> {
+        self.rerun(recording.into(), true)
     }
 
     fn rerun(&self, recording: RecordingOptions, transcribes: bool) -> Result<RecordedRun, PlayError> {
@@ -238,7 +237,19 @@ impl Subject {
     pub(crate) fn describe_trace_mismatch(&self, played: &RecordedRun) -> Option<String> {
         let now = &played.result.identity.trace_hash[..8];
         let before = self.trace.as_ref().filter(|before| *before != now)?;
-        Some(format!("the trace differs: expected {before}, got {now}; the original run was not reproduced"))
+        let mut lines =
+            vec![format!("the trace differs: expected {before}, got {now}; the original run was not reproduced")];
+        lines.extend(self.differences.iter().cloned());
+        if let Some(broker) = played.result.identity.traced() {
+            lines.extend(broker.describe_differences(self.read_traced_broker().as_ref()));
+        }
+        Some(lines.join("\n  "))
+    }
+
+    /// What the nodes of the original run ran. `None` without its folder.
+    fn read_traced_broker(&self) -> Option<TracedBroker> {
+        let file = self.folder.as_ref()?.join("result.json");
+        report::read_result(&file, &folder::read(&file).ok()?).ok()?.usage?.whose?.traced
     }
 
     /// The command-line arguments that name this run for commands such as `simctl replay`.

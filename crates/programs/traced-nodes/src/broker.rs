@@ -31,6 +31,8 @@ pub(crate) enum WarmJvm {
         classes: PathBuf,
     },
     Saved(Arc<File>),
+    /// This release cannot be warmed up, for this reason, so each JVM starts cold.
+    Unavailable(String),
 }
 
 impl Broker {
@@ -70,6 +72,31 @@ impl Broker {
 
     pub fn java_version(&self) -> Option<String> {
         Some(self.kafka.as_ref()?.java_version.clone())
+    }
+
+    /// This broker, and the one to which a `roll` can move the nodes.
+    pub(crate) fn with_next(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(self.next.as_deref())
+    }
+
+    /// Whether a node runs a release of Kafka from before this one.
+    pub fn is_older_than(&self, release: [u32; 2]) -> bool {
+        self.with_next().any(|broker| broker.kafka.as_ref().is_some_and(|kafka| !kafka.is_at_least(release)))
+    }
+
+    /// Whether the checks can read the nodes' files.
+    pub fn has_kafka_logs(&self) -> bool {
+        self.with_next().all(|broker| broker.file.has_kafka_logs)
+    }
+
+    /// A note for each release whose JVMs start cold.
+    pub fn describe_cold_starts(&self) -> impl Iterator<Item = String> {
+        self.with_next().filter_map(|broker| match (&broker.kafka, &broker.jvm) {
+            (Some(kafka), Some(WarmJvm::Unavailable(why))) => {
+                Some(format!("the JVMs of Kafka {} start cold, which is slower, because {why}", kafka.version))
+            }
+            _ => None,
+        })
     }
 
     /// Adapts the properties of a plan to the broker. Returns a note for each difference.

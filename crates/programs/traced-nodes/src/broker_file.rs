@@ -14,7 +14,7 @@ use toml::de::DeTable;
 
 use crate::command_file::{self, CommandFileError, TIMEOUT};
 
-const KEYS: [&str; 6] = ["name", "start", "format", "properties", "timeout", "startup"];
+const KEYS: [&str; 7] = ["name", "start", "format", "properties", "timeout", "startup", "logs"];
 
 const APACHE_KAFKA_TEXT: &str = include_str!("../../../../examples/brokers/apache-kafka.toml");
 /// Where `scripts/tools/apache-kafka install` puts the jars.
@@ -63,8 +63,17 @@ pub struct BrokerFile {
     pub timeout: Duration,
     /// How long a simulated node takes to start, on average.
     pub(crate) startup: Duration,
+    /// Whether the data folder has Kafka's layout and formats, also for the metadata log.
+    pub(crate) has_kafka_logs: bool,
     /// The `KAFKA_HOME` of the built-in file.
     pub kafka_home: Option<PathBuf>,
+}
+
+/// The commands of a broker file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Step {
+    Format,
+    Start,
 }
 
 /// The values of the [`VARIABLES`] for one node, by their whole names.
@@ -140,6 +149,10 @@ impl Variables {
         variables
     }
 
+    pub(crate) fn get(&self, name: &str) -> &str {
+        &self.0[&format!("{PREFIX}{name}")]
+    }
+
     fn set(&mut self, name: &str, value: impl ToString) {
         assert!(VARIABLES.contains(&name), "{name} is a variable of templates");
         self.0.insert(format!("{PREFIX}{name}"), value.to_string());
@@ -179,6 +192,7 @@ impl BrokerFile {
             template,
             timeout: TIMEOUT,
             startup: Duration::ZERO,
+            has_kafka_logs: false,
             kafka_home: None,
         };
         for (key, value) in table {
@@ -197,6 +211,8 @@ impl BrokerFile {
                     Ok(nanos) => file.startup = Duration::from_nanos(nanos),
                     Err(_) => wrong("`startup` must be a duration, like \"2s\"".to_owned()),
                 },
+                ("logs", Some(text)) if text == "kafka" => file.has_kafka_logs = true,
+                ("logs", _) => wrong("the only format of `logs` is \"kafka\"".to_owned()),
                 ("name", Some(text)) => file.name = text,
                 ("start", Some(text)) => file.start = text,
                 ("format", Some(text)) => file.format = Some(text),
@@ -231,6 +247,13 @@ impl BrokerFile {
         cluster.config.clear();
         cluster.host_config.clear();
         Some("the properties in [cluster] are not passed to these brokers, so time bounds assume Kafka's defaults")
+    }
+
+    pub(crate) fn command(&self, step: Step) -> &str {
+        match step {
+            Step::Format => self.format.as_deref().unwrap_or_default(),
+            Step::Start => &self.start,
+        }
     }
 
     /// The arguments of `sh` that start the node whose folder is `home`, after formatting it if `must_format`.

@@ -17,6 +17,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tracer::{DiskAnswer, DiskOperation, DiskRequest, DiskTicket, read_used_part};
 
 use crate::broker_file::DATA_FOLDER;
+use crate::file_changes::{FileChange, rename_keys};
 
 /// The paths of a node's files that were mapped since its last power loss. They outlive its processes.
 pub(crate) type MappedFiles = Arc<Mutex<SortedMap<String, ()>>>;
@@ -24,8 +25,7 @@ pub(crate) type MappedFiles = Arc<Mutex<SortedMap<String, ()>>>;
 /// Takes the answer to a request. An error means that the disk and the real files differ.
 pub(crate) type Reply = Arc<dyn Fn(DiskTicket, io::Result<DiskAnswer>) + Send + Sync>;
 
-/// Takes the path and the bytes of each write that has succeeded.
-pub(crate) type OnWrite = Arc<dyn Fn(&str, Bytes) + Send + Sync>;
+pub(crate) type OnChange = Arc<dyn Fn(FileChange) + Send + Sync>;
 
 /// The real folder of a node's disk.
 #[derive(Clone)]
@@ -45,11 +45,11 @@ pub(crate) struct Mirror {
     /// The disk finds a directory by its path at the end of an fsync, so the path must stay until then.
     directories: Arc<RwLock<()>>,
     reply: Reply,
-    on_write: OnWrite,
+    on_change: OnChange,
 }
 
 impl Mirror {
-    pub fn new(env: &Env, folder: DiskFolder, reply: Reply, on_write: OnWrite) -> Self {
+    pub fn new(env: &Env, folder: DiskFolder, reply: Reply, on_change: OnChange) -> Self {
         Self {
             env: env.clone(),
             disk: env.disk(DATA_FOLDER),
@@ -58,7 +58,7 @@ impl Mirror {
             durable_directories: SortedSet::new(),
             directories: Arc::default(),
             reply,
-            on_write,
+            on_change,
         }
     }
 
@@ -80,7 +80,8 @@ impl Mirror {
     /// Returns `None` if the operation goes on in a task of its own, so that a slow fsync delays no other thread.
     async fn begin(&mut self, ticket: DiskTicket, operation: DiskOperation) -> io::Result<Option<DiskAnswer>> {
         let mut steps = Vec::new();
-        let mut written = None;
+        // What has happened once all steps have succeeded.
+        let mut changes = Vec::new();
         let mut directories = None;
         match &operation {
             DiskOperation::SyncDirectory(_) | DiskOperation::SyncAll => {
@@ -98,12 +99,14 @@ impl Mirror {
         match operation {
             DiskOperation::CreateFile(path) => {
                 let file = self.disk.open(&path, OpenMode::Create).await?;
-                self.open_files.insert(path, file);
+                self.open_files.insert(path.clone(), file);
+                changes.push(FileChange::Created(path));
             }
             DiskOperation::RemoveFile(path) => {
                 self.disk.remove(&path).await?;
                 self.open_files.remove(&path);
                 lock(&self.folder.mapped).remove(&path);
+                changes.push(FileChange::Removed(path));
             }
             DiskOperation::CreateDirectory(path) => self.disk.create_dir(&path).await?,
             DiskOperation::RemoveDirectory(path) => self.disk.remove_dir(&path).await?,
@@ -111,39 +114,71 @@ impl Mirror {
                 self.disk.rename(&from, &to).await?;
                 rename_keys(&mut self.open_files, &from, &to);
                 rename_keys(&mut lock(&self.folder.mapped), &from, &to);
+                changes.push(FileChange::Renamed { from, to });
             }
             DiskOperation::Map(path) => _ = lock(&self.folder.mapped).insert(path, ()),
 
             DiskOperation::Write { path, at, bytes, is_synchronous } => {
                 let file = self.open(&path).await?;
                 let bytes = Bytes::from(bytes);
+                let end = at + bytes.len() as u64;
                 steps.push(DiskOp::WriteAt { file: file.clone(), at, data: bytes.clone().into() });
-                written = Some((path, bytes));
-                steps.extend(is_synchronous.then_some(DiskOp::Sync { file }));
+                (self.on_change)(FileChange::Writing { path: path.clone(), at, bytes });
+                changes.push(FileChange::Written { path: path.clone(), end });
+                if is_synchronous {
+                    steps.push(DiskOp::Sync { file });
+                    changes.push(FileChange::Synced { path, length: end });
+                }
             }
             DiskOperation::SetLength { path, length } => {
                 steps.push(DiskOp::SetLen { file: self.open(&path).await?, len: length });
+                changes.push(FileChange::Resized { path, length });
             }
-            DiskOperation::SyncFile(path) => steps.push(self.prepare_sync(&path).await?),
-            DiskOperation::SyncDirectory(path) => steps = self.prepare_sync_of_directory(&path),
+            DiskOperation::SyncFile(path) => {
+                steps.push(self.prepare_sync(&path).await?);
+                let length = self.folder.path.join(&path).metadata().map_or(0, |file| file.len());
+                changes.push(FileChange::Synced { path, length });
+            }
+            DiskOperation::SyncDirectory(path) => {
+                steps = self.prepare_sync_of_directory(&path);
+                changes.push(FileChange::DirectorySynced(path));
+            }
             DiskOperation::SyncAll => steps = self.prepare_sync_of_all().await?,
         }
         if steps.is_empty() {
+            changes.into_iter().for_each(&*self.on_change);
             return Ok(Some(DiskAnswer::Done));
         }
 
         let disk = self.disk.clone();
         let reply = Arc::clone(&self.reply);
-        let on_write = Arc::clone(&self.on_write);
+        let on_change = Arc::clone(&self.on_change);
         self.env.spawn_detached("disk", async move {
             let answer = run_steps(&disk, steps).await.or_else(answer_of);
             drop(directories);
-            if let (Ok(DiskAnswer::Done), Some((path, bytes))) = (&answer, written) {
-                on_write(&path, bytes);
+            if matches!(answer, Ok(DiskAnswer::Done)) {
+                changes.into_iter().for_each(&*on_change);
             }
             reply(ticket, answer);
         });
         Ok(None)
+    }
+
+    /// Makes all files durable.
+    pub async fn sync_all(&mut self) -> io::Result<()> {
+        let steps = self.prepare_sync_of_all().await?;
+        run_steps(&self.disk, steps).await.map(drop)
+    }
+
+    pub async fn remove_all(&self) -> io::Result<()> {
+        let (files, directories) = self.list_all().await?;
+        for path in files {
+            self.disk.remove(&path).await?;
+        }
+        for path in directories.iter().skip(1).rev() {
+            self.disk.remove_dir(path).await?;
+        }
+        Ok(())
     }
 
     /// Writes the content of a mapped file, and returns the fsync.
@@ -171,20 +206,28 @@ impl Mirror {
     }
 
     async fn prepare_sync_of_all(&mut self) -> io::Result<Vec<DiskOp>> {
+        let (files, directories) = self.list_all().await?;
         let mut syncs = Vec::new();
-        let mut directories = vec![String::new()];
-        while let Some(directory) = directories.pop() {
+        for path in files {
+            syncs.push(self.prepare_sync(&path).await?);
+        }
+        syncs.extend(directories.into_iter().map(|path| DiskOp::SyncDir { path }));
+        Ok(syncs)
+    }
+
+    /// The paths of all files, and those of all directories from the root downwards.
+    async fn list_all(&self) -> io::Result<(Vec<String>, Vec<String>)> {
+        let mut files = Vec::new();
+        let mut directories = Vec::new();
+        let mut unlisted = vec![String::new()];
+        while let Some(directory) = unlisted.pop() {
             for entry in self.disk.list(&directory).await? {
                 let path = if directory.is_empty() { entry.name } else { format!("{directory}/{}", entry.name) };
-                if entry.is_dir {
-                    directories.push(path);
-                } else {
-                    syncs.push(self.prepare_sync(&path).await?);
-                }
+                if entry.is_dir { unlisted.push(path) } else { files.push(path) }
             }
-            syncs.push(DiskOp::SyncDir { path: directory });
+            directories.push(directory);
         }
-        Ok(syncs)
+        Ok((files, directories))
     }
 
     async fn open(&mut self, path: &str) -> io::Result<OpenFile> {
@@ -212,35 +255,5 @@ fn answer_of(error: io::Error) -> io::Result<DiskAnswer> {
     match error.raw_os_error() {
         Some(errno) => Ok(DiskAnswer::Failed(errno)),
         None => Err(io::Error::other(format!("the simulated disk differs from the real files: {error}"))),
-    }
-}
-
-/// Follows the rename of a file or a directory.
-fn rename_keys<T>(by_path: &mut SortedMap<String, T>, from: &str, to: &str) {
-    if from == to {
-        return;
-    }
-    by_path.remove(to);
-    let similar = by_path.range(from.to_owned()..).map(|(path, _)| path).take_while(|path| path.starts_with(from));
-    let moved = Vec::from_iter(similar.filter(|path| Path::new(path).starts_with(from)).cloned());
-    for path in moved {
-        if let Some(value) = by_path.remove(&path) {
-            by_path.insert(format!("{to}{}", &path[from.len()..]), value);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_rename_moves_what_is_below_it_and_replaces_its_target() {
-        let paths = ["a-1/x", "a-1.tmp", "a-10/x", "b"];
-        let mut numbers = SortedMap::from_iter(paths.map(str::to_owned).into_iter().zip(0..));
-        rename_keys(&mut numbers, "a-1", "c");
-        rename_keys(&mut numbers, "a-1.tmp", "b");
-        let left = Vec::from_iter(numbers.iter().map(|(path, number)| (path.as_str(), *number)));
-        assert_eq!(left, [("a-10/x", 2), ("b", 1), ("c/x", 0)]);
     }
 }

@@ -19,6 +19,8 @@ pub enum TracedError {
         java.display()
     )]
     NoJava { java: PathBuf, error: io::Error },
+    #[error("`{} -version` has failed:\n{output}", java.display())]
+    JavaFailed { java: PathBuf, output: String },
     #[error("Apache Kafka {kafka} needs a JDK 17 or later, but `java` is {java}\n  Install one, and set JAVA_HOME.")]
     OldJava { kafka: String, java: String },
     #[error(
@@ -32,6 +34,8 @@ pub enum TracedError {
     OldKafka(String),
     #[error("failed to warm up a JVM for Kafka: {0}")]
     WarmUp(io::Error),
+    #[error("the warm-up was interrupted")]
+    Interrupted,
     #[error("failed to run the nodes: {0}")]
     Failed(#[from] io::Error),
     #[error("the cluster did not start: {why}\n{last_lines}")]

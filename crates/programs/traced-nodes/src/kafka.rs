@@ -1,7 +1,7 @@
 //! Finds the Apache Kafka and the JDK of this computer.
 
 use std::env;
-use std::io;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -32,11 +32,15 @@ impl Installation {
             Some(home) if !home.is_empty() => Path::new(&home).join("bin/java"),
             _ => PathBuf::from("java"),
         };
-        let (java_home, java_version) = ask_java(&java).map_err(|error| TracedError::NoJava { java, error })?;
+        let (java_home, java_version) = ask_java(java)?;
         if numbers_of(&java_version).first().is_none_or(|major| *major < OLDEST_JAVA) {
             return Err(TracedError::OldJava { kafka: version, java: java_version });
         }
-        Ok(Self { libs: libs.canonicalize()?, version, java_home, java_version })
+        Ok(Self { libs: libs.canonicalize()?, version, java_home: java_home.canonicalize()?, java_version })
+    }
+
+    pub fn is_at_least(&self, release: [u32; 2]) -> bool {
+        numbers_of(&self.version)[..] >= release[..]
     }
 }
 
@@ -53,14 +57,27 @@ fn numbers_of(version: &str) -> Vec<u32> {
 }
 
 /// Returns its home and its version. The command itself may be a script of a version manager.
-fn ask_java(java: &Path) -> io::Result<(PathBuf, String)> {
-    let output = Command::new(java).args(["-XshowSettings:properties", "-version"]).stdin(Stdio::null()).output()?;
+fn ask_java(java: PathBuf) -> Result<(PathBuf, String), TracedError> {
+    let output = Command::new(&java).args(["-XshowSettings:properties", "-version"]).stdin(Stdio::null()).output();
+    let output = output.map_err(|error| TracedError::NoJava { java: java.clone(), error })?;
     let settings = String::from_utf8_lossy(&output.stderr);
-    let property = |name: &str| {
-        let value = settings.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(" = "));
-        value.ok_or_else(|| io::Error::other(format!("it does not show the property {name}")))
+    let property = |name| settings.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(" = "));
+
+    let Some((home, version)) = property("java.home").zip(property("java.runtime.version")) else {
+        let output = format!("{}{settings}", String::from_utf8_lossy(&output.stdout)).trim().to_owned();
+        return Err(TracedError::JavaFailed { java, output });
     };
-    Ok((property("java.home")?.into(), property("java.runtime.version")?.to_owned()))
+    Ok((home.into(), version.to_owned()))
+}
+
+/// The processor's model, and a digest of its features, by which a JVM chooses the code that it runs.
+pub fn describe_processor() -> String {
+    let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let field = |name| {
+        let value = processors.lines().find_map(|line| Some(line.strip_prefix(name)?.split_once(':')?.1));
+        value.unwrap_or_default().trim()
+    };
+    format!("{} with features {:08x}", field("model name"), crc32c::crc32c(field("flags").as_bytes()))
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@
 //! process through the simulated network. Whenever no task is ready, the [`Runner`] runs the processes up to the
 //! world's next event. Start reading at `runner.rs`.
 //!
-//! A node's files are real, in a temporary folder. If a plan has faults of disks or programs, `disk.rs` also keeps them
-//! on the disk of the node's host.
+//! A node's files are real, in a temporary folder. If the checks read them, or a plan has faults of disks, `disk.rs`
+//! also keeps them on the disk of the node's host.
 
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "real programs need real files")]
 #![cfg_attr(not(internal_docs), doc(hidden))]
@@ -17,10 +17,12 @@ pub mod broker_file;
 pub mod command_file;
 mod disk;
 mod error;
+mod file_changes;
 mod framing;
+mod java;
+mod jvm_cache;
 mod kafka;
 mod launch;
-mod log_files;
 mod nodes;
 mod output;
 mod properties;
@@ -32,8 +34,9 @@ mod warm_jvm;
 
 pub use broker::Broker;
 pub use error::TracedError;
-pub use log_files::{LogChange, LogFollower};
+pub use file_changes::FileChange;
+pub use kafka::describe_processor;
 pub use nodes::Nodes;
-pub use output::Warning;
+pub use output::{Level, LogEntry};
 pub use runner::{Outcome, Runner};
 pub use warm_jvm::WarmUp;

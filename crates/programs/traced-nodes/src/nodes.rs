@@ -7,20 +7,19 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use collections::SortedMap;
+use collections::{SortedMap, SortedSet};
 use futures_util::future::{Either, select};
-use protocol::Bytes;
 use rand::RngExt;
 use runtime::{Env, FatalError, Observation, lock};
 use scenario::Implementation;
 use tokio::sync::Notify;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tracer::{DiskAnswer, DiskRequest, DiskTicket, SocketRequest};
 
-use crate::broker_file::BrokerFile;
+use crate::broker::Broker;
+use crate::broker_file::Step;
 use crate::disk::{DiskFolder, Mirror};
-use crate::log_files::{LogFollower, find_changes};
-use crate::output::Warning;
+use crate::file_changes::{FileChange, FileFollower};
 use crate::relay::Relays;
 
 /// What the task of a host learns.
@@ -37,7 +36,7 @@ pub(crate) struct Exit {
 
 /// What the world asks of the runner.
 pub(crate) enum Command {
-    Start { host: String, events: UnboundedSender<ProcessEvent> },
+    Start { host: String, step: Step, events: UnboundedSender<ProcessEvent> },
     Terminate { host: String },
     Kill { host: String },
     Wipe { host: String },
@@ -62,9 +61,10 @@ struct Process {
 #[derive(Default)]
 pub(crate) struct State {
     pub commands: Vec<Command>,
-    pub warnings: Vec<Warning>,
     processes: SortedMap<String, Process>,
-    pub log_follower: Option<LogFollower>,
+    /// The hosts on whose disks `format` has succeeded.
+    formatted: SortedSet<String>,
+    pub file_follower: Option<FileFollower>,
 }
 
 /// Clones are handles of the same nodes.
@@ -75,6 +75,7 @@ pub struct Nodes {
     /// By host. It is empty unless the disks are simulated.
     pub(crate) disks: Arc<SortedMap<String, DiskFolder>>,
     failures: Arc<Notify>,
+    needs_format: bool,
     startup: Duration,
     timeout: Duration,
 }
@@ -83,21 +84,28 @@ pub struct Nodes {
 struct KillOnDrop {
     nodes: Nodes,
     host: String,
+    /// Tells the process from a later one, which may have started before this is dropped.
+    stop: Arc<Notify>,
 }
 
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
-        self.nodes.command(Command::Kill { host: self.host.clone() });
+        let mut state = lock(&self.nodes.state);
+        if Arc::ptr_eq(&state.processes[&self.host].stop, &self.stop) {
+            state.commands.push(Command::Kill { host: self.host.clone() });
+        }
     }
 }
 
 impl Nodes {
-    pub(crate) fn new(relays: Relays, disks: SortedMap<String, DiskFolder>, file: &BrokerFile) -> Self {
+    pub(crate) fn new(relays: Relays, disks: SortedMap<String, DiskFolder>, broker: &Broker) -> Self {
+        let file = &broker.file;
         Self {
             state: Arc::default(),
             relays: Arc::new(relays),
             disks: Arc::new(disks),
             failures: Arc::default(),
+            needs_format: broker.with_next().any(|it| it.file.format.is_some()),
             startup: file.startup,
             timeout: file.timeout,
         }
@@ -110,6 +118,7 @@ impl Nodes {
 
     /// Runs a process on a new start of its host.
     pub fn start(&self, host: &str, env: &Env) {
+        self.command(Command::Kill { host: host.to_owned() });
         let stop = Arc::<Notify>::default();
         lock(&self.state).processes.insert(host.to_owned(), Process { life: Life::Running, stop: Arc::clone(&stop) });
         env.spawn_detached("process", self.clone().run(host.to_owned(), env.clone(), stop));
@@ -124,6 +133,7 @@ impl Nodes {
 
     /// Deletes the data of a node whose process has ended.
     pub fn wipe(&self, host: &str) {
+        lock(&self.state).formatted.remove(host);
         self.command(Command::Wipe { host: host.to_owned() });
     }
 
@@ -163,22 +173,15 @@ impl Nodes {
         self.relays.responses.load(Relaxed)
     }
 
-    /// The warnings since the last call.
-    pub fn take_warnings(&self) -> Vec<Warning> {
-        std::mem::take(&mut lock(&self.state).warnings)
+    /// Reports the changes of files from now on, if the disks are simulated.
+    pub fn follow_files(&self, follower: FileFollower) {
+        lock(&self.state).file_follower = Some(follower);
     }
 
-    /// Reports the changes of logs from now on. That needs simulated disks.
-    pub fn follow_logs(&self, follower: LogFollower) {
-        lock(&self.state).log_follower = Some(follower);
-    }
-
-    fn note_write(&self, host: &str, path: &str, bytes: Bytes) {
-        let Some(follower) = lock(&self.state).log_follower.clone() else { return };
-        if let Some((partition, changes)) = find_changes(path, bytes) {
-            for change in changes {
-                follower(host, &partition, change);
-            }
+    fn note_change(&self, host: &str, change: FileChange) {
+        let follower = lock(&self.state).file_follower.clone();
+        if let Some(follower) = follower {
+            follower(host, change);
         }
     }
 
@@ -194,44 +197,73 @@ impl Nodes {
         }
     }
 
-    async fn supervise(&self, host: &str, env: &Env, stop: &Notify) -> Life {
+    async fn supervise(&self, host: &str, env: &Env, stop: &Arc<Notify>) -> Life {
         // Computing takes no simulated time, so a process would otherwise start within milliseconds.
         let delay = self.startup.mul_f64(env.rng("startup").random_range(0.5..1.5));
-        if let Either::Right(_) = select(pin!(env.sleep(delay)), pin!(stop.notified())).await {
-            return Life::Stopped;
-        }
-
-        let (sender, events) = unbounded_channel();
-        self.command(Command::Start { host: host.to_owned(), events: sender });
-        let _kill = KillOnDrop { nodes: self.clone(), host: host.to_owned() };
-        match select(pin!(self.serve(host, env, events)), pin!(stop.notified())).await {
-            Either::Left((exit, _)) => {
-                let why = match exit {
-                    Some(Exit { status, last_error: Some(error) }) => format!("it ended with {status}, after {error}"),
-                    Some(Exit { status, .. }) => format!("it ended with {status}"),
-                    None => "it could not be run".to_owned(),
-                };
-                env.observe(Observation::Fatal { why: FatalError::new(why) });
-                Life::Failed
-            }
-            Either::Right(((), serving)) => {
-                self.command(Command::Terminate { host: host.to_owned() });
-                _ = env.timeout(self.timeout, serving).await;
-                Life::Stopped
-            }
-        }
+        let _kill = KillOnDrop { nodes: self.clone(), host: host.to_owned(), stop: Arc::clone(stop) };
+        let preparing = pin!(async {
+            env.sleep(delay).await;
+            self.format(host, env).await
+        });
+        let why = match select(preparing, pin!(stop.notified())).await {
+            Either::Left((Err(why), _)) => why,
+            Either::Left((Ok(()), stopped)) => match select(pin!(self.run_step(host, env, Step::Start)), stopped).await
+            {
+                Either::Left((exit, _)) => describe_exit(exit),
+                Either::Right(((), running)) => {
+                    self.command(Command::Terminate { host: host.to_owned() });
+                    _ = env.timeout(self.timeout, running).await;
+                    return Life::Stopped;
+                }
+            },
+            Either::Right(_) => return Life::Stopped,
+        };
+        env.observe(Observation::Fatal { why: FatalError::new(why) });
+        Life::Failed
     }
 
-    /// Serves the sockets and the disk of a process, until it has ended.
-    async fn serve(&self, host: &str, env: &Env, mut events: UnboundedReceiver<ProcessEvent>) -> Option<Exit> {
+    /// Formats the node's disk if that is needed. An error says why that has failed.
+    async fn format(&self, host: &str, env: &Env) -> Result<(), String> {
+        if !self.needs_format || lock(&self.state).formatted.contains(host) {
+            return Ok(());
+        }
+        let describe = |error| format!("its disk could not be formatted: {error}");
+        let mut mirror = self.mirror(host, env);
+
+        // A `format` that was killed may have left a part of its files.
+        if let Some(mirror) = &mirror {
+            mirror.remove_all().await.map_err(describe)?;
+        }
+        let exit = self.run_step(host, env, Step::Format).await;
+        if !exit.as_ref().is_some_and(|exit| exit.status.success()) {
+            return Err(describe_exit(exit));
+        }
+
+        // Kafka's `format` does not fsync all its files, but a real cluster is formatted long before it loses power.
+        if let Some(mirror) = &mut mirror {
+            mirror.sync_all().await.map_err(describe)?;
+        }
+        lock(&self.state).formatted.insert(host.to_owned());
+        Ok(())
+    }
+
+    /// `None` unless the disks are simulated.
+    fn mirror(&self, host: &str, env: &Env) -> Option<Mirror> {
+        let folder = self.disks.get(host)?.clone();
+        let nodes = self.clone();
+        let reply = Arc::new(move |ticket, answer| nodes.command(Command::AnswerDisk { ticket, answer }));
+        let nodes = self.clone();
+        let host = host.to_owned();
+        Some(Mirror::new(env, folder, reply, Arc::new(move |change| nodes.note_change(&host, change))))
+    }
+
+    /// Runs a command, and serves its sockets and its disk until it has ended.
+    async fn run_step(&self, host: &str, env: &Env, step: Step) -> Option<Exit> {
+        let (sender, mut events) = unbounded_channel();
+        self.command(Command::Start { host: host.to_owned(), step, events: sender });
         let (disk, requests) = unbounded_channel();
-        if let Some(folder) = self.disks.get(host) {
-            let nodes = self.clone();
-            let reply = Arc::new(move |ticket, answer| nodes.command(Command::AnswerDisk { ticket, answer }));
-            let nodes = self.clone();
-            let host = host.to_owned();
-            let on_write = Arc::new(move |path: &str, bytes| nodes.note_write(&host, path, bytes));
-            env.spawn_detached("disk", Mirror::new(env, folder.clone(), reply, on_write).serve(requests));
+        if let Some(mirror) = self.mirror(host, env) {
+            env.spawn_detached("disk", mirror.serve(requests));
         }
 
         loop {
@@ -247,5 +279,13 @@ impl Nodes {
                 ProcessEvent::Disk(request) => drop(disk.send(request)),
             }
         }
+    }
+}
+
+fn describe_exit(exit: Option<Exit>) -> String {
+    match exit {
+        Some(Exit { status, last_error: Some(error) }) => format!("it ended with {status}, after {error}"),
+        Some(Exit { status, .. }) => format!("it ended with {status}"),
+        None => "it could not be run".to_owned(),
     }
 }

@@ -19,12 +19,12 @@ use world::{ClockSetting, HostId, World};
 
 use crate::addresses::Addresses;
 use crate::broker::Broker;
-use crate::broker_file::{DATA_FOLDER, wipe};
+use crate::broker_file::{DATA_FOLDER, Step, wipe};
 use crate::disk::DiskFolder;
 use crate::error::TracedError;
 use crate::launch::{Launch, RunFolder};
 use crate::nodes::{Command, Exit, Nodes, ProcessEvent};
-use crate::output::{MAX_LINE_BYTES, Output};
+use crate::output::{LogEntry, MAX_LINE_BYTES, Output};
 use crate::relay::Relays;
 use crate::restore::{copy_corruption, restore_files};
 use crate::wakers::Wakers;
@@ -33,6 +33,7 @@ struct Process {
     id: HostId,
     events: UnboundedSender<ProcessEvent>,
     output: OutputPipe,
+    started_at: Time,
     is_paused: bool,
     clock: ClockSetting,
 }
@@ -50,7 +51,8 @@ pub struct Outcome {
     pub leaks: Vec<String>,
     /// What the nodes have printed.
     pub log: String,
-    /// The last lines of the first node that has ended by itself, or else of the first node.
+    pub entries: Vec<LogEntry>,
+    /// The last lines of the first node that has failed, or else of the first node.
     pub last_lines: String,
 }
 
@@ -63,6 +65,8 @@ pub struct Runner<'a> {
     processes: SortedMap<String, Process>,
     /// The hosts that run the next broker.
     replaced: SortedSet<String>,
+    /// The hosts that also print their INFO lines.
+    pub verbose_hosts: &'a [String],
     pending: Pending,
     output: Output,
     first_failed: Option<String>,
@@ -84,7 +88,7 @@ impl<'a> Runner<'a> {
         let folder = RunFolder::create(&addresses)?;
         let relays = Relays { addresses, wakers: Wakers::default(), checksum: 0.into(), responses: 0.into() };
         let mut disks = SortedMap::new();
-        if traced::needs_simulated_disks(plan) {
+        if traced::needs_simulated_disks(plan) || broker.has_kafka_logs() {
             for host in plan.cluster.hosts() {
                 let path = folder.of_node(&host).join(DATA_FOLDER);
                 disks.insert(host, DiskFolder { path, mapped: Default::default() });
@@ -94,10 +98,11 @@ impl<'a> Runner<'a> {
         Ok(Self {
             broker,
             plan,
-            nodes: Nodes::new(relays, disks, &broker.file),
+            nodes: Nodes::new(relays, disks, broker),
             driver: Driver::new(seed, date).map_err(TracedError::NoTracer)?,
             processes: SortedMap::new(),
             replaced: SortedSet::new(),
+            verbose_hosts: &[],
             pending: Pending::default(),
             output: Output::default(),
             first_failed: None,
@@ -126,7 +131,7 @@ impl<'a> Runner<'a> {
 
     pub fn finish(self) -> Result<Outcome, TracedError> {
         // The follower has a handle of the nodes.
-        lock(&self.nodes.state).log_follower = None;
+        lock(&self.nodes.state).file_follower = None;
         if let Some(error) = self.error {
             return Err(error.into());
         }
@@ -135,6 +140,7 @@ impl<'a> Runner<'a> {
         Ok(Outcome {
             leaks: leaks.map(Leak::to_string).collect(),
             log: self.output.log(),
+            entries: self.output.entries().collect(),
             last_lines: self.output.last_lines(&host),
         })
     }
@@ -178,7 +184,7 @@ impl<'a> Runner<'a> {
 
     fn carry_out(&mut self, command: Command, world: &World) -> io::Result<()> {
         match command {
-            Command::Start { host, events } if self.error.is_none() => self.start(host, events, world)?,
+            Command::Start { host, step, events } if self.error.is_none() => self.start(host, step, events, world)?,
             Command::Start { .. } => {}
             Command::Terminate { host } => self.driver.signal(&host, Signal::Terminate)?,
             Command::Kill { host } => {
@@ -198,24 +204,30 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    fn start(&mut self, host: String, events: UnboundedSender<ProcessEvent>, world: &World) -> io::Result<()> {
+    fn start(
+        &mut self,
+        host: String,
+        step: Step,
+        events: UnboundedSender<ProcessEvent>,
+        world: &World,
+    ) -> io::Result<()> {
         let id = world.host(&host).expect("the host of a node");
         let broker = match &self.broker.next {
             Some(next) if self.replaced.contains(&host) => next,
             _ => self.broker,
         };
-        let Launch { mut machine, mut command } =
-            Launch::prepare(broker, self.plan, &self.folder, &self.nodes.relays.addresses, &host)?;
+        let is_verbose = step == Step::Start && self.verbose_hosts.contains(&host);
+        let launch = Launch { broker, host: &host, step, is_verbose };
+        let (mut machine, mut command) = launch.prepare(self.plan, &self.folder, &self.nodes.relays.addresses)?;
         if let Some(folder) = self.nodes.disks.get(&host) {
             restore_files(world, id, folder)?;
             machine.disk = Some(folder.path.clone());
         }
 
-        // It belongs to an earlier process.
-        self.output.take_last_error(&host);
         let (output, writer) = OutputPipe::open(MAX_LINE_BYTES)?;
         self.driver.start(host.clone(), Some(machine), command.stdout(writer.try_clone()?).stderr(writer))?;
-        let process = Process { id, events, output, is_paused: false, clock: ClockSetting::default() };
+        let process =
+            Process { id, events, output, started_at: self.now(), is_paused: false, clock: ClockSetting::default() };
         self.processes.insert(host, process);
         Ok(())
     }
@@ -259,15 +271,17 @@ impl<'a> Runner<'a> {
                     Event::Disk(request) => ProcessEvent::Disk(request),
                     Event::Busy => continue,
                     Event::Exited(status) => {
-                        self.first_failed.get_or_insert_with(|| host.clone());
-                        ProcessEvent::Exited(Exit { status, last_error: self.output.take_last_error(host) })
+                        if !status.success() {
+                            self.first_failed.get_or_insert_with(|| host.clone());
+                        }
+                        let last_error = self.output.last_error(host, process.started_at);
+                        ProcessEvent::Exited(Exit { status, last_error })
                     }
                 };
                 self.pending.events.push((process.events.clone(), event));
             }
         }
 
-        lock(&self.nodes.state).warnings.append(&mut self.output.warnings);
         self.pending.wakers.extend(self.nodes.relays.wakers.take_ready()?);
         Ok(())
     }

@@ -30,7 +30,9 @@ pub fn add_checks(found: &mut RunFindings, plan: &Scenario, findings: &Findings,
     let concerns = |id: &str| {
         (plan.groups().next().is_some() || !id.starts_with("C-GRP-"))
             && (plan.transacting().next().is_some() || !history_checks::transactions::is_of_transactions(id))
-            && !history_checks::Check::is_of_share_groups(id)
+            && (plan.queues().next().is_some() || !history_checks::Check::is_of_share_groups(id))
+            && (plan.security.is_some() || !["C-ACL", "C-LOGIN", "C-QUOTA"].contains(&id))
+            && (plan.fuzzer().next().is_some() || id != "C-API")
     };
     let mut relevant = findings.checks.clone();
     relevant.retain(|it| concerns(it.id) || is_named(it.slug) || matches!(it.judgement, Judgement::Violated(_)));
@@ -39,6 +41,8 @@ pub fn add_checks(found: &mut RunFindings, plan: &Scenario, findings: &Findings,
         if concerns(check.id) || is_named(check.slug) {
             let why = if findings.checks.is_empty() {
                 "the records were not read back"
+            } else if check.needs_inside() {
+                "it needs what only a node itself knows"
             } else {
                 "the clients' observations in this run are not enough for this check"
             };

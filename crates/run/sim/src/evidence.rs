@@ -6,7 +6,10 @@ use std::sync::Arc;
 use cluster_checks::event::Stamped;
 use history::History;
 use history::hosts::partition_of_file;
-use transcript::{Moment, Recorder};
+use protocol::TopicPartition;
+use runtime::Observation;
+use traced_nodes::{Level, LogEntry};
+use transcript::{LogLine, Moment, Recorder};
 use world::causes::Causes;
 use world::{SentFrame, World};
 
@@ -43,25 +46,32 @@ pub struct WaitEvidence {
     pub work_stopped_ns: Option<u64>,
 }
 
-/// Gives the events, the backtraces and the log lines of a world to a recorder, the lines until the result is dropped.
-pub(super) fn transcribe(world: &World, recorder: &Recorder) -> impl Drop {
+/// Gives the log lines of a world to a recorder until the result is dropped.
+pub(super) fn transcribe_logs(world: &World, recorder: &Recorder) -> impl Drop {
     world.keep_backtraces();
-    world.on_event(Box::new({
-        let world = world.clone();
-        let recorder = recorder.clone();
-        move |event| {
-            let Some(host) = event.host else { return };
-            recorder.event(
-                (Moment::of_event(event.at.0, event.id), world.name(host)),
-                &event.what,
-                |partition| {
-                    let is_own = |path: &str| partition_of_file(path).as_ref() == Some(partition);
-                    world.devices(host).iter().flat_map(|device| world.files_where(host, device, is_own)).collect()
-                },
-                || world.take_backtrace(),
-            );
-        }
-    }));
     let world = world.clone();
     recorder.listen(move || Some((world.now().0, world.name(world.running_host()?))))
+}
+
+/// Gives an event to a recorder. Only a compaction and a panic make it read the world.
+pub(super) fn transcribe(world: &World, recorder: &Recorder, at: Moment, host: Arc<str>, what: &Observation) {
+    let read_files = |partition: &TopicPartition| {
+        let is_own = |path: &str| partition_of_file(path).as_ref() == Some(partition);
+        let read_devices = |id| world.devices(id).into_iter().flat_map(move |it| world.files_where(id, &it, is_own));
+        world.host(&host).into_iter().flat_map(read_devices).collect()
+    };
+    recorder.event((at, Arc::clone(&host)), what, read_files, || world.take_backtrace());
+}
+
+/// Gives a recorder what traced nodes have logged.
+pub(super) fn transcribe_node_logs(recorder: &Recorder, entries: &[LogEntry]) {
+    for LogEntry { at, host, level, text } in entries {
+        recorder.add_log_line(LogLine {
+            at: Moment::end_of(at.0),
+            host: host.as_str().into(),
+            is_warning: *level >= Level::Warning,
+            is_error: *level == Level::Error,
+            text: text.clone(),
+        });
+    }
 }

@@ -82,7 +82,7 @@ pub struct Extras<'a> {
     /// Whether to record the situations that the run reaches, in [`Trace::situations`].
     pub records_situations: bool,
     /// Gets what messages, records and log lines say.
-    pub transcript: Option<&'a Recorder>,
+    pub transcript: Option<Recorder>,
     /// Runs the scenario's programs.
     pub outside: Option<&'a mut dyn Outside>,
     /// Gives commands from inside the world. The run lasts until it returns.
@@ -91,6 +91,8 @@ pub struct Extras<'a> {
     pub checks_loads: bool,
     /// Is asked after each event. Once it returns true, the run stops and reports what has happened so far.
     pub is_interrupted: Option<fn() -> bool>,
+    /// The traced nodes that also print their INFO lines. That may change the run.
+    pub verbose_hosts: Vec<String>,
     /// Whether a scaled run consists only of its timeline. Its steady latencies and its SLOs are then unreliable.
     pub skips_windows: bool,
 }
@@ -107,7 +109,8 @@ pub fn run(
         return run_traced(scenario, broker, options, extras, progress);
     }
 
-    let Extras { detail, causes, keeps_history, transcript, is_interrupted, .. } = extras;
+    let Extras { detail, causes, keeps_history, is_interrupted, .. } = extras;
+    let transcript = extras.transcript.clone();
     let is_closed_world = extras.outside.is_none() && extras.function.is_none();
     let allows_windows = is_closed_world && !extras.skips_windows;
     let is_reduced = |plan: &Scenario| plan.needs_cluster() && report::Scale::of(plan).is_reduced();
@@ -118,9 +121,7 @@ pub fn run(
 
     // The window becomes the run, so that its evidence explains the violation.
     let report_violation = |state: String, window: &Scenario| {
-        if let Some(transcript) = transcript {
-            transcript.clear();
-        }
+        let transcript = transcript.clone().inspect(Recorder::clear);
         let extras = Extras { detail, causes, keeps_history, transcript, is_interrupted, ..Extras::default() };
         let failed = run_world(window, options, extras, None, &|_| false, &mut |_| {})?;
         let result = failed.result.revised(|mut parts| {
@@ -171,9 +172,14 @@ pub fn check_brokers(scenario: &Scenario) -> Result<(), RunError> {
 
 /// Does now what the first run with the scenario's brokers would do before it begins. `announce` gets the name of each
 /// broker that needs a warm-up.
-pub fn warm_up_brokers(scenario: &Scenario, options: &Options, announce: &mut dyn FnMut(&str)) -> Result<(), RunError> {
+pub fn warm_up_brokers(
+    scenario: &Scenario,
+    options: &Options,
+    is_interrupted: Option<fn() -> bool>,
+    announce: &mut dyn FnMut(&str),
+) -> Result<(), RunError> {
     match Broker::of(scenario)? {
-        Some(mut broker) => warm_up(&mut broker, options, announce),
+        Some(mut broker) => warm_up(&mut broker, options, is_interrupted, announce),
         None => Ok(()),
     }
 }
@@ -193,17 +199,23 @@ fn run_traced(
         return Err(RunError::NeedsOwnBroker("a reduced run"));
     }
 
-    warm_up(&mut broker, options, &mut |_| {})?;
+    warm_up(&mut broker, options, extras.is_interrupted, &mut |_| {})?;
     // The causes of events end at the nodes' sockets, so they explain nothing.
     run_world(scenario, options, Extras { causes: 0, ..extras }, Some(&broker), &|_| false, progress)
 }
 
-fn warm_up(broker: &mut Broker, options: &Options, announce: &mut dyn FnMut(&str)) -> Result<(), RunError> {
-    broker.prepare(&format!("{:?}", options.build), &mut |warm_up| {
+fn warm_up(
+    broker: &mut Broker,
+    options: &Options,
+    is_interrupted: Option<fn() -> bool>,
+    announce: &mut dyn FnMut(&str),
+) -> Result<(), RunError> {
+    broker.prepare(&format!("{:?}", options.build), &|| is_interrupted.is_some_and(|ask| ask()), &mut |warm_up| {
         announce(&warm_up.broker.name());
         let options = Options { seed: 1, trace: None, record: None, ..options.clone() };
         let reading = scenario::read("warm-up", warm_up.scenario.as_bytes(), &[]).expect("a valid scenario");
-        run_world(&reading.scenario, &options, Extras::default(), Some(warm_up.broker), &|_| false, &mut |_| {})
+        let extras = Extras { is_interrupted, ..Extras::default() };
+        run_world(&reading.scenario, &options, extras, Some(warm_up.broker), &|_| false, &mut |_| {})
             .map(|finished| finished.node_log.unwrap_or_default())
     })
 }
@@ -218,7 +230,8 @@ fn run_world(
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
     let Extras { detail, causes, keeps_history, records_situations, transcript, .. } = extras;
-    let Extras { mut outside, function, checks_loads, is_interrupted, .. } = extras;
+    let transcript = transcript.as_ref();
+    let Extras { mut outside, function, checks_loads, is_interrupted, verbose_hosts, .. } = extras;
     if outside.is_none() && !scenario.programs.is_empty() {
         return Err(RunError::NoPrograms);
     }
@@ -241,7 +254,10 @@ fn run_world(
     let date = date_ms.map_or(World::START_DATE, |date_ms| Duration::from_millis(date_ms.max(0) as u64));
     let new_runner = |broker| Runner::new(broker, scenario, start::client_hosts(scenario), options.seed, date);
     let mut runner = broker.map(new_runner).transpose()?;
-    let traced = runner.as_ref().map(|runner| TracedCluster::new(runner.nodes(), scenario));
+    let traced = runner.as_mut().zip(broker).map(|(runner, broker)| {
+        runner.verbose_hosts = &verbose_hosts;
+        TracedCluster::new(runner.nodes(), scenario, broker)
+    });
     let is_paced = runner.is_some() || outside.is_some();
     let pacing_bridge = bridge.clone();
     let mut pace = is_paced.then_some(|world: &World, next| match (&mut runner, &mut outside, &pacing_bridge) {
@@ -267,10 +283,14 @@ fn run_world(
     let outcome = runner.map(Runner::finish).transpose()?;
     let unmeasured = in_world.map_err(RunError::Stalled)??;
     if let (Some(outcome), Some(described)) = (&outcome, &mut described) {
-        if let Some(why) = unmeasured.formation_failure() {
+        if let Some(why) = unmeasured.formation_failure().filter(|_| !is_interrupted.is_some_and(|ask| ask())) {
             return Err(TracedError::NotFormed { why, last_lines: outcome.last_lines.clone() }.into());
         }
         described.leaks.clone_from(&outcome.leaks);
+        if let Some(transcript) = transcript {
+            transcript.forget_commits();
+            evidence::transcribe_node_logs(transcript, &outcome.entries);
+        }
     }
 
     let keeps_samples = keeps_samples(&unscaled);

@@ -21,24 +21,27 @@ use crate::journal::{Journal, UnusableJournal};
 /// How much traffic a run keeps for its report. This is enough for all traffic of most runs, and takes a few megabytes.
 pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX };
 /// Keeps the [`USUAL`] traffic, and the causes of events that the module `waits` needs. The causes take up to 50 MB.
-pub const WITH_CAUSES: RecordingOptions = RecordingOptions { detail: USUAL, causes: 1 << 20 };
+pub const WITH_CAUSES: RecordingOptions =
+    RecordingOptions { detail: USUAL, causes: 1 << 20, verbose_hosts: Vec::new() };
 /// How much traffic a run keeps when it is repeated for its transcript.
 pub const WHOLE: Detail = Detail { most: 1 << 18, ..USUAL };
 /// When an instant of a run is shown, this many nanoseconds before and after it are shown too.
 pub const AROUND: u64 = 250 * MILLISECOND;
 
 /// How much evidence a run keeps.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct RecordingOptions {
     /// The maximum number of frequent events and of messages, and the time at which their recording stops.
     pub detail: Detail,
     /// The maximum number of events whose causes are kept.
     pub causes: usize,
+    /// The traced nodes that also log their INFO lines, which may change the run.
+    pub verbose_hosts: Vec<String>,
 }
 
 impl From<Detail> for RecordingOptions {
     fn from(detail: Detail) -> Self {
-        Self { detail, causes: 0 }
+        Self { detail, causes: 0, verbose_hosts: Vec::new() }
     }
 }
 
@@ -73,7 +76,8 @@ pub struct RecordedRun {
     pub history: Option<history::Run<'static>>,
     /// What traced nodes have printed.
     pub node_log: Option<String>,
-    /// The decoded messages, records and log lines of the run. It is empty until [`Self::transcribe`] fills it.
+    /// The decoded messages, records and log lines of the run. Unless its nodes are traced, it is empty
+    /// until [`Self::transcribe`] fills it.
     pub transcript: Transcript,
     /// The recorded input of the user's programs, which replaces those programs when the run is repeated.
     pub journal: Option<Journal>,
@@ -89,9 +93,15 @@ impl RecordedRun {
     pub fn run(
         scenario: &Scenario,
         options: Options,
-        extras: Extras<'_>,
+        mut extras: Extras<'_>,
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, PlayError> {
+        // A transcript costs little beside traced nodes, and repeating their run costs much.
+        if scenario.traced_broker().is_some() && extras.transcript.is_none() {
+            extras.detail = WHOLE;
+            extras.transcript = Some(Recorder::new(WHOLE.most, WHOLE.until_ns));
+        }
+        let recorder = extras.transcript.clone();
         let Extras { detail, is_interrupted, .. } = extras;
         let sim::Finished { plan, result, trace, evidence, waits, faults, history, node_log, .. } =
             sim::run(scenario, &options, extras, progress).map_err(|why| match why {
@@ -107,7 +117,7 @@ impl RecordedRun {
             faults,
             history,
             node_log,
-            transcript: Transcript::default(),
+            transcript: recorder.map(|recorder| recorder.finish()).unwrap_or_default(),
             journal: None,
             is_interrupted,
             options,
@@ -152,11 +162,10 @@ impl RecordedRun {
         plan: &Scenario,
         options: Options,
         journal: Option<&Journal>,
-        RecordingOptions { detail, causes }: RecordingOptions,
+        RecordingOptions { detail, causes, verbose_hosts }: RecordingOptions,
         transcribes: bool,
         original: Option<&Self>,
     ) -> Result<Self, PlayError> {
-        let recorder = transcribes.then(|| Recorder::new(detail.most, detail.until_ns));
         let mut replay = journal.map(Journal::replay).transpose()?;
 
         let mut extras =
@@ -164,11 +173,12 @@ impl RecordedRun {
         // A repetition only collects evidence, all of which comes from the scenario's timeline. The extra measurement
         // windows of a reduced run can be skipped, because the original run already has the result.
         extras.skips_windows = original.is_some();
-        extras.transcript = recorder.as_ref();
+        extras.transcript = transcribes.then(|| Recorder::new(detail.most, detail.until_ns));
+        extras.verbose_hosts = verbose_hosts;
         extras.outside = replay.as_mut().map(|replay| replay as &mut dyn Outside);
 
         let played = Self::run(plan, options, extras, &mut |_| {})?;
-        Ok(Self { transcript: recorder.map(|it| it.finish()).unwrap_or_default(), journal: journal.cloned(), ..played })
+        Ok(Self { journal: journal.cloned(), ..played })
     }
 
     /// Repeats this run to collect other evidence. Returns `None` if the run was interrupted, or if the repetition
@@ -235,7 +245,7 @@ impl RecordedRun {
         if let Some(again) = self.repeat_for_evidence(limits, false) {
             self.evidence = again.evidence;
             self.waits = again.waits;
-            self.detail = limits.detail;
+            self.detail = again.detail;
         }
     }
 

@@ -11,6 +11,7 @@ use instrument::{Timer, TimerKind};
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use protocol::{ErrorCode, Monotonic, TopicPartition, Uuid};
+use transport::client::RpcError;
 
 use super::subscription::by_topic;
 use super::{Event, GroupConsumer, GroupEvent, Phase, RpcResult, milliseconds};
@@ -147,6 +148,9 @@ impl GroupConsumer {
             return;
         }
 
+        if matches!(result, Err(RpcError::UnsupportedVersion { .. })) {
+            return self.fail(E::UnsupportedVersion);
+        }
         let Ok(response) = result else {
             self.heartbeats.owned = None;
             self.heartbeats.since_full_heartbeat = Some(0);

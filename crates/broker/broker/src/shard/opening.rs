@@ -114,7 +114,7 @@ impl Opening {
             start: log.log_start_offset(),
             end: log.log_end_offset(),
             clean: how.clean,
-            producers: log.producers().iter().map(producer_end).collect(),
+            producers: Some(log.producers().iter().map(producer_end).collect()),
         });
         Ok((log, high_watermark))
     }

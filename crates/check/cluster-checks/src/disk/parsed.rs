@@ -8,6 +8,7 @@ use history::{Setup, hosts};
 use protocol::TopicPartition;
 use runtime::{Damage, DiskFaultKind};
 
+use crate::disk::producers::Producers;
 use crate::disk::reader::{self, ReplicaLog};
 use crate::host_disk::HostDisk;
 
@@ -38,9 +39,13 @@ impl ParsedDisks {
     }
 
     /// Returns the logs of a disk, and parses them unless another check has done so.
-    pub fn get_or_parse(&self, disk: &HostDisk, setup: &Setup) -> Arc<DiskLogs> {
+    pub fn get_or_parse(&self, disk: &HostDisk, setup: &Setup, is_outside: bool) -> Arc<DiskLogs> {
         let known = self.0.borrow().get(&disk.host).cloned();
-        known.unwrap_or_else(|| self.insert(disk, reader::logs(&disk.files, setup)))
+        let add_expiries =
+            |_: &TopicPartition, producers: Producers| producers.expiring(setup.producers_expire_ms.is_some());
+        known.unwrap_or_else(|| {
+            self.insert(disk, reader::logs_with_expiries(&disk.files, setup, is_outside, add_expiries))
+        })
     }
 
     /// Empties the cache. This is needed before the run continues, because the disks will change.

@@ -163,13 +163,15 @@ impl Segments<'_> {
 
 /// Parses all logs among `files`, in path order. Stray directories and those marked for deletion are left out.
 pub fn logs(files: &BTreeMap<String, Chunks>, setup: &Setup) -> Vec<ReplicaLog> {
-    logs_with_expiries(files, setup, |_, producers| producers.expiring(setup.producers_expire_ms.is_some()))
+    logs_with_expiries(files, setup, false, |_, producers| producers.expiring(setup.producers_expire_ms.is_some()))
 }
 
 /// Like [`logs`], but `add_expiries` adds to each partition's empty producer state which producers may have expired.
+/// The cleaner of another broker (`is_outside`) may remove the last batches of any segment.
 pub(crate) fn logs_with_expiries(
     files: &BTreeMap<String, Chunks>,
     setup: &Setup,
+    is_outside: bool,
     add_expiries: impl Fn(&TopicPartition, Producers) -> Producers,
 ) -> Vec<ReplicaLog> {
     let mut dirs: SortedMap<&str, Segments<'_>> = SortedMap::new();
@@ -215,13 +217,18 @@ pub(crate) fn logs_with_expiries(
                 producers,
                 wrong_snapshot: None,
             };
-            Some(parse_log(log, &segments, files))
+            Some(parse_log(log, &segments, files, is_outside))
         })
         .collect()
 }
 
 /// Fills an empty `log` with the valid prefix of its `segments`, and checks their indexes and the producer snapshots.
-fn parse_log(mut log: ReplicaLog, segments: &[(i64, &Chunks)], files: &BTreeMap<String, Chunks>) -> ReplicaLog {
+fn parse_log(
+    mut log: ReplicaLog,
+    segments: &[(i64, &Chunks)],
+    files: &BTreeMap<String, Chunks>,
+    is_outside: bool,
+) -> ReplicaLog {
     let dir = log.dir.clone();
     let prefix = format!("{dir}/");
     let snapshots = files.range(prefix.clone()..).take_while(|(path, _)| path.starts_with(&prefix));
@@ -234,7 +241,7 @@ fn parse_log(mut log: ReplicaLog, segments: &[(i64, &Chunks)], files: &BTreeMap<
     for (number, (base, content)) in segments.iter().enumerate() {
         // A truncation inside a gap that compaction had left also leaves a gap between two segments. Such a gap is
         // accepted only in the durable part of the log, where a crash cannot have caused it.
-        if log.compacted && log.end.0 < *base && is_durable(files, &log.partition, Offset(*base)) {
+        if log.compacted && log.end.0 < *base && (is_outside || is_durable(files, &log.partition, Offset(*base))) {
             instrument::sometimes!("compacted_gap_between_segments");
             log.end = Offset(*base);
         }

@@ -78,6 +78,9 @@ impl Model {
                 EventEffect::Elected(self.record_election(event, id, leader_epoch, log_end_offset, high_watermark));
         }
         self.partitions[id].update_data_losses(event);
+        if self.is_outside {
+            self.partitions[id].update_replicated_end();
+        }
     }
 
     /// Applies a partition state that the controller has committed.
@@ -99,6 +102,7 @@ impl Model {
         let Partition { name, committed, written, .. } = &mut self.partitions[id];
 
         self.topics.insert(topic_id, name.topic.clone());
+        self.metadata_logs.changes_end.0 = self.metadata_logs.changes_end.0.max(offset.plus(1));
         if !self.topics_deleted_at.contains_key(&topic_id) {
             self.recreated_at.entry(client_topic(&name.topic)).and_modify(|at| *at = offset.min(*at));
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use history::Seconds;
-use history_checks::{Event, Reason, Rule, StoryLine, Tally, Violation};
+use history_checks::{Event, Reason, Rule, StoryLine, Tag, Tally, Violation};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 use runtime::{Fact, ShareStep, WireMessage};
@@ -23,6 +23,8 @@ pub use crate::model::clock::SLACK;
 history_checks::reasons! {
     /// Used by `answered-in-time`. Covers an action that is late while the disk is full.
     DISK_FULL: Unchecked = "disk-full", "deadlines do not apply while the host's disk is full";
+    /// Covers the items of the rules about requests that are not judged on other brokers.
+    NEEDS_INSIDE: Unchecked = "needs-inside", "the rule needs what only the node itself knows";
 }
 
 /// The checks to which protocol rules belong. A rule's name begins with the slug of its check.
@@ -146,7 +148,7 @@ pub struct RuleContext<'a> {
     step: &'a dyn Event,
     /// The request, if the step is a response.
     request: Option<&'a WireMessage>,
-    partition: Option<&'a TopicPartition>,
+    pub partition: Option<&'a TopicPartition>,
     /// The names for the evidence, such as the group and the member.
     names: [Option<Name<'a>>; 2],
     /// The latest event that restarts the deadline of this step only, such as the end of quota throttling.
@@ -244,7 +246,9 @@ impl<'a> RuleContext<'a> {
         rule: ProtocolRule,
         detail: Arguments<'_>,
     ) {
-        if holds {
+        if self.model.is_outside && !rule.declaration.tags.contains(&Tag::Outside) {
+            self.exempt(rule.guarantee, NEEDS_INSIDE);
+        } else if holds {
             self.tallies.borrow_mut()[rule.guarantee as usize].checked += 1;
         } else {
             self.violation_unless(exemption, rule, detail);

@@ -29,13 +29,13 @@ impl PartitionKey {
     }
 
     /// The partition with the topic name that clients use. `None` if no known topic has the id.
-    pub fn resolve(&self, model: &Model) -> Option<TopicPartition> {
+    pub(crate) fn resolve(&self, model: &Model) -> Option<TopicPartition> {
         let name = if self.id.is_zero() { self.name.clone() } else { client_topic(model.topics.get(&self.id)?) };
         Some(TopicPartition::new(name, self.partition))
     }
 
     /// The replica of this partition on the node that is being checked.
-    pub fn replica<'a>(&self, context: &RuleContext<'a>) -> Option<&'a Replica> {
+    pub(crate) fn replica<'a>(&self, context: &RuleContext<'a>) -> Option<&'a Replica> {
         context.replica(&self.resolve(context.model)?)
     }
 }

@@ -14,11 +14,11 @@ impl Topics {
         let mut renamed_dirs = Vec::new();
         for (path, content) in &disk.files {
             let Some(dir) = path.strip_suffix("/partition.metadata") else { continue };
-            if dir.contains(METADATA_TOPIC) && parse_topic_id(content).is_some_and(|id| id != Uuid::METADATA_TOPIC) {
+            if dir.contains(METADATA_TOPIC) && read_topic_id(content).is_some_and(|id| id != Uuid::METADATA_TOPIC) {
                 instrument::sometimes!("metadata_topic_id_corrupt");
             }
             // The metadata log is never recreated, so a different id in its file can only be corruption.
-            if let (Some(partition), Some(id)) = (partition_of_file(path), parse_topic_id(content))
+            if let (Some(partition), Some(id)) = (partition_of_file(path), read_topic_id(content))
                 && partition.topic != METADATA_TOPIC
             {
                 let checker_name = self.checker_name(&partition.topic, id);
@@ -56,7 +56,10 @@ fn directory_name(partition: &TopicPartition) -> String {
 }
 
 /// Parses the topic id in a `partition.metadata` file.
-fn parse_topic_id(content: &Chunks) -> Option<Uuid> {
-    let text = String::from_utf8(content.to_vec()).ok()?;
+pub fn parse_topic_id(text: &str) -> Option<Uuid> {
     text.lines().find_map(|line| Uuid::parse(line.strip_prefix("topic_id: ")?))
+}
+
+fn read_topic_id(content: &Chunks) -> Option<Uuid> {
+    parse_topic_id(str::from_utf8(&content.to_vec()).ok()?)
 }

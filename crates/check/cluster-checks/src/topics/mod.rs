@@ -8,7 +8,7 @@
 //! controllers and directories use. The scenario runner also uses client names, and calls [`Topics::present`] to skip
 //! the events of deleted topics.
 
-mod disks;
+pub(crate) mod disks;
 #[cfg(test)]
 mod tests;
 

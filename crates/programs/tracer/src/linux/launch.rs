@@ -9,13 +9,14 @@ use std::sync::PoisonError;
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
 use rand::RngExt;
-use seccompiler::{
-    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule, TargetArch,
-};
+use seccompiler::{SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompRule};
 
 use crate::interface::{Job, Machine};
+use crate::linux::calls::call::Call;
 use crate::linux::calls::traced_calls;
+use crate::linux::checkpoint::resume_if_saved;
 use crate::linux::descriptor::SPAWNING;
+use crate::linux::filter::{Rules, write_filter};
 use crate::linux::scheduler::ProcessId;
 use crate::linux::sys::page::{PAGE_SIZE, VDSO_ADDRESS};
 use crate::linux::sys::raw::trace_from_start;
@@ -54,11 +55,11 @@ fn attach(system: &mut System, process: ProcessId, pid: Pid, has_machine: bool) 
     let tracee = Tracee::of(pid)?;
     let address = tracee.stack_pointer() - STACK_SCRATCH;
     let filter = write_filter(&tracee, address, list_rules(has_machine)?, SeccompAction::Trace(0))?;
-    prepare_program(system, process, &tracee, Some(filter))
-}
+    prepare_program(system, process, &tracee, Some(filter))?;
 
-/// By the number of a call. One without rules always matches.
-type Rules = BTreeMap<i64, Vec<SeccompRule>>;
+    let thread = system.threads_of(process)[0];
+    resume_if_saved(&mut Call::new(system, thread, &Tracee::of(pid)?, None)).map(drop)
+}
 
 fn list_rules(has_machine: bool) -> io::Result<Rules> {
     let mut rules = BTreeMap::from_iter(traced_calls(has_machine).map(|number| (number, Vec::new())));
@@ -74,23 +75,6 @@ fn list_rules(has_machine: bool) -> io::Result<Rules> {
         rules.insert(libc::SYS_mmap, vec![only_if(3, SeccompCmpOp::MaskedEq(shared), shared)?]);
     }
     Ok(rules)
-}
-
-/// Writes a `sock_fprog` and its code to the free memory at `header`, and returns that address.
-pub(crate) fn write_filter(tracee: &Tracee, header: u64, rules: Rules, action: SeccompAction) -> io::Result<u64> {
-    let filter = SeccompFilter::new(rules, SeccompAction::Allow, action, TargetArch::x86_64);
-    let program = filter.and_then(BpfProgram::try_from).map_err(io::Error::other)?;
-
-    let mut bytes = Vec::new();
-    for instruction in &program {
-        bytes.extend(instruction.code.to_ne_bytes());
-        bytes.extend([instruction.jt, instruction.jf]);
-        bytes.extend(instruction.k.to_ne_bytes());
-    }
-    let code = header + size_of::<libc::sock_fprog>() as u64;
-    tracee.write_words(header, [program.len() as u64, code])?;
-    tracee.write(code, &bytes)?;
-    Ok(header)
 }
 
 /// Prepares a process that is stopped before the first instruction of a program.

@@ -8,6 +8,7 @@ mod calls;
 mod checkpoint;
 mod clock;
 mod descriptor;
+mod filter;
 mod ids;
 mod launch;
 mod network;

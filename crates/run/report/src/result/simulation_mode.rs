@@ -26,6 +26,9 @@ pub struct TracedBroker {
     pub name: String,
     pub kafka_version: Option<String>,
     pub java_version: Option<String>,
+    /// The features of the processor, on which the code that a JVM compiles depends.
+    #[serde(default)]
+    pub processor: Option<String>,
     /// The influences that the seed did not control. With one, the run may not be repeatable.
     pub leaks: Vec<String>,
     /// The labels of the faults that `--skip-faults` has left out.
@@ -43,6 +46,22 @@ impl TracedBroker {
              computing, so they show no capacity",
             self.name
         )
+    }
+
+    /// Says which of the things outside the seed differ from those of an earlier run.
+    pub fn describe_differences(&self, earlier: Option<&Self>) -> Vec<String> {
+        let influences = |it: &Self| [Some(it.name.clone()), it.java_version.clone(), it.processor.clone()];
+        let earlier = earlier.map(influences).unwrap_or_default();
+        let mut lines = Vec::new();
+        for ((what, now), before) in ["broker", "JDK", "processor"].into_iter().zip(influences(self)).zip(earlier) {
+            match (before, now) {
+                (Some(before), Some(now)) if before == now => lines.push(format!("the {what} is the same: {now}")),
+                (Some(before), Some(now)) => lines.push(format!("the {what} differs: it was {before}, and is {now}")),
+                (None, Some(now)) => lines.push(format!("the {what} is {now}; that of the original run is not known")),
+                (_, None) => {}
+            }
+        }
+        lines
     }
 
     /// What limits the answer.

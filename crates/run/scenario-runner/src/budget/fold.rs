@@ -170,8 +170,12 @@ impl Budget {
         }
         known.leader_epoch = Some(*leader_epoch);
         known.leader = (!leader.is_none()).then_some(*leader);
+        known.elr = if self.infers_elr && isr.len() < known.min_isr {
+            known.isr.union(&known.elr).filter(|id| !isr.contains(id) && replicas.contains(id)).copied().collect()
+        } else {
+            elr.iter().copied().collect()
+        };
         known.isr = isr.iter().copied().collect();
-        known.elr = elr.iter().copied().collect();
         known.last_known = last_known_elr.iter().copied().collect();
         known.replicas.clone_from(replicas);
         known.finish_move();

@@ -167,6 +167,9 @@ pub struct Budget {
     pub(super) keep: Keep,
     /// Whether the cluster keeps eligible leader replicas.
     pub(super) has_elr: bool,
+    /// Whether the controller names no eligible leader replicas. The budget then relies on those that it could name, so
+    /// that it does not hide the loss that they prevent.
+    pub infers_elr: bool,
     pub(super) settle_time: Duration,
     pub(super) min_isr: SortedMap<String, usize>,
     pub(super) nodes: SortedMap<NodeId, BudgetNode>,
@@ -207,6 +210,7 @@ impl Budget {
         Self {
             keep: setup.keep,
             has_elr: setup.elr,
+            infers_elr: false,
             settle_time: Duration::from_nanos(config.settle_ns),
             min_isr: min_isr.collect(),
             nodes,

@@ -3,8 +3,10 @@
 //! Most checks know a log by its partition. So the disks of a broker with several directories are shown as one: each
 //! log from the disk that has it, with the entries of that disk's checkpoints.
 
+mod checkpoints;
 pub(crate) mod fields;
 mod moved_damage;
+mod traced;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -13,19 +15,19 @@ use cluster_checks::snapshot::{DirectorySnapshot, FileSnapshot, HostSnapshot};
 use collections::{SortedMap, SortedSet};
 use config::directories::Layout;
 use history::hosts::{DEVICE, partition_of};
-use protocol::Chunks;
 use runtime::{Damage, Fact, lock};
 use world::{HostId, World};
 
+use checkpoints::{Files, is_checkpoint, write_checkpoint};
 use moved_damage::{Found, MovedDamage};
 
 const CLEAN_MARK: &str = ".kafka_cleanshutdown";
 
-type Files = BTreeMap<String, Chunks>;
-
 /// Clones share their state.
 #[derive(Clone, Default)]
 pub struct NodeDisks {
+    /// A traced node has one disk, with a numbered folder for each directory if it has several.
+    pub(crate) are_traced: bool,
     brokers: Arc<Mutex<SortedMap<HostId, Broker>>>,
     moved_damage: Arc<Mutex<SortedMap<HostId, MovedDamage>>>,
 }
@@ -120,6 +122,9 @@ impl NodeDisks {
 
     /// The files of a host. `read` gives those of one disk.
     pub fn files(&self, world: &World, host: HostId, read: impl Fn(&str) -> Files) -> Files {
+        if self.are_traced {
+            return traced::merge_directories(read(DEVICE));
+        }
         let Some(broker) = lock(&self.brokers).get(&host).cloned() else { return read(DEVICE) };
         let mut files = View::new(world, host, &broker, broker.layout.all()).merge(read);
         let mark = |device: &String| world.files_where(host, device, |path| path == CLEAN_MARK).remove(CLEAN_MARK);
@@ -130,6 +135,10 @@ impl NodeDisks {
     }
 
     pub fn damage(&self, world: &World, host: HostId) -> Vec<Damage> {
+        if self.are_traced {
+            let merge = |damage: Damage| Damage { path: traced::without_directory(&damage.path).to_owned(), ..damage };
+            return world.damage(host, DEVICE).into_iter().map(merge).collect();
+        }
         let Some(broker) = lock(&self.brokers).get(&host).cloned() else {
             let read = |damage: &Damage| read_damage(world, host, DEVICE, &damage.path, damage);
             return self.add_copies(host, world.damage(host, DEVICE), read);
@@ -256,9 +265,7 @@ impl View {
                 }
             }
         }
-        for (path, entries) in checkpoints {
-            files.insert(path, format!("0\n{}\n{}", entries.len(), entries.concat()).into_bytes().into());
-        }
+        files.extend(checkpoints.into_iter().map(|(path, entries)| (path, write_checkpoint(&entries))));
         files
     }
 }
@@ -274,8 +281,4 @@ fn read_damage(world: &World, host: HostId, device: &str, path: &str, damage: &D
 /// The name of the log whose future log this directory is.
 fn original_of(dir: &str) -> Option<&str> {
     dir.strip_suffix("-future")?.rsplit_once('.').map(|(name, _)| name)
-}
-
-fn is_checkpoint(path: &str) -> bool {
-    path.ends_with("-offset-checkpoint")
 }

@@ -254,6 +254,7 @@ impl Stage<'_> {
             stuck,
             overloaded: false,
             groups: ended.groups,
+            rollbacks: Vec::new(),
             groups_ended_ns: ended.groups_ended.0,
             loads_ended_ns: loads_end.at.0,
             ended_ns: self.world.now().0,

@@ -3,6 +3,7 @@
 //! Each stage returns what the later ones need. [`carry_out`] shows their order.
 
 mod end;
+mod follow;
 mod judge;
 mod play;
 mod stage;
@@ -73,7 +74,7 @@ pub(super) async fn carry_out(
     {
         auditor.record_situations();
     }
-    let _log = retain.transcript.map(|recorder| evidence::transcribe(&world, recorder));
+    let _log = retain.transcript.map(|recorder| evidence::transcribe_logs(&world, recorder));
 
     let formed = stage.form().await;
     let loads_end = stage.play(formed, function).await;

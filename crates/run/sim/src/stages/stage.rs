@@ -9,8 +9,7 @@ use load::producer::RunningProducers;
 use load::record::Recorder;
 use load::start::{READER, echo_partition, load_infos};
 use program_host::Bridge;
-use protocol::topics::METADATA_TOPIC;
-use runtime::{Observation, lock};
+use runtime::lock;
 use scenario::node::BadConfiguration;
 use scenario::{Scenario, setup};
 use world::World;
@@ -18,9 +17,9 @@ use world::World;
 use crate::brokers::{self, Brokers};
 use crate::cluster::{EchoServers, Program, SimulatedCluster};
 use crate::fail_fast::FailFast;
-use crate::full_size::disturbances::disturbed_for;
 use crate::outcome::Options;
 use crate::programs::Programs;
+use crate::stages::follow::{follow, follow_traced};
 use crate::timeline::Driver;
 use crate::traced::TracedCluster;
 use crate::watch::{BrokerSampler, Guards, Surveyor, Watch};
@@ -68,12 +67,18 @@ impl<'a> Stage<'a> {
         auditor.retain(|it| it.id != "C-API" || scenario.fuzzer().next().is_some() || is_named(it.slug));
         let mut budget = Budget::new(&Config::of(scenario, setup.clone()));
         budget.changing_voters = scenario.cluster.first_voters().map(|_| Default::default());
-        let auditor = if traced.is_some() { None } else { Some(auditor) };
+        budget.infers_elr = setup.elr && traced.as_ref().is_some_and(|traced| traced.lacks_elr);
+        let derives_events = traced.as_ref().is_some_and(TracedCluster::follows_replicas);
+        if derives_events {
+            auditor.look_from_outside();
+        }
+        let auditor = (traced.is_none() || derives_events).then_some(auditor);
         let watch = Arc::new(Mutex::new(Watch::new(auditor, budget, &scenario.expect.reach, options.trace.clone())));
         let watched = || lock(&watch);
         watched().processes.registrations.set_timeouts(scenario);
         watched().cluster.places_groups_by_hash = traced.is_some();
         watched().processes.are_traced = traced.is_some();
+        watched().derives_events = derives_events;
         if traced.is_none() {
             watched().surveyor = Surveyor::new(scenario);
             watched().sampler = BrokerSampler::new(scenario);
@@ -95,9 +100,6 @@ impl<'a> Stage<'a> {
         if let Some(traced) = &traced {
             follow_traced(world, &watch, traced);
             recorder.set_other_brokers();
-            if !scenario.programs.is_empty() {
-                traced.follow_logs(world, &watch, scenario);
-            }
         }
         recorder.follow_loss_events({
             let watch = Arc::clone(&watch);
@@ -120,6 +122,7 @@ impl<'a> Stage<'a> {
         if let Some(secure) = &mut hosts.secure {
             secure.bridge.clone_from(&bridge);
         }
+        hosts.node_disks.are_traced = traced.is_some();
         lock(&watch).disks = hosts.node_disks.clone();
         hosts.before_start({
             let watch = Arc::clone(&watch);
@@ -163,68 +166,4 @@ fn listen_to_guards(world: &World, watch: &Arc<Mutex<Watch>>) -> Listening {
         let watch = &mut *lock(&watch);
         watch.guards.take_report(guard, report, world.now(), &watch.ends);
     }))
-}
-
-/// Shows every event and fact of the world to the watch, and the files that a node is about to delete.
-fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast, recorder: &Recorder) {
-    world.on_event(Box::new({
-        let watch = Arc::clone(watch);
-        let world = world.clone();
-        let fail_fast = fail_fast.clone();
-        let recorder = recorder.clone();
-        move |event| {
-            if let Some(period) = disturbed_for(&event.what) {
-                recorder.refine_until(event.at + period);
-            }
-            let mut watch = lock(&watch);
-            if let (Observation::QuorumTrimmed { .. } | Observation::QuorumSnapshot { .. }, Some(host)) =
-                (&event.what, event.host)
-            {
-                let dir = format!("{METADATA_TOPIC}-0/");
-                let files = watch
-                    .disks
-                    .files(&world, host, |device| world.files_where(host, device, |path| path.starts_with(&dir)));
-                let damage = watch.disks.damage(&world, host);
-                watch.before_trim(host.0, files, damage);
-            }
-            watch.event(event);
-            if let (Observation::LogStart { partition, to, .. }, Some(host)) = (&event.what, event.host) {
-                let dir = format!("{}-{}/", partition.topic, partition.partition);
-                let behind = format!("{dir}{:020}", to.0);
-                let is_passed = |path: &str| path.starts_with(&dir) && path < &*behind && path.contains(".log");
-                let files = watch.disks.files(&world, host, |device| world.packed_files(host, device, is_passed));
-                watch.before_deletion(host.0, files);
-            }
-            watch.survey(&world, event);
-            fail_fast.examine(&mut watch);
-        }
-    }));
-    world.on_fact(Box::new({
-        let watch = Arc::clone(watch);
-        move |fact| lock(&watch).observe_fact(fact)
-    }));
-}
-
-/// Also shows the events and facts to the cluster of traced nodes, and gives the watch what that has found.
-fn follow_traced(world: &World, watch: &Arc<Mutex<Watch>>, traced: &TracedCluster) {
-    world.on_event(Box::new({
-        let world = world.clone();
-        let traced = traced.clone();
-        move |event| {
-            if let Some(host) = event.host {
-                traced.observe_event(&world.name(host), event);
-            }
-        }
-    }));
-
-    let watch = Arc::clone(watch);
-    let traced = traced.clone();
-    world.on_fact(Box::new(move |fact| {
-        let mut watch = lock(&watch);
-        for progress in traced.observe_fact(&fact) {
-            watch.ends.set_end(progress.node, progress.partition, progress.end, fact.at);
-        }
-        traced.report_logs(fact.at, &mut watch.programs);
-        watch.observe_fact(fact);
-    }));
 }

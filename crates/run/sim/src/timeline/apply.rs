@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use history::ClientId;
+use history::hosts::node_id;
 use protocol::ApiKey;
-use runtime::Observation;
+use runtime::observation::ProcessEnd;
+use runtime::{Observation, lock};
 use scenario::hardware::disk_of;
 use scenario::node::{CONTROLLER_PORT, PORT};
 use scenario::{
@@ -177,6 +179,10 @@ impl Driver<'_> {
                 {
                     for host in hosts {
                         traced.note_power_loss(host);
+                        if self.cluster.id(host).is_some_and(|id| !self.world.is_running(id)) {
+                            let lost = Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() };
+                            lock(&self.watch).observe_derived_event(self.world.now(), node_id(host), lost);
+                        }
                     }
                 }
                 vec![ProcessFault::PowerOff { hosts: self.ids(hosts), lose: *lose, torn_write: *torn_write }]

@@ -3,24 +3,25 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster_checks::event::{Stamped, StampedFact};
-use collections::SortedMap;
-use history::hosts::{host_of, node_id};
-use protocol::TopicPartition;
+use history::hosts::{DEVICE, host_of, node_id};
+use protocol::NodeId;
 use protocol::run_time::Time;
 use report::TracedBroker;
 use runtime::{Env, Observation, lock};
-use scenario::{Effective, FaultKind, Reach, ReachKind, Scenario, timers, traced};
+use scenario::{FaultKind, Reach, ReachKind, Scenario, traced};
 use tokio::sync::Notify;
-use traced_nodes::{Broker, Nodes};
+use traced_nodes::{Broker, FileChange, Nodes};
 use world::World;
 
+use super::derived::{Derivation, Report};
 use super::polling;
-use super::program_logs::LogReport;
 use super::replicas::Progress;
-use super::wire::Wire;
-use crate::programs::observed::Observed;
-use crate::watch::Watch;
+use super::wire::{Source, Wire};
+
+/// The release of Kafka whose responses the fuzzer clients expect.
+const REFERENCE_RELEASE: [u32; 2] = [4, 3];
+/// From this release on, a new cluster has eligible leader replicas (KIP-966).
+const FIRST_RELEASE_WITH_ELR: [u32; 2] = [4, 1];
 
 /// Removes from a plan what traced nodes cannot do or show, and describes the broker for the result.
 pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
@@ -28,10 +29,15 @@ pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
         name: broker.name(),
         kafka_version: broker.kafka_version(),
         java_version: broker.java_version(),
+        processor: broker.kafka_version().map(|_| traced_nodes::describe_processor()),
         skipped_faults: traced::remove_unsupported_faults(plan),
         omissions: broker.fit_properties(plan),
         ..TracedBroker::default()
     };
+    described.omissions.extend(broker.describe_cold_starts());
+    if plan.fuzzer().next().is_some() && broker.is_older_than(REFERENCE_RELEASE) {
+        described.omissions.push("the responses to unusual requests are not checked before Kafka 4.3".to_owned());
+    }
     if !plan.hardware.costs.are_none() {
         let profile = plan.hardware.costs.title();
         described.omissions.push(format!("of the hardware {profile}, only the links and the time of an fsync apply"));
@@ -55,12 +61,32 @@ pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
 pub(crate) struct TracedCluster {
     pub nodes: Nodes,
     pub(super) wire: Arc<Mutex<Wire>>,
+    /// Whether the nodes answer unusual requests as an earlier release does, which the fuzzer clients do not expect.
+    pub(super) is_older_than_reference: bool,
+    pub lacks_elr: bool,
+    has_kafka_logs: bool,
+    /// `None` unless the checks of the cluster or those of programs need it.
+    derivation: Option<Arc<Mutex<Derivation>>>,
     has_events: Arc<Notify>,
 }
 
 impl TracedCluster {
-    pub fn new(nodes: Nodes, scenario: &Scenario) -> Self {
-        Self { nodes, wire: Arc::new(Mutex::new(Wire::new(scenario))), has_events: Arc::default() }
+    pub fn new(nodes: Nodes, scenario: &Scenario, broker: &Broker) -> Self {
+        Self {
+            nodes,
+            wire: Arc::new(Mutex::new(Wire::new(scenario))),
+            is_older_than_reference: broker.is_older_than(REFERENCE_RELEASE),
+            lacks_elr: broker.is_older_than(FIRST_RELEASE_WITH_ELR),
+            has_kafka_logs: broker.has_kafka_logs(),
+            derivation: (broker.has_kafka_logs() || !scenario.programs.is_empty())
+                .then(|| Arc::new(Mutex::new(Derivation::new(scenario)))),
+            has_events: Arc::default(),
+        }
+    }
+
+    /// Whether the checks can judge the replicas and the quorum. That ends if the metadata log is unreadable.
+    pub fn follows_replicas(&self) -> bool {
+        self.has_kafka_logs && !matches!(lock(&self.wire).source, Source::Polling)
     }
 
     /// How long a node may take to start.
@@ -68,62 +94,51 @@ impl TracedCluster {
         self.nodes.timeout()
     }
 
-    /// Takes a fact of the world. Returns the log ends that it shows.
-    pub fn observe_fact(&self, fact: &world::FactEvent) -> Vec<Progress> {
+    /// Takes a fact of the world. Returns the log ends that it shows, and what is derived from it.
+    pub fn observe_fact(&self, fact: &world::FactEvent) -> (Vec<Progress>, Vec<(NodeId, Report)>) {
         let mut wire = lock(&self.wire);
         wire.observe_fact(fact);
+        self.notify_of_events(&wire);
+
+        let mut reports = Vec::new();
+        if let Some(derivation) = self.derivation.as_ref().filter(|_| !fact.is_forced) {
+            let mut derivation = lock(derivation);
+            derivation.observe_fact(&fact.what, fact.at);
+            reports = derivation.take_reports();
+        }
+        (std::mem::take(&mut wire.replicas.progress), reports)
+    }
+
+    /// Returns what is derived from the change.
+    pub fn observe_file_change(&self, host: &str, change: &FileChange, now: Time) -> Vec<(NodeId, Report)> {
+        let Some(derivation) = &self.derivation else { return Vec::new() };
+        let mut wire = lock(&self.wire);
+        let mut derivation = lock(derivation);
+        derivation.observe_file_change(node_id(host), change, now);
+        for progress in derivation.take_metadata_progress() {
+            wire.follow_metadata_log(progress, now);
+        }
+        self.notify_of_events(&wire);
+        derivation.take_reports()
+    }
+
+    fn notify_of_events(&self, wire: &Wire) {
         if !wire.events.is_empty() {
             self.has_events.notify_one();
         }
-        std::mem::take(&mut wire.replicas.progress)
     }
 
-    /// Takes an event of a host.
-    pub fn observe_event(&self, host: &str, event: &world::Event) {
-        lock(&self.wire).observe_event(host, &event.what);
-        match &event.what {
-            Observation::DiskReplaced => self.nodes.wipe(host),
-            Observation::DiskFault { path, error: false, .. } => self.nodes.note_corruption(host, path),
-            _ => {}
+    pub fn observe_event(&self, world: &World, event: &world::Event) {
+        let Some(id) = event.host else { return };
+        let host = world.name(id);
+        lock(&self.wire).observe_event(&host, &event.what);
+        if let Some(derivation) = &self.derivation {
+            lock(derivation).observe_event(node_id(&host), &event.what, || world.files(id, DEVICE));
         }
-    }
-
-    /// From now on, shows the checks of programs what the logs contain.
-    pub fn follow_logs(&self, world: &World, watch: &Arc<Mutex<Watch>>, scenario: &Scenario) {
-        let effective = Effective::of(scenario);
-        let min_isrs =
-            SortedMap::from_iter(scenario.topics.iter().map(|it| (it.name.value.clone(), effective.min_isr(it))));
-        let default_min_isr = timers::number(scenario, "min.insync.replicas") as u32;
-        let topics = lock(watch).topics();
-        let wire = Arc::clone(&self.wire);
-        world.on_event(Box::new(move |event| {
-            if let Observation::PartitionCommitted { partition, topic_id, replicas, .. } = &event.what {
-                let TopicPartition { topic, partition: index } = partition;
-                let min_isr =
-                    min_isrs.get(&**topic).unwrap_or(&default_min_isr).min(&(replicas.len() as u32)).to_owned();
-                let partition = TopicPartition::new(topics.checker_name(topic, *topic_id), *index);
-                lock(&wire).replicas.of_programs.add((*topic_id, *index), partition, min_isr);
-            }
-        }));
-
-        let cluster = self.clone();
-        let world = world.clone();
-        let watch = Arc::clone(watch);
-        self.nodes.follow_logs(Arc::new(move |host, partition, change| {
-            lock(&cluster.wire).observe_log_change(node_id(host), partition, change);
-            cluster.report_logs(world.now(), &mut lock(&watch).programs);
-        }));
-    }
-
-    /// Passes on what the logs have shown since the last call.
-    pub fn report_logs(&self, at: Time, programs: &mut Observed) {
-        let reports = std::mem::take(&mut lock(&self.wire).replicas.of_programs.reports);
-        for (node, report) in reports {
-            let host = host_of(node).into();
-            match report {
-                LogReport::Event(what) => programs.event(&Stamped { id: 0, at_ns: at.0, host, node, cause: 0, what }),
-                LogReport::Fact(what) => programs.observe_fact(&StampedFact::new(0, at.0, host, node, what)),
-            }
+        match &event.what {
+            Observation::DiskReplaced => self.nodes.wipe(&host),
+            Observation::DiskFault { path, error: false, .. } => self.nodes.note_corruption(&host, path),
+            _ => {}
         }
     }
 

@@ -1,11 +1,11 @@
-//! Runs the black-box checks, with what the messages have shown.
+//! Runs the checks of a traced cluster, with what its messages and files have shown.
 
-use cluster_checks::RunEnd;
 use cluster_checks::event::Stamped;
 use cluster_checks::placement::coordinator_partition;
+use cluster_checks::{Auditor, RunEnd};
 use collections::{SortedSet, StableSort};
 use history::{Rollback, Run};
-use history_checks::{Findings, Judgement};
+use history_checks::{Check, Findings, Judgement};
 use load::record::{CheckedResponses, Recorder};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -18,7 +18,6 @@ use scenario::{ReachKind, Scenario};
 use scenario_runner::Played;
 use scenario_runner::black_box::{self, SeenLogs};
 use scenario_runner::observer::{GROUP_MEMBERS, find_rebalances};
-use traced_nodes::Warning;
 
 use super::cluster::TracedCluster;
 use crate::watch::Watch;
@@ -55,25 +54,20 @@ impl TracedCluster {
         if let Some(records) = watch.programs.records.take() {
             records.add_to(end);
         }
-        let rollbacks = self.find_rollbacks(scenario);
+        end.rollbacks = self.find_rollbacks(scenario);
         let seen_logs = self.add_log_facts(end);
         add_rebalances(run, end, watch);
-        // Nodes warn of each other while they start.
-        let origin = Time(played.windows[0].end_ns);
-        for Warning { at, host, text, .. } in self.nodes.take_warnings().into_iter().filter(|it| it.at >= origin) {
-            watch.add_milestone(at, &host, Observation::Note { what: text });
-        }
         number_milestones(&mut watch.milestones);
 
-        let mut history = end.black_box();
-        for (group, rollback) in rollbacks {
-            history.group_facts.entry(group).or_default().rollbacks.push(rollback);
-        }
+        let history = end.black_box();
         let mut findings = if is_read { history_checks::judge(&history) } else { Findings::default() };
-        if scenario.fuzzer().next().is_some() {
+        if scenario.fuzzer().next().is_some() && !self.is_older_than_reference {
             let CheckedResponses { counts, surprises, .. } = recorder.checked_responses();
             let changes = black_box::cluster_changes(scenario, played, &times_of_changes(watch));
             cluster_checks::check_from_outside(counts.iter().sum(), &surprises, &changes, &mut findings);
+        }
+        if let Some(auditor) = watch.auditor.take().filter(|_| self.follows_replicas()) {
+            add_findings(auditor, is_read.then_some(end), &mut findings);
         }
         black_box::add_checks(found, scenario, &findings, &watch.milestones);
 
@@ -116,6 +110,19 @@ impl TracedCluster {
             end.exempt_transactions_after(transactions_intact_until.0);
         }
         logs
+    }
+}
+
+/// Adds the checks of the derived events. `end` is `None` if the run has stopped early.
+fn add_findings(mut auditor: Auditor, end: Option<&RunEnd>, findings: &mut Findings) {
+    let found = match end {
+        Some(end) => auditor.finish(end),
+        None => auditor.findings_so_far(),
+    };
+    let exempted = auditor.exempted();
+    for finding in found.into_iter().filter(|it| Check::of(it.id).is_some_and(|check| !check.needs_inside())) {
+        let counts = exempted.iter().filter(|it| it.slug == finding.slug).map(|it| (it.reason, it.items)).collect();
+        findings.replace(finding, counts);
     }
 }
 

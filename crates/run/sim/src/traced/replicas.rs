@@ -7,7 +7,6 @@ use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::Observation;
 
 use super::partition_id::PartitionId;
-use super::program_logs::ProgramLogs;
 
 /// A replica's log reaches at least to `end`.
 pub(crate) struct Progress {
@@ -54,8 +53,6 @@ pub(super) struct Replicas {
     /// Whether the fault budget lets faults take the last copy of a record.
     pub may_lose_from_disks: bool,
     pub progress: Vec<Progress>,
-    /// It follows no partition in a run without programs.
-    pub of_programs: ProgramLogs,
 }
 
 impl Replicas {
@@ -89,10 +86,6 @@ impl Replicas {
         seen.candidates = [&isr[..], elr].concat();
     }
 
-    pub fn is_leader(&self, id: PartitionId, node: NodeId) -> bool {
-        self.partitions.get(&id).and_then(|seen| seen.leader).is_some_and(|(leader, _)| leader == node)
-    }
-
     /// A node may have lost records that it had confirmed.
     pub fn damage_disk(&mut self, node: NodeId) {
         for seen in self.partitions.values_mut() {
@@ -106,11 +99,8 @@ impl Replicas {
     /// A response of `node` has shown that the offsets below `end` are committed.
     pub fn commit(&mut self, id: PartitionId, node: NodeId, end: Offset, now: Time) {
         let Some(seen) = self.partitions.get_mut(&id) else { return };
-        if let Some(leader) = seen.leader.filter(|(leader, _)| *leader == node) {
-            if seen.committed < Some(end) {
-                seen.committed = Some(end);
-                self.of_programs.commit(id, leader, end);
-            }
+        if seen.leader.is_some_and(|(leader, _)| leader == node) {
+            seen.committed = seen.committed.max(Some(end));
             seen.complete_at.insert(node, now);
             if seen.confirmed.get(&node) < Some(&end) {
                 seen.confirmed.insert(node, end);
@@ -146,7 +136,6 @@ impl Replicas {
 
     /// A follower fetches from this offset. Returns its truncation if it has fetched from a higher one before.
     pub fn fetch(&mut self, id: PartitionId, follower: NodeId, to: Offset) -> Option<Observation> {
-        self.of_programs.fetch(id, follower, to);
         let seen = self.partitions.get_mut(&id)?;
         let (leader, leader_epoch) = seen.leader?;
         let from = seen.fetched.insert(follower, to)?;
@@ -160,7 +149,6 @@ impl Replicas {
         if seen.leader.is_some_and(|(leader, _)| leader == node) {
             if seen.starts.last().map_or(Offset::ZERO, |(_, last)| *last) < start {
                 seen.starts.push((seen.last_start_seen.0, start));
-                self.of_programs.raise_start(id, node, start);
             }
             seen.last_start_seen = now;
         }

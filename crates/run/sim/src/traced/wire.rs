@@ -8,23 +8,23 @@ use protocol::messages::{
     VoteResponse,
 };
 use protocol::run_time::Time;
-use protocol::{ApiKey, BrokerEpoch, LeaderEpoch, NodeId, Offset, Str, TopicPartition, Uuid};
+use protocol::{ApiKey, BrokerEpoch, LeaderEpoch, NodeId, Offset, Str, Uuid};
 use runtime::observation::QuorumRole;
 use runtime::{Fact, Observation, WireMessage};
 use scenario::node::CONTROLLER_PORT;
 use scenario::{Scenario, setup};
-use traced_nodes::LogChange;
 
+use super::derived::MetadataProgress;
 use super::metadata_log::{Gap, MetadataLog};
 use super::partition_id::PartitionId;
 use super::replicas::Replicas;
 
 /// Where the states of partitions and brokers come from.
 pub(super) enum Source {
-    /// No fetch of the metadata log was seen yet.
+    /// Nothing of the metadata log was seen yet.
     Unknown,
     Log(Box<MetadataLog>),
-    /// The log is not on the wire: the cluster has one node, or its nodes use another protocol.
+    /// The log cannot be followed: the nodes use another protocol, or records that are unknown here.
     Polling,
 }
 
@@ -84,15 +84,6 @@ impl Wire {
             (ApiKey::Vote, request) => self.observe_vote(request.as_deref(), message),
             _ => None,
         }
-    }
-
-    pub fn observe_log_change(&mut self, node: NodeId, partition: &TopicPartition, change: LogChange) -> Option<()> {
-        let id = self.id_of(&partition.topic, Uuid::ZERO, partition.partition)?;
-        match change {
-            LogChange::Appended(batch) => self.replicas.of_programs.append(id, node, batch),
-            LogChange::Cleaned => self.replicas.of_programs.clean(id, node),
-        }
-        Some(())
     }
 
     /// Reports a committed change of the metadata.
@@ -155,15 +146,24 @@ impl Wire {
         self.set_role(leader, QuorumRole::Leader, epoch, leader);
         self.set_role(node_id(&response.route.to), QuorumRole::Follower, epoch, leader);
 
+        if answer.diverging_epoch.end_offset < 0 && answer.snapshot_id.end_offset < 0 {
+            let after = (Offset(asked.fetch_offset), LeaderEpoch(asked.last_fetched_epoch));
+            let records = answer.records.clone().unwrap_or_default();
+            let committed = Offset(answer.high_watermark);
+            self.follow_metadata_log(MetadataProgress { leader, epoch, after, records, committed }, now);
+        }
+        Some(())
+    }
+
+    pub fn follow_metadata_log(&mut self, progress: MetadataProgress, now: Time) {
+        let MetadataProgress { leader, epoch, after, records, committed } = progress;
+        self.set_role(leader, QuorumRole::Leader, epoch, leader);
         if matches!(self.source, Source::Unknown) {
             self.source = Source::Log(Box::default());
         }
-        let Source::Log(log) = &mut self.source else { return None };
-        if answer.diverging_epoch.end_offset >= 0 || answer.snapshot_id.end_offset >= 0 {
-            return None;
-        }
-        let end = (Offset(asked.fetch_offset), LeaderEpoch(asked.last_fetched_epoch));
-        match log.add(end, answer.records.clone().unwrap_or_default(), Offset(answer.high_watermark)) {
+
+        let Source::Log(log) = &mut self.source else { return };
+        match log.add(after, records, committed) {
             Ok(changes) => {
                 for what in changes.iter().filter_map(broker::image::observation) {
                     self.commit(leader, what, now);
@@ -171,7 +171,6 @@ impl Wire {
             }
             Err(Gap) => self.source = Source::Polling,
         }
-        Some(())
     }
 
     /// Old versions of messages have names, and new ones have ids.
@@ -210,7 +209,7 @@ impl Wire {
                 }
             }
         }
-        if answers.error_code != 0 {
+        if answers.error_code != 0 || follower.is_none() {
             return None;
         }
 
@@ -220,13 +219,7 @@ impl Wire {
                 if let Some(id) = self.id_of(&topic.topic, topic.topic_id, asked.partition)
                     && !refused.contains(&id)
                 {
-                    // A consumer may also fetch from a follower.
-                    if self.replicas.is_leader(id, server) {
-                        self.replicas.of_programs.serve(id, server, LeaderEpoch(asked.current_leader_epoch));
-                    }
-                    if !follower.is_none() {
-                        self.replicas.confirm(id, follower, Offset(asked.fetch_offset), now);
-                    }
+                    self.replicas.confirm(id, follower, Offset(asked.fetch_offset), now);
                 }
             }
         }

@@ -73,7 +73,9 @@ impl BrokerSampler {
     pub fn observe(&mut self, event: &world::Event) {
         let Some(host) = event.host else { return };
         match &event.what {
-            Observation::LogOpened { partition, producers, .. } => self.set_producers(host, partition, producers.len()),
+            Observation::LogOpened { partition, producers: Some(producers), .. } => {
+                self.set_producers(host, partition, producers.len());
+            }
             Observation::LogRemoved { partition } => self.set_producers(host, partition, 0),
             Observation::ProcessEnded { .. } => {
                 self.producers.remove(&host);

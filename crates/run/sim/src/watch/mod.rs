@@ -5,6 +5,7 @@ mod anchors;
 mod broker_usage;
 mod changes;
 mod cluster;
+mod derived;
 mod guards;
 mod logs;
 mod missing;
@@ -102,6 +103,12 @@ pub struct Watch {
     pub(crate) muted_until: SortedMap<ApiKey, Time>,
     /// By the world's number of a host: the responses that its fuzzer client has checked.
     pub(crate) checked_responses: SortedMap<u32, u64>,
+    /// Whether the events of replicas and of the quorum are derived from the files of traced nodes.
+    pub(crate) derives_events: bool,
+    /// How many events were derived. They are numbered together with those of the world.
+    derived_events: u64,
+    /// The id of the last event.
+    pub(crate) last_event: u64,
     /// The lines of the trace, if one is wanted.
     trace: Option<(TraceOf, Vec<String>)>,
 }
@@ -138,6 +145,9 @@ impl Watch {
             traffic: None,
             transcript: None,
             programs: Observed::default(),
+            derives_events: false,
+            derived_events: 0,
+            last_event: 0,
             trace: trace.map(|of| (of, Vec::new())),
         }
     }
@@ -257,7 +267,9 @@ impl Watch {
             None => (Arc::clone(&self.world_name), NodeId::NONE),
         };
         let Cause(cause) = event.cause;
-        let mut stamped = Stamped { id: event.id, at_ns: event.at.0, host, node, cause, what: event.what.clone() };
+        self.last_event = event.id + self.derived_events;
+        let mut stamped =
+            Stamped { id: self.last_event, at_ns: event.at.0, host, node, cause, what: event.what.clone() };
         if let Some(topic) = self.topics.rename(&mut stamped) {
             self.forget(&topic, event.at);
         }
@@ -295,23 +307,34 @@ impl Watch {
             self.follow_process(&Stamped { node, ..stamped.clone() });
             self.removals.observe_superseded(&stamped);
         }
+
+        // The files show these sooner and more exactly than the messages do.
+        let is_also_derived = matches!(stamped.what, Observation::QuorumState { .. } | Observation::Truncated { .. });
+        if self.derives_events && is_also_derived {
+            return;
+        }
+        self.keep(&stamped);
+        self.audit(|auditor| if is_node { auditor.observe(stamped) } else { auditor.observe_superseded(stamped) });
+    }
+
+    /// Keeps an event for the trace and the failure timelines.
+    fn keep(&mut self, event: &Stamped) {
         if let Some((of, lines)) = &mut self.trace
             && match of {
                 TraceOf::All => true,
-                TraceOf::Hosts(hosts) => hosts.iter().any(|host| **host == *stamped.host),
+                TraceOf::Hosts(hosts) => hosts.iter().any(|host| **host == *event.host),
             }
         {
-            lines.push(trace_line(&stamped));
+            lines.push(trace_line(event));
         }
-        if matches!(stamped.what, Observation::BrokerCommitted { .. }) {
-            self.fencings.push(stamped.clone());
+        if matches!(event.what, Observation::BrokerCommitted { .. }) {
+            self.fencings.push(event.clone());
         }
-        if is_milestone(&stamped.what) {
-            self.milestones.push(stamped.clone());
+        if is_milestone(&event.what) {
+            self.milestones.push(event.clone());
         } else if let Some(traffic) = &mut self.traffic {
-            traffic.push(stamped.at_ns, stamped.clone());
+            traffic.push(event.at_ns, event.clone());
         }
-        self.audit(|auditor| if is_node { auditor.observe(stamped) } else { auditor.observe_superseded(stamped) });
     }
 
     /// Takes a fact of the world.
@@ -341,7 +364,7 @@ impl Watch {
         self.cluster.find_share_groups(&fact.what);
         self.duplicates.observe_fact(&fact.what);
         let node = self.duplicates.node_on(&host, node);
-        let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
+        let mut stamped = StampedFact::new(fact.after + self.derived_events, fact.at.0, host, node, fact.what);
         stamped.is_forced = fact.is_forced;
         self.processes.registrations.observe_fact(&stamped);
         if stamped.what.message().is_none() {

@@ -39,7 +39,55 @@ fn a_seed_repeats_a_failover_and_the_result_says_what_was_not_seen() {
     assert!(words(&workdir.read("results/runs/latest/summary.txt")).contains("unjudged high-watermark-safe"));
     assert_eq!(workdir.read("results/runs/latest/nodes.log").matches("WARN starting").count(), 4);
     workdir.run("judge h.jsonl", 0, "PASS");
-    workdir.run("replay results/runs/latest --trace b1,b2,b3 --broker broker.toml", 0, "WARN starting");
+    workdir.run("replay results/runs/latest --trace log --broker broker.toml", 0, "WARN starting");
+}
+
+/// A broker whose logs the checks read, with these options.
+fn prepare_with_logs(scenario: &str, options: &str) -> Workdir {
+    let workdir = prepare(scenario, ":");
+    let file = workdir.read("broker.toml").replace("--log warn", &format!("--log warn {options}"));
+    workdir.write("broker.toml", &format!("logs = 'kafka'\n{file}"));
+    workdir
+}
+
+#[test]
+fn the_files_and_messages_of_a_broker_give_evidence_to_the_checks_of_its_replicas_and_its_quorum() {
+    let faults = "restart_after = \"3s\" }, { at = 'work + 6s', kill = 'controller', restart_after = '0s' }";
+    let workdir = prepare_with_logs(&SCENARIO.replace("restart_after = \"3s\" }", faults), "");
+    workdir.run(RUN, 0, "PASS");
+
+    let summary = words(&workdir.read("results/runs/latest/summary.txt"));
+    for check in
+        ["high-watermark-safe high", "log-matching batches", "leader-complete elections", "quorum-durable commits"]
+    {
+        assert!(summary.contains(check), "{check}: {summary}");
+    }
+    let unjudged = "unjudged coordinator-state, offsets-expire, answered-in-time, fetch-sessions, work-done: it needs";
+    assert!(summary.contains(unjudged), "{summary}");
+}
+
+#[test]
+fn a_marker_that_a_leaderless_partition_never_gets_is_found_and_explained_from_outside() {
+    let scenario = include_str!("../../../../../scenarios/kafka/leaderless-marker.toml");
+    prepare_with_logs(scenario, "").run(RUN, 0, "PASS");
+
+    let workdir = prepare_with_logs(scenario, "--plant leaderless_marker_dropped");
+    let printed = words(&workdir.run(RUN, 1, "committed-first/transaction-complete"));
+    assert!(printed.contains("orders/0 leader nobody") && printed.contains("nodes.log"), "{printed}");
+    assert!(workdir.read("results/runs/latest/timeline.json").contains("\"replica_logs\":{"));
+}
+
+#[test]
+fn a_replay_that_differs_says_whether_the_broker_does() {
+    let workdir = prepare(SCENARIO, ":");
+    workdir.run(RUN, 0, "PASS");
+    workdir
+        .write("broker.toml", &format!("startup = '1s'\n{}", workdir.read("broker.toml").replace("another", "newer")));
+    workdir.run(
+        "replay results/runs/latest --broker broker.toml",
+        5,
+        "the broker differs: it was another, and is newer",
+    );
 }
 
 #[test]

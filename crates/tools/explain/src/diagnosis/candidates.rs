@@ -166,6 +166,9 @@ impl<'a> Candidates<'a> {
                 | Observation::Truncated { .. }
                 | Observation::GroupState { .. } => line(LineClass::Transition),
                 Observation::LogOpened { clean: false, .. } if is_named => line(LineClass::Transition),
+                Observation::PartitionCommitted { leader, leader_epoch, .. } if leader.is_none() => {
+                    line(LineClass::Record).in_series(format!("no leader in {leader_epoch}"), "")
+                }
                 _ if !includes_all_events => continue,
                 Observation::LogFlushed { .. }
                 | Observation::Truncating { .. }

@@ -28,15 +28,12 @@ mod trouble;
 
 use std::time::Duration;
 
-use cluster_checks::event::describe;
-use collections::StableSort;
 use protocol::run_time::Time;
 use report::screen::Failure;
 use report::{
     CheckOutcome, RunResult, StepRank, StoryRow, Style, ViolationRow, describe_client_impact, failure_text, shell_word,
     story_time,
 };
-use runtime::Observation;
 use serde::{Deserialize, Serialize};
 use sim::catalog::NamedRule;
 use transcript::Moment;
@@ -98,7 +95,7 @@ impl Diagnosis {
         let result = &recorded.result;
         let symptoms = symptoms(result);
         if let Some((check, violation)) = result.findings.violation()
-            && (result.blames_program() || result.identity.is_black_box())
+            && (result.blames_program() || result.identity.real.is_some())
         {
             // The checks of a user's program build their own timeline, and a run on real brokers cannot be repeated.
             let mut diagnosis = Self::new(check.slug.clone(), violation.clone(), String::new());
@@ -106,7 +103,6 @@ impl Diagnosis {
             if !result.blames_program() {
                 diagnosis.add_harm(recorded);
             }
-            diagnosis.add_traced_context(recorded, violation.at_ns);
             return Some(diagnosis);
         }
 
@@ -140,10 +136,7 @@ impl Diagnosis {
         earliest.at_ns = first.at_ns.or(earliest.at_ns);
 
         let until = earliest.at_ns.map_or(Time::NEVER, Time) + TRANSCRIPT_AFTER_FAILURE;
-        if recorded.node_log.is_none() {
-            recorded.transcribe(until.0);
-        }
-        let failed_ns = earliest.at_ns;
+        recorded.transcribe(until.0);
         let command_places = recorded.result.identity.command_places.clone().unwrap_or_default();
         let mut diagnosis = Self::new(check, failure, command_places);
         diagnosis.build_timeline(&RunIndex::of(recorded), &first.check, earliest);
@@ -155,47 +148,7 @@ impl Diagnosis {
             diagnosis.add_violated_rule(first);
         }
         diagnosis.add_harm(recorded);
-        diagnosis.add_traced_context(recorded, failed_ns);
         Some(diagnosis)
-    }
-
-    /// Adds the faults and the warnings of traced nodes that are nearest to the failure. A check from outside often
-    /// knows only when a record was sent or missed, and not when it was lost.
-    fn add_traced_context(&mut self, recorded: &RecordedRun, failed_ns: Option<u64>) {
-        const MAX_ROWS_OF_KIND: usize = 3;
-        if recorded.node_log.is_none() {
-            return;
-        }
-
-        let story = &mut self.failure.story;
-        let failed_ns = failed_ns.or(story.first().map(|row| row.at_ns)).unwrap_or(u64::MAX);
-        let mut faults = Vec::new();
-        let mut warnings = Vec::new();
-        for event in &recorded.evidence.milestones {
-            match &event.what {
-                Observation::FaultBegan { what, .. } => faults.push((event, what.clone())),
-                Observation::Note { .. } | Observation::ReplicaOffline { .. } => {
-                    warnings.push((event, describe(&event.what)));
-                }
-                _ => {}
-            }
-        }
-
-        for mut events in [faults, warnings] {
-            events.stable_sort_by_key(|(event, _)| event.at_ns.abs_diff(failed_ns));
-            for (event, text) in events.into_iter().take(MAX_ROWS_OF_KIND) {
-                if story.iter().any(|row| row.at_ns == event.at_ns && row.text.contains(&text)) {
-                    continue;
-                }
-                let index = story.partition_point(|row| row.at_ns <= event.at_ns);
-                if self.ranks.len() == story.len() {
-                    self.ranks.insert(index, StepRank::Context(0));
-                }
-                let at_ns = event.at_ns;
-                let host = event.host.to_string();
-                story.insert(index, StoryRow { at_ns, host, text, first_wrong: false, id: 0, by_check: false });
-            }
-        }
     }
 
     fn new(check: String, failure: ViolationRow, command_places: String) -> Self {

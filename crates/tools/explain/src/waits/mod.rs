@@ -48,7 +48,7 @@ const MAX_TRAFFIC_EVENTS: usize = 1 << 20;
 pub fn account(recorded: &mut RecordedRun, interval: &Interval) -> Account {
     if !cause_index::are_causes_kept(&recorded.waits.causes, &interval.time) {
         let detail = Detail { most: MAX_TRAFFIC_EVENTS, until_ns: interval.time.end.0 + 1 };
-        recorded.collect_evidence(RecordingOptions { detail, causes: MAX_CAUSES });
+        recorded.collect_evidence(RecordingOptions { causes: MAX_CAUSES, ..detail.into() });
     }
     walk::account(&CauseIndex::of(recorded), interval)
 }

@@ -66,7 +66,7 @@ fn end_offset(batches: &[Batch]) -> Offset {
 
 /// Returns the archived batches, followed by the committed batches of the voter whose disk has the most of them.
 pub(super) fn read_committed(run: &RunEnd, logs: &MetadataLogs, archive: &Archive) -> CommittedBatches {
-    let high_watermark = logs.committed.0;
+    let high_watermark = logs.committed.0.max(logs.changes_end.0);
     let voters: Vec<NodeId> = run.setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
     let mut longest_log: Vec<Batch> = archive.batches.clone();
     for disk in run.disks.iter().filter(|disk| voters.is_empty() || voters.contains(&disk.node)) {

@@ -101,6 +101,8 @@ pub struct IsrChecker {
     shutdown_marker_by_registration: SortedMap<(i32, i64), Option<i64>>,
     /// The partitions that lost their leader before ELR was enabled, and so still have their last ISR member.
     leaderless_since_before_elr: Vec<(protocol::Uuid, i32)>,
+    /// See [`Model::is_outside`].
+    is_outside: bool,
     /// For each leader epoch of a partition, the replicas whose logs may have been incomplete when it began.
     incomplete_logs: SortedMap<(TopicPartition, LeaderEpoch), SortedSet<NodeId>>,
     pub tally: Tally,
@@ -185,7 +187,8 @@ impl IsrChecker {
             return;
         };
 
-        let before = std::mem::take(&mut reported.joining);
+        // From outside, the end of a request is not seen, so each request counts as a new one.
+        let before = if model.is_outside { Vec::new() } else { std::mem::take(&mut reported.joining) };
         let since = |node: NodeId| before.iter().find(|(known, _)| *known == node).map_or(event.at(), |(_, at)| *at);
         reported.maximal = maximal.to_vec();
         reported.joining =
@@ -215,7 +218,9 @@ impl IsrChecker {
         let is_comparable = committed_state.leader == leader
             && committed_state.leader_epoch == reported.leader_epoch
             && committed_state.partition_epoch >= reported.partition_epoch
-            && !reported.maximal.is_empty();
+            && !reported.maximal.is_empty()
+            // From outside, the requests that a node makes of its own controller may not be on the wire.
+            && !(model.is_outside && model.voters.configured.contains_key(&leader));
         if !is_comparable {
             return;
         }
@@ -291,7 +296,8 @@ impl IsrChecker {
         }
     }
 
-    pub(super) fn finish(&mut self, run: &RunEnd, log: &CommittedBatches) -> Judgement {
+    pub(super) fn finish(&mut self, model: &Model, run: &RunEnd, log: &CommittedBatches) -> Judgement {
+        self.is_outside = model.is_outside;
         // A log that cannot be read or replayed is reported by C-META.
         if !run.disks.is_empty()
             && let Ok((batches, is_log_complete)) = log
@@ -341,8 +347,16 @@ impl IsrChecker {
     fn check_reassignments(&mut self, history: &StateHistory) {
         for (partition, states) in history {
             for rule in [moves::check_waits_for_replicas, moves::check_keeps_complete_replica] {
-                for violation in states.windows(2).filter_map(|pair| rule(partition, &pair[0], &pair[1])) {
-                    self.tally.record_violation(|| violation);
+                for [before, after] in states.array_windows() {
+                    let Some(violation) = rule(partition, before, after) else { continue };
+                    let commit = self.commit_events.iter().find(|(_, event)| {
+                        matches!(&event.what, Observation::PartitionCommitted { partition: changed, partition_epoch, .. }
+                            if changed == partition && partition_epoch.0 == after.partition_epoch)
+                    });
+                    self.tally.record_violation(|| match commit {
+                        Some((_, event)) => violation.at(event),
+                        None => violation,
+                    });
                 }
             }
         }
@@ -367,7 +381,7 @@ impl IsrChecker {
                 self.leaderless_since_before_elr.retain(|known| *known != partition_key);
                 self.leaderless_since_before_elr.extend((keeps_last_member && !has_elr).then_some(partition_key));
 
-                if let Some(why) = describe_invalid_state(state, topic, partition, has_elr)
+                if let Some(why) = describe_invalid_state(state, topic, partition, has_elr, self.is_outside)
                     .or_else(|| self.describe_unclean_elr_member(state, partition))
                 {
                     self.tally.record_violation(|| {
@@ -541,6 +555,7 @@ fn describe_invalid_state(
     topic: &replay::MetadataTopic,
     partition: &replay::MetadataPartition,
     has_elr: bool,
+    is_outside: bool,
 ) -> Option<String> {
     let members = partition.isr_members();
     let isr_and_elr: Vec<i32> = members.iter().chain(&partition.elr).copied().collect();
@@ -569,8 +584,8 @@ fn describe_invalid_state(
     }
 
     // Every member must be an active broker, except for the last one of a partition without a leader.
-    let is_last_member_without_leader = !has_elr && partition.leader == -1 && members.len() == 1;
-    if is_last_member_without_leader {
+    // Kafka 3 may also leave that one the leader when it registers again, and would elect it anyway.
+    if !has_elr && members.len() == 1 && (partition.leader == -1 || is_outside) {
         return None;
     }
     partition.isr.iter().find_map(|(member, joined_epoch)| {

@@ -64,6 +64,6 @@ impl Checker for MetadataChecker {
 
     fn finish(&mut self, model: &Model, run: &RunEnd) -> Vec<Judgement> {
         let log = read_committed(run, &model.metadata_logs, &self.archive);
-        vec![self.isr.finish(run, &log), self.same_metadata.finish(&model.setup, run, &log, &mut self.archive)]
+        vec![self.isr.finish(model, run, &log), self.same_metadata.finish(model, run, &log, &mut self.archive)]
     }
 }

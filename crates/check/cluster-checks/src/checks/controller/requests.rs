@@ -18,16 +18,17 @@ rules! {
     /// Applies to BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds. Checks the controller's
     /// role.
     NOT_CONTROLLER = "stale-refused/not-controller",
-        "a node that is not the quorum leader acted as the active controller", tags: [Quorum];
+        "a node that is not the quorum leader acted as the active controller", tags: [Quorum, Outside];
     /// Applies to BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds, and each member of a new
     /// ISR. Checks the broker epoch.
     BROKER_EPOCH = "stale-refused/broker-epoch",
-        "the controller accepted a broker epoch that differs from the registered epoch";
+        "the controller accepted a broker epoch that differs from the registered epoch", tags: [Outside];
     /// Applies to AllocateProducerIds.
-    PRODUCER_ID_BLOCK = "epoch-steps/producer-id-block", "the controller allocated overlapping producer id blocks";
+    PRODUCER_ID_BLOCK = "epoch-steps/producer-id-block", "the controller allocated overlapping producer id blocks",
+        tags: [Outside];
     /// Applies to AlterPartition. Checks leader, leader epoch and partition epoch.
     ISR_CHANGE = "stale-refused/isr-change",
-        "the controller accepted AlterPartition with a stale leader epoch or partition epoch";
+        "the controller accepted AlterPartition with a stale leader epoch or partition epoch", tags: [Outside];
     /// Applies to responses with a broker epoch, a new ISR or a producer id block. The record must be below the
     /// quorum's high watermark.
     CONTROLLER_RESPONSE = "committed-first/controller-response",

@@ -13,6 +13,7 @@ use crate::checks::controller::committed::{Archive, CommittedBatches, METADATA_L
 use crate::disk::metadata_records::{self, Batch, Snapshot};
 use crate::display::BracedList;
 use crate::event::Stamped;
+use crate::model::Model;
 use crate::model::metadata::replay::{self, MetadataState};
 use crate::run_end::RunEnd;
 
@@ -68,18 +69,16 @@ impl SameMetadataChecker {
     }
 
     /// Replays the committed log, and compares each reported digest and each snapshot with the replayed state.
-    ///
-    /// `setup` has the topics as they were created. By the end of the run they may have more partitions.
     pub(super) fn finish(
         &mut self,
-        setup: &Setup,
+        model: &Model,
         run: &RunEnd,
         log: &CommittedBatches,
         archive: &mut Archive,
     ) -> Judgement {
         let nothing_to_check = "no node published a metadata image";
         let tally = &mut self.tally;
-        if self.reports.is_empty() || run.disks.is_empty() {
+        if self.reports.is_empty() && !model.is_outside || run.disks.is_empty() {
             return tally.take_judgement(nothing_to_check);
         }
         let batches = match log {
@@ -117,7 +116,8 @@ impl SameMetadataChecker {
                     return tally.take_judgement(nothing_to_check);
                 }
             }
-            check_topics_complete(&state, batch, setup, tally);
+            // The model's setup has the topics as they were created. They may have got more partitions since.
+            check_topics_complete(&state, batch, &model.setup, tally);
             if state.in_transaction() {
                 continue;
             }

@@ -21,11 +21,12 @@ use crate::reasons::{COMPACTED_AND_LOST, TOPIC_DELETED};
 rules! {
     /// Applies to OffsetCommit, TxnOffsetCommit. The offset's record must be committed first.
     OFFSET_COMMIT = "committed-first/offset-commit",
-        "an offset commit was acknowledged before its __consumer_offsets record was committed", tags: [Offsets];
+        "an offset commit was acknowledged before its __consumer_offsets record was committed",
+        tags: [Offsets, Outside];
     /// Applies to OffsetCommit, TxnOffsetCommit. Checks the member epoch, or an epoch since which the member has owned
     /// the partitions (KIP-1251).
     COMMIT_EPOCH = "stale-refused/commit-epoch",
-        "a group coordinator accepted an offset commit with a stale member epoch", tags: [Member, Offsets];
+        "a group coordinator accepted an offset commit with a stale member epoch", tags: [Member, Offsets, Outside];
     /// Applies to OffsetCommit, TxnOffsetCommit.
     COMMIT_OF_OWNER = "valid-accepted/commit-of-owner",
         "a group coordinator rejected an offset commit from the partition's owner", tags: [Member, Offsets];
@@ -37,11 +38,12 @@ rules! {
         "a group coordinator rejected OffsetFetch with the correct member epoch", tags: [Member];
     /// Applies to OffsetFetch. Checks the offset.
     FETCHED_OFFSET = "responses-match-state/fetched-offset",
-        "OffsetFetch returned an offset other than the last committed offset", tags: [ClientHarm, DataLoss, Offsets];
+        "OffsetFetch returned an offset other than the last committed offset",
+        tags: [ClientHarm, DataLoss, Offsets, Outside];
     /// Applies to OffsetFetch with `RequireStable`.
     PENDING_OFFSET = "committed-first/pending-offset",
         "OffsetFetch did not return UNSTABLE_OFFSET_COMMIT during a transactional offset commit",
-        tags: [Offsets, Transaction];
+        tags: [Offsets, Transaction, Outside];
     /// Applies to OffsetFetch.
     OFFSET_FETCH_WAITS = "valid-accepted/offset-fetch-waits",
         "OffsetFetch returned UNSTABLE_OFFSET_COMMIT with no transactional offset commit pending",

@@ -31,16 +31,16 @@ rules! {
     GROUP_EPOCH = "epoch-steps/group-epoch", "a consumer group's epoch did not increase by exactly one", tags: [Group];
     /// Applies to consumer groups. Checks the target assignment.
     TARGET_TWO_OWNERS = "responses-match-state/target-two-owners",
-        "a target assignment gives the same partition to two members";
+        "a target assignment gives the same partition to two members", tags: [Outside];
     /// Applies to consumer groups. Checks the target assignment.
     TARGET_UNBALANCED = "responses-match-state/target-unbalanced",
         "a target assignment is unbalanced among members with the same subscription";
     /// Applies to consumer groups (KIP-848).
     MEMBER_EPOCH = "epoch-steps/member-epoch",
-        "a member epoch decreased or exceeded the target assignment epoch", tags: [Member];
+        "a member epoch decreased or exceeded the target assignment epoch", tags: [Member, Outside];
     /// The previous owner must release the partition first.
     PARTITION_STILL_OWNED = "committed-first/partition-still-owned",
-        "a member was assigned a partition that another member still owns", tags: [Member];
+        "a member was assigned a partition that another member still owns", tags: [Member, Outside];
     /// Applies to consumer groups. Checks a member's assignment.
     UNSUBSCRIBED_TOPIC = "responses-match-state/unsubscribed-topic",
         "a member was assigned a topic that it does not subscribe to", tags: [Member];

@@ -205,7 +205,7 @@ impl CoordinatorState {
     fn read_logs(&mut self, model: &Model, run: &RunEnd) -> SortedMap<TopicPartition, ReplicaLog> {
         let mut logs: SortedMap<TopicPartition, ReplicaLog> = SortedMap::new();
         for disk in &run.disks {
-            let parsed = model.parsed_disks.get_or_parse(disk, &run.setup);
+            let parsed = model.parsed_disks.get_or_parse(disk, &run.setup, model.is_outside);
             // Corruption does not count if it is in a segment that compaction has replaced since.
             let replaced = parsed.damaged.iter().filter(|log| !has_damaged_log(disk, &log.partition));
             for log in parsed.intact.iter().chain(replaced).filter(|log| log.partition.topic == OFFSETS_TOPIC) {

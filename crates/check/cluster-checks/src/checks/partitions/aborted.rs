@@ -20,12 +20,12 @@ rules! {
         "a Fetch response contains a batch that cannot be decoded", tags: [ClientHarm, DataLoss];
     /// Applies to Fetch. Each transaction in `AbortedTransactions` is compared with its marker in the replica's log.
     COMMITTED_LISTED_ABORTED = "responses-match-state/committed-listed-aborted",
-        "a Fetch response lists a committed transaction as aborted", tags: [ClientHarm, DataLoss, Transaction];
+        "a Fetch response lists a committed transaction as aborted", tags: [ClientHarm, DataLoss, Transaction, Outside];
     /// Applies to Fetch. Each transaction with records in the response is compared with its marker in the replica's
     /// log.
     ABORTED_NOT_LISTED = "responses-match-state/aborted-not-listed",
         "a Fetch response omits an aborted transaction from AbortedTransactions",
-        tags: [ClientHarm, DataLoss, Transaction];
+        tags: [ClientHarm, DataLoss, Transaction, Outside];
 }
 
 history_checks::reasons! {

@@ -34,7 +34,7 @@ rules! {
         "Fetch returned an empty response before MaxWaitMs had passed";
     /// Applies to Fetch. Checks the offset.
     OFFSET_OUTSIDE_LOG = "responses-match-state/offset-outside-log",
-        "Fetch did not return OFFSET_OUT_OF_RANGE for an offset outside the log", tags: [DataLoss, Offsets];
+        "Fetch did not return OFFSET_OUT_OF_RANGE for an offset outside the log", tags: [DataLoss, Offsets, Outside];
     /// Applies to Fetch.
     OFFSET_IN_RANGE = "valid-accepted/offset-in-range",
         "Fetch returned OFFSET_OUT_OF_RANGE for an offset inside the log", tags: [Offsets];
@@ -49,10 +49,10 @@ rules! {
         "Fetch returned a preferred read replica that is not in the ISR";
     /// Applies to Fetch. Checks the diverging epoch.
     DIVERGENCE_MISSED = "responses-match-state/divergence-missed",
-        "Fetch did not return DivergingEpoch although the fetcher's log had diverged";
+        "Fetch did not return DivergingEpoch although the fetcher's log had diverged", tags: [Outside];
     /// Applies to Fetch. Checks the diverging epoch.
     FALSE_DIVERGENCE = "responses-match-state/false-divergence",
-        "Fetch returned DivergingEpoch although the fetcher's log matched the leader's";
+        "Fetch returned DivergingEpoch although the fetcher's log matched the leader's", tags: [Outside];
     /// If records are available, Fetch must return at least one batch.
     EMPTY_FETCH = "responses-match-state/empty-fetch", "Fetch returned no records although records were available";
     /// Applies to Fetch. Checks the first batch.
@@ -62,7 +62,8 @@ rules! {
     FETCH_SIZE = "responses-match-state/fetch-size", "a Fetch response exceeds the request's size limit";
     /// Applies to Fetch. Checks the last batch.
     BEYOND_LAST_STABLE = "responses-match-state/beyond-last-stable",
-        "a read_committed Fetch returned records beyond the last stable offset", tags: [ClientHarm, DataLoss, Offsets];
+        "a read_committed Fetch returned records beyond the last stable offset",
+        tags: [ClientHarm, DataLoss, Offsets, Outside];
     /// Due as soon as records are available.
     WAITING_FETCH = "answered-in-time/waiting-fetch", "a delayed Fetch was not completed when records became available";
 }

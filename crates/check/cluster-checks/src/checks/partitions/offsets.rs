@@ -24,9 +24,11 @@ rules! {
         tags: [Offsets, Transaction];
     /// Applies to Fetch, ListOffsets. Checks the last stable offset.
     LAST_STABLE_AHEAD = "responses-match-state/last-stable-ahead",
-        "the last stable offset passed an open transaction or the high watermark", tags: [Offsets, Transaction];
+        "the last stable offset passed an open transaction or the high watermark",
+        tags: [Offsets, Transaction, Outside];
     /// Applies to Fetch, OffsetForLeaderEpoch. Checks the end of an epoch.
-    EPOCH_END = "responses-match-state/epoch-end", "a leader returned the wrong end offset for a leader epoch";
+    EPOCH_END = "responses-match-state/epoch-end", "a leader returned the wrong end offset for a leader epoch",
+        tags: [Outside];
     /// Applies to ListOffsets. Checks the earliest and the latest offset.
     LIST_OFFSETS = "responses-match-state/list-offsets", "ListOffsets returned the wrong earliest or latest offset";
     /// The offset must be below the high watermark, or below the last stable offset with `read_committed`.
@@ -34,7 +36,7 @@ rules! {
         "ListOffsets by timestamp returned an offset that is not yet visible to the consumer";
     /// A new leader must return OFFSET_NOT_AVAILABLE until the records of earlier epochs are committed (KIP-207).
     END_OF_NEW_LEADER = "committed-first/end-of-new-leader",
-        "a new leader answered ListOffsets(latest) before its high watermark had caught up";
+        "a new leader answered ListOffsets(latest) before its high watermark had caught up", tags: [Outside];
     /// The error is valid only while the high watermark is below the start offset of the leader epoch.
     LOG_END_WITHHELD = "valid-accepted/log-end-withheld",
         "ListOffsets returned OFFSET_NOT_AVAILABLE although the high watermark had caught up";
@@ -46,9 +48,10 @@ rules! {
         "DeleteRecords succeeded before all in-sync replicas had advanced their log start offset";
     /// Applies to Metadata.
     METADATA_LEADER_EPOCH = "epoch-steps/metadata-leader-epoch",
-        "Metadata returned an older leader epoch than the broker's own replica has";
+        "Metadata returned an older leader epoch than the broker's own replica has", tags: [Outside];
     /// Applies to Metadata. Checks the leader of an epoch.
-    METADATA_LEADER = "responses-match-state/metadata-leader", "Metadata returned the wrong leader for a leader epoch";
+    METADATA_LEADER = "responses-match-state/metadata-leader", "Metadata returned the wrong leader for a leader epoch",
+        tags: [Outside];
 }
 
 /// The special timestamps of ListOffsets.
@@ -97,14 +100,12 @@ pub(crate) fn check_last_stable(
     // After opening or truncating a log, a replica treats all markers in the log as committed. The upper bound
     // therefore uses the log end offset instead of the high watermark.
     let stable_end = last_stable(*replica.end.now())?.max(*replica.start.now());
+    let committed_end = exchange.model.replicated_end(&replica.partition).max(*high_watermark.end());
     exchange.require_unless(
-        returned <= stable_end.min(*high_watermark.end()),
+        returned <= stable_end.min(committed_end),
         log.is_removed(stable_end.plus(-1)).then_some(BATCH_REMOVED),
         LAST_STABLE_AHEAD,
-        format_args!(
-            "got {returned}, but the log is stable below {stable_end} and committed below {}",
-            high_watermark.end()
-        ),
+        format_args!("got {returned}, but the log is stable below {stable_end} and committed below {committed_end}"),
     );
     Ok(())
 }
@@ -150,8 +151,10 @@ pub(crate) fn check_epoch_end(
     returned: (LeaderEpoch, Offset),
 ) -> RuleResult {
     let (epoch, end) = epoch_end(exchange, replica, requested_epoch)?;
+    // From outside, an epoch without batches may not have been seen.
+    let latest_epoch = if exchange.model.is_outside { requested_epoch.max(epoch) } else { epoch };
     exchange.require(
-        returned.0 == epoch
+        (epoch..=latest_epoch).contains(&returned.0)
             && end
                 .map_or(replica.end.possibly_held(exchange.read_at, |end| *end == returned.1), |end| end == returned.1),
         EPOCH_END,

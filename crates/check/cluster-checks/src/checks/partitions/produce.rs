@@ -30,10 +30,10 @@ rules! {
         "a delayed Produce was not completed after its batches committed or the leader changed";
     /// Applies to Produce with `acks=1`.
     ACK_BEFORE_WRITE = "committed-first/ack-before-write",
-        "a batch was acknowledged before the leader had written it", tags: [DataLoss];
+        "a batch was acknowledged before the leader had written it", tags: [DataLoss, Outside];
     /// Applies to Produce with `acks=all`, including duplicate batches.
     ACK_BEFORE_COMMIT = "committed-first/ack-before-commit",
-        "an acks=all batch was acknowledged before the high watermark had passed it", tags: [DataLoss];
+        "an acks=all batch was acknowledged before the high watermark had passed it", tags: [DataLoss, Outside];
     /// Applies to Produce.
     PRODUCER_FENCED = "valid-accepted/producer-fenced",
         "Produce returned INVALID_PRODUCER_EPOCH although the leader knew no newer epoch";
@@ -42,13 +42,13 @@ rules! {
         "a leader rejected a batch as out of order although it had the next sequence number", tags: [Transaction];
     /// Applies to Produce, TxnOffsetCommit, WriteTxnMarkers. Checks the producer's epoch.
     PRODUCER_EPOCH = "stale-refused/producer-epoch",
-        "a leader appended a batch with a stale producer epoch", tags: [Transaction];
+        "a leader appended a batch with a stale producer epoch", tags: [Transaction, Outside];
     /// Applies to WriteTxnMarkers. Checks the coordinator epoch.
     COORDINATOR_EPOCH = "stale-refused/coordinator-epoch",
-        "a leader appended a transaction marker with a stale coordinator epoch", tags: [Transaction];
+        "a leader appended a transaction marker with a stale coordinator epoch", tags: [Transaction, Outside];
     /// Applies to Produce. Checks the sequence number, including after a marker of the same epoch.
     SEQUENCE = "stale-refused/sequence",
-        "a leader appended a batch with an out-of-order sequence number", tags: [DataLoss, Transaction];
+        "a leader appended a batch with an out-of-order sequence number", tags: [DataLoss, Transaction, Outside];
 }
 
 /// Checks the result of each partition, and that the response was sent as soon as all partitions were complete.
@@ -207,7 +207,8 @@ pub(crate) fn check_append(
     let (log, view) = log;
     let producer = batch.producer_id;
     let (stamp, last) = stored_value(Guarantee::StaleRefused, log.last_write_of(view, producer, Offset(i64::MAX)))?;
-    let exemption = log.forgotten_batch_reason(producer, stamp);
+    let why_forgotten = |stamp| log.forgotten_batch_reason(producer, stamp).or(context.model.unseen_expiry_reason());
+    let exemption = why_forgotten(stamp);
     let detail = format_args!(
         "producer {producer}: appended {appended}, base sequence {}, after {last} at offset {}",
         batch.base_sequence, stamp.offset
@@ -224,14 +225,13 @@ pub(crate) fn check_append(
             WriteKind::Records { .. } => None,
         });
         let newer_marker = newer_marker.flatten();
-        let exemption = newer_marker.and_then(|stamp| log.forgotten_batch_reason(producer, stamp));
+        let exemption = newer_marker.and_then(why_forgotten);
         context.require_unless(newer_marker.is_none(), exemption, COORDINATOR_EPOCH, detail);
     } else if partition.topic != OFFSETS_TOPIC {
         let expected = log.next_sequence(view, (producer, appended.epoch), Offset(i64::MAX));
         let (sequence, deciding_batch) = expected.or_unchecked(Guarantee::StaleRefused, Unknown::LogContents)?;
         let is_next_sequence = batch.base_sequence == sequence;
-        let exemption = log.forgotten_batch_reason(producer, deciding_batch);
-        context.require_unless(is_next_sequence, exemption, SEQUENCE, detail);
+        context.require_unless(is_next_sequence, why_forgotten(deciding_batch), SEQUENCE, detail);
     }
     Ok(())
 }

@@ -179,7 +179,7 @@ impl Roles {
     /// Drops a suspect rejection when the replica's role changes, and reports it when the leader goes on committing.
     pub fn observe(&mut self, context: &RuleContext<'_>, event: &Stamped) {
         match &event.what {
-            _ if self.suspect_rejections.is_empty() => {}
+            _ if self.suspect_rejections.is_empty() || context.model.is_outside => {}
             Observation::ReplicaRole { partition, .. } => {
                 drop(self.suspect_rejections.remove(&(event.node, partition.clone())))
             }

@@ -20,6 +20,13 @@ history_checks::rules! {
         tags: [Critical, DataLoss];
 }
 
+history_checks::reasons! {
+    /// Used by `quorum-durable` on other brokers. Covers one commit. If a power loss then takes the record, that is
+    /// still a violation.
+    ONLY_VOTER_SYNCS_LATER: ByDesign = "only-voter-syncs-later",
+        "Kafka's only voter commits a metadata record while its fsync is still running";
+}
+
 #[derive(Default)]
 pub struct DurabilityChecker {
     /// The last committed batch, with the event that reported the commit. Checking this batch suffices, because a log
@@ -41,7 +48,11 @@ impl DurabilityChecker {
             self.last_committed = Some((*last, StoryLine::of(event)));
             self.committed_batches.extend(new_batches);
             self.tally.checked += 1;
-            self.check_durable_on_majority(model, event, "when it was committed");
+            if model.is_outside && model.voters.configured.len() == 1 {
+                self.tally.exempt(1, ONLY_VOTER_SYNCS_LATER);
+            } else {
+                self.check_durable_on_majority(model, event, "when it was committed");
+            }
         }
     }
 
@@ -103,7 +114,9 @@ impl Checker for DurabilityChecker {
     fn observe(&mut self, model: &Model, event: &Stamped) {
         match event.what {
             Observation::QuorumHighWatermark { offset } => self.record_commit(model, event, offset),
-            Observation::QuorumTruncated { .. } | Observation::QuorumOpened { .. } => {
+            Observation::QuorumTruncated { .. } | Observation::QuorumOpened { .. }
+                if !model.is_outside || model.voters.configured.contains_key(&event.node) =>
+            {
                 self.check_durable_on_majority(model, event, "after this log was truncated or lost its tail");
             }
             _ => {}

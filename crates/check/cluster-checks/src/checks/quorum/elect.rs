@@ -71,16 +71,17 @@ impl ElectionChecker {
         }
     }
 
-    /// Checks that a node keeps its vote within an epoch. Only the elected leader (`leads`) may stop storing its own
-    /// vote.
-    fn check_vote(&mut self, event: &Stamped, epoch: LeaderEpoch, voted: NodeId, leads: bool) {
+    /// Checks that a node keeps its vote within an epoch. Only the elected leader may stop storing its own vote.
+    /// Kafka 3 also drops a vote once it knows the leader, after which it grants none.
+    fn check_vote(&mut self, model: &Model, event: &Stamped, epoch: LeaderEpoch, voted: NodeId, leader: NodeId) {
+        let may_forget = leader == event.node || model.is_outside && !leader.is_none();
         let known = self.votes.get(&(event.node, epoch));
         match known {
             None if voted.is_none() => {}
             None => {
                 self.votes.insert((event.node, epoch), (voted, StoryLine::of(event)));
             }
-            Some((earlier_vote, _)) if *earlier_vote == voted || (voted.is_none() && leads) => {}
+            Some((earlier_vote, _)) if *earlier_vote == voted || (voted.is_none() && may_forget) => {}
             Some((earlier_vote, timeline_line)) => {
                 let rule = if voted.is_none() { VOTE_FORGOTTEN } else { TWO_VOTES };
                 let mut violation = Violation::of(rule)
@@ -151,14 +152,14 @@ impl Checker for ElectionChecker {
         match event.what {
             Observation::QuorumState { role, epoch, leader, voted } => {
                 self.check_epoch_rises(event, epoch);
-                self.check_vote(event, epoch, voted, leader == event.node);
+                self.check_vote(model, event, epoch, voted, leader);
                 if role == QuorumRole::Leader {
                     self.check_new_leader(event, epoch);
                 }
             }
             Observation::QuorumPersisted { epoch, leader, voted } => {
                 self.check_epoch_rises(event, epoch);
-                self.check_vote(event, epoch, voted, leader == event.node);
+                self.check_vote(model, event, epoch, voted, leader);
             }
 
             // Leadership is recorded only from the first batch on. Before that, a restart may lose it without harm.

@@ -22,7 +22,7 @@ use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip};
 rules! {
     /// Applies to Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot. Checks the quorum epoch.
     STALE_QUORUM_EPOCH = "stale-refused/quorum-epoch",
-        "a voter accepted a request with a stale quorum epoch", tags: [Quorum];
+        "a voter accepted a request with a stale quorum epoch", tags: [Quorum, Outside];
     /// Applies to the quorum APIs.
     VALID_QUORUM_EPOCH = "valid-accepted/quorum-epoch",
         "a voter returned FENCED_LEADER_EPOCH without having persisted a newer epoch", tags: [Quorum];
@@ -31,9 +31,9 @@ rules! {
         "a node served the metadata log in an epoch that it does not lead";
     /// Applies to Vote, also a pre-vote. Checks the candidate's log.
     VOTE_FOR_OLDER_LOG = "stale-refused/vote-for-older-log",
-        "a voter voted for a candidate whose log is less up to date than its own";
+        "a voter voted for a candidate whose log is less up to date than its own", tags: [Outside];
     /// Applies to Vote.
-    VOTE = "committed-first/vote", "a voter granted a vote before persisting it in quorum-state";
+    VOTE = "committed-first/vote", "a voter granted a vote before persisting it in quorum-state", tags: [Outside];
     /// Applies to Fetch for the metadata log.
     QUORUM_HIGH_WATERMARK = "committed-first/quorum-high-watermark",
         "the quorum leader returned a high watermark that it had not reached", tags: [Quorum];
@@ -42,10 +42,10 @@ rules! {
         "a metadata log Fetch was still held after records arrived or MaxWaitMs passed";
     /// Applies to a voter's Fetch.
     VOTER_FETCH = "committed-first/voter-fetch",
-        "a voter sent a fetch offset beyond the fsynced end of its metadata log";
+        "a voter sent a fetch offset beyond the fsynced end of its metadata log", tags: [Outside];
     /// Applies to Vote and BeginQuorumEpoch requests.
     EARLY_QUORUM_EPOCH = "committed-first/quorum-epoch",
-        "a voter announced a quorum epoch before persisting it in quorum-state", tags: [Quorum];
+        "a voter announced a quorum epoch before persisting it in quorum-state", tags: [Quorum, Outside];
     /// Deadline for a quorum leader without a majority: 1.5 times `controller.quorum.fetch.timeout.ms`; twice that with
     /// more than three voters.
     CHECK_QUORUM = "answered-in-time/check-quorum",

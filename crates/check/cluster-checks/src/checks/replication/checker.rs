@@ -152,7 +152,7 @@ impl ReplicationChecker {
                 if let [.., before, after] = &partition.committed.states[..]
                     && before.leader_epoch == after.leader_epoch
                 {
-                    self.check_new_isr_members(event, partition, after.leader_epoch, &after.isr, &before.isr);
+                    self.check_new_isr_members(model, event, partition, after.leader_epoch, &after.isr, &before.isr);
                 }
             }
             Observation::LogOpened { start, clean, .. } => self.check_opened_start(event, partition, start, clean),
@@ -251,7 +251,7 @@ impl Checker for ReplicationChecker {
             Observation::Isr { leader_epoch, ref committed, ref maximal, .. }
                 if partition.committed.states.last().is_some_and(|state| state.leader_epoch == leader_epoch) =>
             {
-                self.check_new_isr_members(event, partition, leader_epoch, maximal, committed);
+                self.check_new_isr_members(model, event, partition, leader_epoch, maximal, committed);
             }
             _ => {}
         }

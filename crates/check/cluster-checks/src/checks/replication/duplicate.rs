@@ -254,7 +254,8 @@ mod tests {
 
             let start = Offset(0);
             let end = Offset(5);
-            let event = Observation::LogOpened { partition: orders(), start, end, clean: true, producers: vec![] };
+            let event =
+                Observation::LogOpened { partition: orders(), start, end, clean: true, producers: Some(Vec::new()) };
             log.observe(&event, Offset::ZERO, &sizes);
             let forgotten = log.forgotten_below(7, end);
             forgotten.is_none_or(|(below, _)| below <= Offset(sequence))

@@ -12,8 +12,10 @@ use runtime::observation::ReplicaRole;
 use crate::checks::replication::checker::{HighWatermarkAdvance, ReplicationChecker};
 use crate::display::hosts;
 use crate::event::Stamped;
+use crate::model::Model;
 use crate::model::partition::Partition;
 use crate::model::partition::committed::CommittedState;
+use crate::model::replica::stored::OffsetContent;
 
 history_checks::rules! {
     PASSED_MEMBER = "high-watermark-safe/passed-member",
@@ -86,7 +88,8 @@ impl ReplicationChecker {
             });
         }
 
-        if members.clone().count() < min_isr as usize {
+        // From outside, it is not known when the high watermark has advanced, and so with which ISR.
+        if !maximal_isr.is_empty() && members.clone().count() < min_isr as usize {
             let members: Vec<NodeId> = members.copied().collect();
             self.high_watermark_safe.record_violation(|| {
                 Violation::of(BELOW_MIN_ISR)
@@ -145,8 +148,13 @@ impl ReplicationChecker {
             return;
         }
 
+        // An unclean election may choose a replica that is still truncating other records than the committed ones.
         let committed = committed_log.committed_end.0;
-        if to < committed.min(replica.stored.end) {
+        let has_other_records = matches!(
+            (replica.stored.content_at(to), committed_log.origins.epoch_at(to)),
+            (OffsetContent::Batch(held), Some(epoch)) if held.epoch != epoch
+        );
+        if to < committed.min(replica.stored.end) && !has_other_records {
             self.high_watermark_safe.checked += 1;
             self.high_watermark_safe.record_violation(|| {
                 Violation::of(COMMITTED_TRUNCATED)
@@ -161,6 +169,7 @@ impl ReplicationChecker {
     /// Checks that a replica which joins the ISR has all committed records, because it may be elected from now on.
     pub(super) fn check_new_isr_members(
         &mut self,
+        model: &Model,
         event: &Stamped,
         partition: &Partition,
         epoch: LeaderEpoch,
@@ -191,17 +200,26 @@ impl ReplicationChecker {
                     },
                 );
             }
-            self.check_member_start(event, partition, *node, *replica.start.now());
+            self.check_member_start(event, partition, *node, *replica.start.now(), model.is_outside);
         }
     }
 
     /// Checks that the records below a new ISR member's log start offset were really deleted. If the member became the
     /// leader, all other replicas would delete those records too.
-    fn check_member_start(&mut self, event: &Stamped, partition: &Partition, node: NodeId, start: Offset) {
+    fn check_member_start(
+        &mut self,
+        event: &Stamped,
+        partition: &Partition,
+        node: NodeId,
+        start: Offset,
+        is_outside: bool,
+    ) {
         let committed_log = &partition.committed;
         let Some(leader) = committed_log.leader().and_then(|leader| partition.replica(leader)) else { return };
         let leader_start = *leader.start.now();
-        if start <= leader_start {
+        // From outside, a replica may have deleted records as the leader without showing it.
+        let has_led = committed_log.leaders.values().any(|(leader, _)| *leader == node);
+        if start <= leader_start || is_outside && has_led {
             return;
         }
         let Some(newest) = committed_log.last_committed_below(start) else { return };

@@ -126,7 +126,7 @@ impl ReplicationChecker {
         history.increases.push(StartIncrease { at: event.at(), node: event.node, to, is_on_leader });
 
         let high_watermark = replica.map_or(Offset::NONE, |replica| replica.current_high_watermark());
-        if to > high_watermark {
+        if to > high_watermark.max(partition.replicated_end) {
             self.log_start.record_violation(|| {
                 Violation::of(ABOVE_HIGH_WATERMARK)
                     .with("log", format!("{partition} on {}", event.host))
@@ -158,7 +158,10 @@ impl ReplicationChecker {
             let raised_at = increase.map_or(Time::ZERO, |increase| increase.at);
             let confirmed =
                 ConfirmedDeletion { deletion, answered_at, leader: increase.map(|increase| increase.node), raised_at };
-            self.check_leader_keeps_deletion(model, &confirmed);
+            // Kafka stores a log start offset late, so there only the return of the records is a violation.
+            if !model.is_outside {
+                self.check_leader_keeps_deletion(model, &confirmed);
+            }
             deletions.entry(&deletion.partition).or_default().push(confirmed);
         }
 
@@ -289,7 +292,11 @@ impl ReplicationChecker {
             return Some(OUT_OF_SYNC_DURING_DELETION);
         }
         let decrease = self.first_decrease(node, confirmed).filter(|decrease| decrease.at <= at)?;
-        Some(if decrease.is_lost_in_crash { UNCLEAN_STOP } else { LOG_CHANGED_SINCE_DELETION })
+        if !decrease.is_lost_in_crash {
+            return Some(LOG_CHANGED_SINCE_DELETION);
+        }
+        // From inside, `check_leader_keeps_deletion` has reported the leader already.
+        (!model.is_outside || confirmed.leader != Some(node)).then_some(UNCLEAN_STOP)
     }
 
     /// Checks that the leader which confirmed a deletion has not lost the new log start offset in a crash.

@@ -85,7 +85,7 @@ pub(crate) fn check_final_logs(run: &RunEnd, model: &Model, facts: &Facts<'_>, t
             || run.read_back.committed.contains_key(partition)
     };
     for disk in &run.disks {
-        let logs = model.parsed_disks.get_or_parse(disk, &run.setup);
+        let logs = model.parsed_disks.get_or_parse(disk, &run.setup, model.is_outside);
         tallies.of(Check::LastStableOffset).exempt(logs.damaged.iter().filter(is_checked).count(), DAMAGED);
         for log in logs.intact.iter().filter(is_checked) {
             let replica = LogOnDisk { facts, model, disk, log, is_down: run.spoilt.contains(&disk.node) };
@@ -104,8 +104,13 @@ pub fn last_overdue_transaction(model: &Model, now: Time) -> Option<Time> {
     for process in model.hosts.values().filter_map(|host| host.process.as_ref()) {
         for (partition, coordinator) in &process.coordinators {
             let Some(replica) = model.replica(process.node, partition) else { continue };
+            // From outside, only the role shows that a coordinator has resigned.
+            if model.is_outside && !replica.role.now().is_leader() {
+                continue;
+            }
+            let committed_end = replica.current_high_watermark().max(model.replicated_end(partition));
             for decision in coordinator.prepared_transactions.values() {
-                if decision.completion_offset.is_some_and(|offset| offset < replica.current_high_watermark()) {
+                if decision.completion_offset.is_some_and(|offset| offset < committed_end) {
                     continue;
                 }
                 let prepared_at = preparation_time(model, partition, decision.offset);
@@ -161,6 +166,9 @@ impl LogOnDisk<'_> {
     /// Returns an exemption if a replica expired the producer between the batches `before` and `batch`. A leader
     /// forgets the epochs of an expired producer.
     fn why_producer_expired(&self, producer: i64, before: Option<DiskBatch>, batch: &DiskBatch) -> Option<Reason> {
+        if let Some(reason) = self.model.unseen_expiry_reason() {
+            return Some(reason);
+        }
         let partition = &self.log.partition;
         let appended_at = |batch: &DiskBatch| {
             Some(self.model.committed_log(partition)?.first_appends.get(&(batch.base, batch.epoch))?.at)
@@ -232,7 +240,7 @@ impl LogOnDisk<'_> {
             let stuck_reason = why_no_marker(self.model, disks, &self.log.partition, *id, base..self.log.end);
             if let Some(why) = self.is_down.then_some(NODE_CANNOT_START).or(stuck_reason) {
                 tallies.of(Check::LastStableOffset).exempt(1, why);
-            } else if self.model.coordinators.loss_impact.is_producer_affected(*id) {
+            } else if self.model.has_lost_batch_of(*id) {
                 tallies.of(Check::LastStableOffset).exempt(1, TRANSACTIONAL_ID_LOST_DATA);
             } else {
                 let violation = self.add_location(Violation::of(NO_MARKER), base);
@@ -284,6 +292,16 @@ impl LogOnDisk<'_> {
         prepared_at.is_some_and(|at| at + COMPLETION_TIME > Time(self.facts.run.ended_ns))
     }
 
+    fn why_write_may_have_failed(&self, written: &LastState, next: Offset) -> Option<Reason> {
+        let time_of = |offset| preparation_time(self.model, &self.log.partition, offset);
+        let timeout = Duration::from_millis(written.state.transaction_timeout_ms.unsigned_abs().into());
+        self.model.why_write_may_have_failed(
+            &self.log.partition,
+            [time_of(Offset(written.offset))?, time_of(next)?],
+            timeout,
+        )
+    }
+
     /// Checks the state transitions in a partition of `__transaction_state`, and that no transaction stays prepared.
     fn check_state_log(&self, tallies: &mut Tallies) {
         let mut last_states: SortedMap<Bytes, LastState> = SortedMap::new();
@@ -302,9 +320,10 @@ impl LogOnDisk<'_> {
             if !phase.may_follow(before.phase) {
                 let step = format!("{phase} after {}", before.phase);
                 let violation = Violation::of(IMPOSSIBLE_STEP);
-                tallies
-                    .of(Check::Markers)
-                    .record_violation(|| self.add_location(violation, Offset(record.offset)).with("step", step));
+                let exemption = self.why_write_may_have_failed(&before, Offset(record.offset));
+                tallies.of(Check::Markers).violation_unless(exemption, || {
+                    self.add_location(violation, Offset(record.offset)).with("step", step)
+                });
             }
         }
 

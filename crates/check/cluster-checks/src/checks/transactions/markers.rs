@@ -31,19 +31,22 @@ rules! {
         "a leader appended a transactional batch before the coordinator verified the partition", tags: [Transaction];
     /// The coordinator may write CompleteCommit or CompleteAbort only after all WriteTxnMarkers responses.
     TRANSACTION_COMPLETE = "committed-first/transaction-complete",
-        "a transaction was completed before all partitions had acknowledged their markers", tags: [Transaction];
+        "a transaction was completed before all partitions had acknowledged their markers",
+        tags: [Transaction, Outside];
     /// The coordinator epoch must be an epoch in which the sender led the `__transaction_state` partition.
     COORDINATOR_EPOCH = "epoch-steps/coordinator-epoch",
-        "a coordinator sent WriteTxnMarkers with the wrong coordinator epoch", tags: [Transaction];
+        "a coordinator sent WriteTxnMarkers with the wrong coordinator epoch", tags: [Transaction, Outside];
     /// The PrepareCommit or PrepareAbort record must be committed first.
     MARKER_SENT = "committed-first/marker-sent",
-        "WriteTxnMarkers does not match the outcome committed in __transaction_state", tags: [Transaction];
+        "WriteTxnMarkers does not match the outcome committed in __transaction_state", tags: [Transaction, Outside];
     /// Applies to WriteTxnMarkers responses.
     MARKER_CONFIRMED = "committed-first/marker-confirmed",
-        "a leader acknowledged a transaction marker before the high watermark had passed it", tags: [Transaction];
+        "a leader acknowledged a transaction marker before the high watermark had passed it",
+        tags: [Transaction, Outside];
     /// Applies to WriteTxnMarkers. A duplicate marker must be accepted.
     MARKER = "valid-accepted/marker",
-        "a leader rejected a transaction marker although the producer had no later transaction", tags: [Transaction];
+        "a leader rejected a transaction marker although the producer had no later transaction",
+        tags: [Transaction, Outside];
 }
 
 /// Identifies a producer in a partition, from the point of view of one node.
@@ -141,18 +144,27 @@ impl Markers {
         for partition in &transaction.partitions {
             let key =
                 ProducerKey { node: context.node.id, producer: transaction.producer, partition: partition.clone() };
-            let done_at = self.marker_done_at.get(&key);
+            let done_at = self.marker_done_at.get(&key).copied().max(own_marker_time(context, transaction, partition));
             context.with_partition(partition).require_unless(
-                done_at.is_some_and(|at| *at >= prepared.at),
+                done_at.is_some_and(|at| at >= prepared.at),
                 context
                     .model
                     .has_lacked_recreated_topic(context.node, &partition.topic, transaction.began.at)
                     .then_some(TOPIC_DELETED),
                 TRANSACTION_COMPLETE,
-                format_args!("{transaction}"),
+                format_args!("completes {transaction}, but {partition} has confirmed no marker"),
             );
         }
     }
+}
+
+/// From outside, a marker that a broker gives to its own replica may not be on the wire.
+fn own_marker_time(context: &RuleContext<'_>, transaction: &Transaction, partition: &TopicPartition) -> Option<Time> {
+    let replica = context.replica(partition).filter(|_| context.model.is_outside)?;
+    let log = context.model.written_log(&replica.partition)?;
+    let view = log.lineage.view_of_epoch(replica.last_epoch?)?;
+    let (stamp, last) = log.last_write_of(view, transaction.producer, *replica.end.now())??;
+    (!last.leaves_transaction_open()).then_some(stamp.at)
 }
 
 /// Checks the markers that a coordinator sends.
@@ -173,6 +185,9 @@ fn check_sent_marker(context: &RuleContext<'_>, transactions: &Transactions, mar
         .model
         .written_log(&id.state_partition)
         .and_then(|log| log.lineage.view_of_epoch(LeaderEpoch(marker.coordinator_epoch)));
+    if context.model.is_outside && view.is_none() {
+        return Err(Skip::Unchecked(Guarantee::EpochSteps, Unknown::EarlierEvent));
+    }
     let view = view.filter(|view| view.epoch.leader == context.node.id);
     let producer = (marker.producer_id, marker.producer_epoch);
     context.require(view.is_some(), COORDINATOR_EPOCH, format_args!("epoch {}", marker.coordinator_epoch));

@@ -22,20 +22,21 @@ use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown, stored_value
 rules! {
     /// Only the state transitions of Apache Kafka's transaction coordinator are valid.
     TRANSACTION_STATE = "epoch-steps/transaction-state",
-        "a transaction coordinator made an invalid state transition", tags: [Transaction];
+        "a transaction coordinator made an invalid state transition", tags: [Transaction, Outside];
     /// The epoch rises by one for each new producer instance and, with `transaction.version` 2, for each transaction.
     /// The producer id changes only when the epoch is exhausted.
     PRODUCER_EPOCH = "epoch-steps/producer-epoch",
-        "a transaction coordinator changed a producer epoch in a way that the protocol forbids";
+        "a transaction coordinator changed a producer epoch in a way that the protocol forbids", tags: [Outside];
     /// A partition must stay in a transaction until the transaction is complete.
     TRANSACTION_PARTITIONS = "epoch-steps/transaction-partitions",
-        "a partition was dropped from an open transaction", tags: [Transaction];
+        "a partition was dropped from an open transaction", tags: [Transaction, Outside];
     /// A transaction ends either through an EndTxn with its producer epoch, or through an abort that bumps the epoch.
     END_WITHOUT_REQUEST = "stale-refused/unasked-end",
-        "a transaction was ended without an EndTxn request and without a producer epoch bump", tags: [Transaction];
+        "a transaction was ended without an EndTxn request and without a producer epoch bump",
+        tags: [Transaction, Outside];
     /// A coordinator may abort on its own only for a new producer instance or after the timeout.
     TRANSACTION_ABORTED = "valid-accepted/transaction-aborted",
-        "a coordinator aborted a transaction before transaction.timeout.ms had passed", tags: [Transaction];
+        "a coordinator aborted a transaction before transaction.timeout.ms had passed", tags: [Transaction, Outside];
     /// Deadline: the transaction timeout plus one interval of the coordinator's timeout check.
     TRANSACTION_TIMEOUT = "answered-in-time/transaction-timeout",
         "a coordinator did not abort a transaction after transaction.timeout.ms", tags: [Transaction];
@@ -85,6 +86,9 @@ impl Transactions {
                     new.previous_producer = old.producer;
                     new.previous_known_only_in = Some(write.stamp.epoch);
                 }
+                let why_failed = write.context.filter(|_| stamp.epoch == write.stamp.epoch).and_then(|context| {
+                    context.model.why_write_may_have_failed(write.partition, [stamp.at, write.stamp.at], old.timeout)
+                });
                 if let Some(context) = write.context {
                     let context = context.with_name(Name::TransactionalId(&name));
 
@@ -92,8 +96,9 @@ impl Transactions {
                     let is_new = new.phase == Phase::Empty && new.producer != old.producer;
                     let why_state_lost =
                         if is_new { id.states.compaction_loss_reason(write.view, |_| true) } else { None };
-                    check_transition(&context, &name, old, new, why_state_lost);
+                    check_transition(&context, &name, old, new, why_state_lost.or(why_failed));
                     match new.phase {
+                        Phase::Prepare(_) if why_failed.is_some() && old.phase != Phase::Ongoing => {}
                         Phase::Prepare(commits) => check_decision(&context, &name, old, new, commits),
                         Phase::Complete(_) => markers.check_completion(&context, old, stamp),
                         Phase::Empty | Phase::Ongoing => {}

@@ -20,21 +20,21 @@ use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 rules! {
     /// Applies to the transaction APIs. The current producer must not be fenced, and a retried EndTxn must succeed.
     CURRENT_PRODUCER_REJECTED = "valid-accepted/present-producer",
-        "a coordinator returned a fatal error for a valid request from the current producer";
+        "a coordinator returned a fatal error for a valid request from the current producer", tags: [Outside];
     /// Applies to InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn. Checks producer id, epoch and outcome.
     TRANSACTION_REQUEST = "stale-refused/transaction-request",
         "a coordinator accepted a request with the wrong producer id, epoch or transaction outcome",
-        tags: [Transaction];
+        tags: [Transaction, Outside];
     /// Applies to InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn. The transaction's record must be
     /// committed first.
     TRANSACTION_RESPONSE = "committed-first/transaction-response",
-        "a transaction coordinator responded before the state change was committed", tags: [Transaction];
+        "a transaction coordinator responded before the state change was committed", tags: [Transaction, Outside];
     /// Deadline: 1 s after the first CONCURRENT_TRANSACTIONS for a transactional id whose committed state has no open
     /// transaction.
     IDLE_TRANSACTIONAL_ID = "answered-in-time/idle-transactional-id",
         "a coordinator kept returning CONCURRENT_TRANSACTIONS after the transaction had ended", tags: [Transaction];
     /// Applies to the producer epoch in the EndTxn response.
-    END_TXN_EPOCH = "epoch-steps/end-txn-epoch", "EndTxn did not return the next producer epoch";
+    END_TXN_EPOCH = "epoch-steps/end-txn-epoch", "EndTxn did not return the next producer epoch", tags: [Outside];
 }
 
 /// The errors that are fatal for a producer or for its transaction.
@@ -68,10 +68,14 @@ impl Outcome<'_> {
             producer_with_epoch(*producer),
             ValueOr(states.newest(), "none")
         );
+        // After a failed write, Kafka's coordinator has another state than its log.
+        let why_failed = states.newest().zip(exchange.partition).and_then(|(state, partition)| {
+            exchange.model.why_write_may_have_failed(partition, [state.began.at, exchange.now], state.timeout)
+        });
         if FATAL_ERRORS.contains(error) {
-            exchange.require(!states.all(is_valid), CURRENT_PRODUCER_REJECTED, detail);
+            exchange.require_unless(!states.all(is_valid), why_failed, CURRENT_PRODUCER_REJECTED, detail);
         } else if error.is_ok() && !states.any(|state| is_valid(state) || is_done(state)) {
-            exchange.require(false, TRANSACTION_REQUEST, detail);
+            exchange.require_unless(false, why_failed, TRANSACTION_REQUEST, detail);
         } else if error.is_ok() {
             exchange.require(states.any_committed(is_done), TRANSACTION_RESPONSE, detail);
         }

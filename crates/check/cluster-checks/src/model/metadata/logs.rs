@@ -75,6 +75,8 @@ pub struct MetadataLogs {
     nodes: SortedMap<NodeId, NodeLog>,
     /// The highest high watermark of any node.
     pub committed: OffsetOrZero,
+    /// The end of the committed changes of partitions. From outside, they may be seen before a high watermark.
+    pub changes_end: OffsetOrZero,
     /// The batches below `committed` whose appends were reported, by base offset.
     committed_batches: SortedMap<Offset, QuorumBatch>,
 }

@@ -137,7 +137,10 @@ impl Model {
         high_watermark: Offset,
     ) -> Option<LossyElection> {
         let has_directory_ids = self.has_directory_ids(event.node);
-        let is_avoidable = self.has_better_copy(event, id, end) && !self.has_controller_waited(event, id, epoch);
+        // Only Wavetank's controller compares logs, and only its scenario says whether it has eligible leader replicas.
+        let is_outside = self.is_outside;
+        let is_avoidable =
+            !is_outside && self.has_better_copy(event, id, end) && !self.has_controller_waited(event, id, epoch);
         let Partition { name: partition, committed: log, replicas, .. } = &mut self.partitions[id];
         let replica = replicas.get(&event.node)?;
         let began = (replica.stored.last_epoch(), end);
@@ -173,7 +176,7 @@ impl Model {
                 let is_passed_over = required_end <= other.stored.end && log.was_outside_isr_and_elr(**node, epoch);
                 other.stored.has_lost_up_to(required_end) || is_passed_over
             };
-            self.setup.may_vanish(partition, replicas.iter().filter(is_gone).count())
+            is_outside || self.setup.may_vanish(partition, replicas.iter().filter(is_gone).count())
         };
         let explains_loss = |cause| cause == LossCause::Damage || cause == LossCause::Crash && are_enough_copies_gone();
         let has_lost_required_records = |replica: &Replica| {

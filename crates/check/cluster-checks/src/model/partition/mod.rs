@@ -50,6 +50,8 @@ pub struct Partition {
     pub written: WrittenLog,
     /// `None` until a batch is written or compacted.
     pub bounds: Option<BatchBounds>,
+    /// From outside: the highest offset that a leader may have committed without showing it yet.
+    pub replicated_end: Offset,
 }
 
 impl fmt::Display for Partition {
@@ -128,6 +130,27 @@ impl Partition {
         }
     }
 
+    /// Messages give only a lower bound of a leader's high watermark. A rule that forbids acting before a commit needs
+    /// an upper bound, which is the end of the shortest log in the leader's ISR.
+    pub(crate) fn update_replicated_end(&mut self) {
+        let states = &self.committed.states;
+        for (node, replica) in &self.replicas {
+            // The node may lead already without having shown it, or still without being allowed to.
+            let role = replica.role.now();
+            if !role.is_leader() && states.last().is_none_or(|state| state.leader != *node) {
+                continue;
+            }
+            let Some(state) = states.iter().rfind(|state| state.leader == *node) else { continue };
+            let end_of = |member| self.replicas.get(member).map_or(Offset::ZERO, |it| it.stored.end);
+            let end = state.isr.iter().map(end_of).fold(replica.stored.end, Offset::min);
+
+            self.replicated_end = self.replicated_end.max(end);
+            if role.is_leader() {
+                self.written.lineage.record_high_watermark(role.epoch, end);
+            }
+        }
+    }
+
     fn note_compaction(&mut self, end: Offset) {
         let bounds = self.bounds.get_or_insert_default();
         bounds.compacted_below = bounds.compacted_below.max(Some(end));
@@ -180,6 +203,7 @@ impl Partitions {
                 committed: CommittedLog::default(),
                 written: WrittenLog::default(),
                 bounds: None,
+                replicated_end: Offset::ZERO,
             });
             PartitionId(self.all.len() - 1)
         })

@@ -124,7 +124,7 @@ impl Maintenance {
                 *self = Self::new(at);
                 self.durable_end = *end;
                 self.unflushed_from = *end;
-                self.producers = producers.iter().map(|producer| (producer.id, Offset::NONE)).collect();
+                self.producers = producers.iter().flatten().map(|producer| (producer.id, Offset::NONE)).collect();
             }
             Observation::ReplicaRole { .. } => self.has_role = true,
             Observation::LogCleaned { end, .. } => {

@@ -412,7 +412,7 @@ mod tests {
                     start: Offset::ZERO,
                     end: Offset::ZERO,
                     clean: false,
-                    producers: Vec::new(),
+                    producers: Some(Vec::new()),
                 };
                 log.observe(&opened, Offset::ZERO, &BatchSizes::default());
             }

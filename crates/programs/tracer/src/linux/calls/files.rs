@@ -49,14 +49,12 @@ const fn deleted(argument: PathArgument) -> PathArgument {
 /// The calls that only need their paths translated.
 pub const PATH_CALLS: &[(i64, &[PathArgument])] = &[
     (libc::SYS_openat, &[at(1)]),
-    (libc::SYS_readlink, &[plain(0)]),
     (libc::SYS_access, &[plain(0)]),
     (libc::SYS_open, &[plain(0)]),
     (libc::SYS_openat2, &[at(1)]),
     (libc::SYS_creat, &[plain(0)]),
     (libc::SYS_faccessat, &[at(1)]),
     (libc::SYS_faccessat2, &[at(1)]),
-    (libc::SYS_readlinkat, &[at(1)]),
     (libc::SYS_mkdir, &[plain(0)]),
     (libc::SYS_mkdirat, &[at(1)]),
     (libc::SYS_rmdir, &[deleted(plain(0))]),
@@ -271,6 +269,21 @@ pub(crate) fn getcwd(call: &mut Call<'_>) -> io::Result<Action> {
     }
     call.tracee.write(call.arguments[0], &shown)?;
     Ok(Action::Return(shown.len() as i64))
+}
+
+/// `readlink` and `readlinkat`. Programs find their installation through the link to their executable.
+pub(crate) fn read_link(call: &mut Call<'_>) -> io::Result<Action> {
+    let argument = if call.number == libc::SYS_readlink { plain(0) } else { at(1) };
+    let file = NamedFile::read(call, argument)?;
+    let (Location::Mounted(link), true) = (file.location, file.given == Path::new("/proc/self/exe")) else {
+        return translate(call, &[argument]);
+    };
+
+    let shown = view(call).show_path(&link.read_link()?);
+    let bytes = shown.as_os_str().as_bytes();
+    let length = bytes.len().min(call.arguments[argument.index + 2] as usize);
+    call.tracee.write(call.arguments[argument.index + 1], &bytes[..length])?;
+    Ok(Action::Return(length as i64))
 }
 
 /// `fsync`, `fdatasync` and `msync`.

@@ -125,6 +125,8 @@ const MACHINE_HANDLERS: &[(i64, Handler)] = &[
     (libc::SYS_fstatfs, files::statfs),
     (libc::SYS_getdents64, files::list_directory),
     (libc::SYS_getcwd, files::getcwd),
+    (libc::SYS_readlink, files::read_link),
+    (libc::SYS_readlinkat, files::read_link),
     (libc::SYS_sysinfo, machine::sysinfo),
     (libc::SYS_uname, machine::uname),
 ];

@@ -34,7 +34,9 @@ pub fn connect(call: &mut Call<'_>) -> io::Result<Action> {
     }
     match (stream.kind, decode_address(&address)) {
         (StreamKind::Tcp, Some(address)) => connect_tcp(call, stream, address),
-        (StreamKind::UnixStream, _) => connect_unix(call, &stream, address.get(2..).unwrap_or_default()),
+        // The services of the real computer, such as nscd, do not exist on a machine.
+        (_, None) if has_machine && !has_traced_listener(call, &address) => Ok(Action::error(libc::ENOENT)),
+        (StreamKind::UnixStream, _) => connect_unix(call, &stream, &address),
         _ => Ok(Action::Pass),
     }
 }
@@ -67,7 +69,7 @@ fn connect_tcp(call: &mut Call<'_>, stream: Rc<Stream>, address: SocketAddr) -> 
 }
 
 /// The process connects by itself, because the path may be relative and the peer sees its credentials.
-fn connect_unix(call: &mut Call<'_>, stream: &Rc<Stream>, name: &[u8]) -> io::Result<Action> {
+fn connect_unix(call: &mut Call<'_>, stream: &Rc<Stream>, address: &[u8]) -> io::Result<Action> {
     let arguments = call.arguments;
     let result = stream.without_blocking(|| call.inject(libc::SYS_connect, &arguments))??;
     if result == -i64::from(libc::EAGAIN) {
@@ -76,12 +78,21 @@ fn connect_unix(call: &mut Call<'_>, stream: &Rc<Stream>, name: &[u8]) -> io::Re
     }
 
     if result == 0 {
-        // Only an abstract name can contain zero bytes.
-        let length = name.iter().position(|byte| *byte == 0).filter(|end| *end > 0).unwrap_or(name.len());
-        let name = &name[..length];
+        let name = unix_name(address);
         note_peer(call, stream, Some(Endpoint::Path(name.to_vec())), &String::from_utf8_lossy(name));
     }
     Ok(Action::Return(result))
+}
+
+fn has_traced_listener(call: &Call<'_>, address: &[u8]) -> bool {
+    call.system.network.listeners.contains_key(&Endpoint::Path(unix_name(address).to_vec()))
+}
+
+/// The name in a `sockaddr_un`. Only an abstract name can contain zero bytes.
+fn unix_name(address: &[u8]) -> &[u8] {
+    let name = address.get(size_of::<libc::sa_family_t>()..).unwrap_or_default();
+    let length = name.iter().position(|byte| *byte == 0).filter(|end| *end > 0).unwrap_or(name.len());
+    &name[..length]
 }
 
 fn note_peer(call: &mut Call<'_>, stream: &Rc<Stream>, endpoint: Option<Endpoint>, address: &str) {

@@ -16,7 +16,7 @@ use super::file::{ReadFile, Region, SavedDescriptor, SavedProcess, SavedThread};
 use crate::interface::Checkpoint;
 use crate::linux::calls::call::Call;
 use crate::linux::calls::files::with_terminator;
-use crate::linux::launch::write_filter;
+use crate::linux::filter::write_filter;
 use crate::linux::proc::{Mapping, open_descriptors};
 use crate::linux::sys::page::SCRATCH_ADDRESS;
 use crate::linux::sys::raw::replace_signal_mask;

@@ -53,7 +53,10 @@ fn a_log_that_a_duplicate_broker_opens_while_taking_over_counts_as_open() {
     lab.emit_event(2, Observation::ReplicaAssigned { partition: orders(), topic_id: ORDERS });
     lab.emit_event(2, Observation::ProcessStarted);
     let [start, end] = [Offset::ZERO, Offset(10)];
-    lab.emit_event(2, Observation::LogOpened { partition: orders(), start, end, clean: true, producers: Vec::new() });
+    lab.emit_event(
+        2,
+        Observation::LogOpened { partition: orders(), start, end, clean: true, producers: Some(Vec::new()) },
+    );
     lab.emit_event(2, Observation::BrokerRunning { epoch: BrokerEpoch(0) });
     lab.take_role(2, &orders(), false, 0);
     commit_no_op(&mut lab);

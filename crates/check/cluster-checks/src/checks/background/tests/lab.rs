@@ -154,7 +154,13 @@ impl Lab {
             let producers = Vec::new();
             self.emit_event(
                 node,
-                Observation::LogOpened { partition: partition.clone(), start, end, clean: true, producers },
+                Observation::LogOpened {
+                    partition: partition.clone(),
+                    start,
+                    end,
+                    clean: true,
+                    producers: Some(producers),
+                },
             );
             self.write_file(node, &format!("{}-0/{:020}.log", partition.topic, 0), 100);
             self.take_role(node, partition, node == 1, 0);

@@ -32,7 +32,10 @@ fn restart(fixture: &mut StreamFixture, node: i32, how: ProcessEnd, end: i64) {
     fixture.emit(node, Observation::ProcessEnded { how, why: String::new() });
     let start = Offset::ZERO;
     let end = Offset(end);
-    fixture.emit(node, Observation::LogOpened { partition: orders(), start, end, clean: false, producers: Vec::new() });
+    fixture.emit(
+        node,
+        Observation::LogOpened { partition: orders(), start, end, clean: false, producers: Some(Vec::new()) },
+    );
 }
 
 /// Offset 0 is on all three nodes, and offset 1 is committed with the ISR {1, 2}. Both records are acknowledged.

@@ -54,6 +54,24 @@ fn an_isr_member_may_lack_its_log_only_if_it_left_the_isr_or_the_topic_was_delet
 }
 
 #[test]
+fn an_elected_replica_may_finish_truncating_records_that_are_not_the_committed_ones() {
+    let violation = |epoch, crc| {
+        let mut fixture = cluster_with_one_commit(Keep::Nothing);
+        fixture.commit_state(1, 1, &[1, 3]);
+        fixture.append(1, 1, 1, 0xbb);
+        fixture.append(3, 1, 1, 0xbb);
+        fixture.append(2, 1, epoch, crc);
+        fixture.move_high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 3]);
+        fixture.commit_state(2, 2, &[2]);
+        fixture.take_role(2, ReplicaRole::Follower, 2, 2);
+        truncate(&mut fixture, 2, 2, 1);
+        fixture.violated_rule("C-HWSAFE")
+    };
+    assert_eq!(violation(0, 0xcc), None);
+    assert_eq!(violation(1, 0xbb).as_deref(), Some("high-watermark-safe/committed-cut"));
+}
+
+#[test]
 fn a_replica_that_was_removed_in_a_later_leader_epoch_may_have_a_new_empty_log() {
     let violation = |leader: i32| {
         let mut fixture = cluster_with_one_commit(Keep::Committed);
@@ -356,7 +374,7 @@ fn a_record_with_acks_one_may_stay_uncommitted_in_a_stuck_partition() {
 fn open_log(fixture: &mut StreamFixture, start: i64, clean: bool) {
     let start = Offset(start);
     let end = Offset(9);
-    fixture.emit(1, Observation::LogOpened { partition: orders(), start, end, clean, producers: Vec::new() });
+    fixture.emit(1, Observation::LogOpened { partition: orders(), start, end, clean, producers: Some(Vec::new()) });
 }
 
 fn move_log_start(fixture: &mut StreamFixture, from: i64, to: i64) {
@@ -531,8 +549,10 @@ fn deleted_records_may_reappear_only_on_a_follower_that_was_out_of_sync_or_crash
                 fixture.emit(node, Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() });
                 let start = Offset(0);
                 let end = Offset(2);
-                fixture
-                    .emit(node, Observation::LogOpened { partition, start, end, clean: false, producers: Vec::new() });
+                fixture.emit(
+                    node,
+                    Observation::LogOpened { partition, start, end, clean: false, producers: Some(Vec::new()) },
+                );
             }
             fixture.take_role(leader, ReplicaRole::Leader, 2, 2);
             fixture.run.read_back.partitions.get_mut(&orders()).expect("read back").start = Offset(0);

@@ -132,7 +132,13 @@ fn restart_with_files(
     lab.emit_event(Observation::ProcessStarted);
     let partition = partition(topic);
     let end = Offset(end);
-    lab.emit_event(Observation::LogOpened { partition, start: Offset::ZERO, end, clean: false, producers: Vec::new() });
+    lab.emit_event(Observation::LogOpened {
+        partition,
+        start: Offset::ZERO,
+        end,
+        clean: false,
+        producers: Some(Vec::new()),
+    });
 }
 
 /// Restarts the node with one corrupt file in the log of a topic. Recovery loses no batch.

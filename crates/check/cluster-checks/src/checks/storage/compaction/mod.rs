@@ -102,8 +102,8 @@ pub struct Compaction {
 }
 
 impl Compaction {
-    /// Checks that a cleaner pass that ended at `end` stayed below the high watermark. `own_high_watermark` is the high
-    /// watermark of a superseded process, which is valid only for that process; it is zero for any other process.
+    /// Checks that a cleaner pass that ended at `end` stayed below the high watermark. `own_high_watermark` is one that
+    /// no event of a node has shown: that of a superseded process, or the upper bound for another broker.
     fn check_cleaner_pass(
         &mut self,
         event: &Stamped,
@@ -153,7 +153,8 @@ impl Compaction {
         let mut judge = CompactionChecks::new(&black_box, &mut self.keeps_last, &mut self.tombstones);
         judge.check_read_back();
         for disk in disks() {
-            for log in compacted_logs(&model.parsed_disks.get_or_parse(disk, &run.setup), &run.setup) {
+            for log in compacted_logs(&model.parsed_disks.get_or_parse(disk, &run.setup, model.is_outside), &run.setup)
+            {
                 // A replica that lags may not have the later record of a key yet.
                 let read = run.read_back.partitions.get(&log.partition).filter(|read| log.end >= read.end);
                 let Some(read) = read else { continue };
@@ -187,7 +188,8 @@ impl Compaction {
             return;
         }
 
-        for log in compacted_logs(&model.parsed_disks.get_or_parse(disk, &model.setup), &model.setup) {
+        for log in compacted_logs(&model.parsed_disks.get_or_parse(disk, &model.setup, model.is_outside), &model.setup)
+        {
             let Some(end) = cleaned.get(&named(&log.partition)) else { continue };
             let mut records = Vec::new();
             let mut markers = MarkerScan::default();
@@ -265,7 +267,9 @@ impl Checker for Compaction {
                 let start = defaults::get_or_default(&mut self.log_start_offsets, partition);
                 *start = (*start).max(OffsetOrZero(*to));
             }
-            Observation::LogCleaned { end, .. } => self.check_cleaner_pass(event, partition, *end, Offset::ZERO),
+            Observation::LogCleaned { end, .. } => {
+                self.check_cleaner_pass(event, partition, *end, model.replicated_end(partition));
+            }
             Observation::Appended { last, .. } => {
                 let end = last.plus(1);
                 let before = self.log_end_offsets.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);

@@ -251,7 +251,7 @@ impl Epochs {
         }
     }
 
-    pub fn observe(&mut self, event: &Stamped) {
+    pub fn observe(&mut self, event: &Stamped, is_outside: bool) {
         match &event.what {
             Observation::Appended { partition, base, last, leader_epoch, .. } => {
                 self.check_append(event, partition, *base, *last, *leader_epoch);
@@ -262,7 +262,9 @@ impl Epochs {
                 log.current_epoch = *leader_epoch;
                 log.empty_truncations = 0;
                 log.is_leader = is_leader;
-                if is_leader {
+                // A restarted Kafka broker leads its old epoch until it has registered, but serves nobody meanwhile.
+                let is_resumed = is_outside && log.last_epoch == *leader_epoch;
+                if is_leader && !is_resumed {
                     self.check_new_leader(event, partition, *leader_epoch, *epoch_start);
                 }
             }

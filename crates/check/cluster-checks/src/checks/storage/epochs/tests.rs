@@ -21,7 +21,7 @@ impl EpochFixture {
         self.clock += 1;
         let event =
             Stamped { id: self.clock, at_ns: self.clock, host: Arc::from("b1"), node: NodeId(1), cause: 0, what };
-        self.checker.observe(&event);
+        self.checker.observe(&event, false);
         self
     }
 
@@ -116,7 +116,7 @@ fn reporting_a_wrong_end_offset_for_an_epoch_is_a_violation() {
         start: Offset(0),
         end: Offset(20),
         clean: false,
-        producers: Vec::new(),
+        producers: Some(Vec::new()),
     });
     unseen.role(ReplicaRole::Leader, 7, 20).report_epoch_end(3, 3, 9);
     assert_eq!(unseen.violated_rule(), None, "the log has batches whose epochs are not known");

@@ -147,9 +147,10 @@ impl RecoverySound {
     }
 
     /// Parses all logs on `disk`.
-    fn read_logs(&self, disk: &HostDisk) -> Vec<ReplicaLog> {
-        reader::logs_with_expiries(&disk.files, &self.setup, |partition, producers| {
+    fn read_logs(&self, model: &Model, disk: &HostDisk) -> Vec<ReplicaLog> {
+        reader::logs_with_expiries(&disk.files, &self.setup, model.is_outside, |partition, producers| {
             let expiries = self.expiries.get(partition).cloned().unwrap_or_default();
+            let producers = producers.expiring(model.unseen_expiry_reason().is_some());
             producers.with_expiries(expiries).compacted_below(self.gaps_allowed_below(partition))
         })
     }
@@ -183,7 +184,14 @@ impl RecoverySound {
 
     /// Compares the offsets with which a broker has opened a log with what was on its disk. `start` is `None` for the
     /// metadata log.
-    fn check_opened_log(&mut self, event: &Stamped, partition: &TopicPartition, start: Option<Offset>, end: Offset) {
+    fn check_opened_log(
+        &mut self,
+        model: &Model,
+        event: &Stamped,
+        partition: &TopicPartition,
+        start: Option<Offset>,
+        end: Offset,
+    ) {
         let known = self.known_log(event.node, partition);
         let durable = known.durable.take();
         let damaged = known.damaged;
@@ -211,7 +219,9 @@ impl RecoverySound {
 
         // If the log on disk ends below the log start offset, the broker discards it and starts an empty log there.
         let expected = start.filter(|start| end_on_disk < *start && first < *start).unwrap_or(end_on_disk);
-        let has_wrong_end = if damaged { end < expected } else { end != expected };
+        // Kafka does not recover the segments below the log start offset, so a torn one hides no later ones.
+        let is_torn_below_start = model.is_outside && start.is_some_and(|start| end_on_disk < start);
+        let has_wrong_end = if damaged || is_torn_below_start { end < expected } else { end != expected };
         if has_wrong_end {
             self.tally.record_violation(|| {
                 Violation::of(LONGEST_PREFIX)
@@ -341,15 +351,20 @@ impl RecoverySound {
             self.tally.checked += 1;
         }
         for other in sound {
-            self.compare_replicas((&disk.host, &prefix), *other);
+            self.compare_replicas((&disk.host, &prefix), *other, Offset::ZERO);
         }
     }
 
     /// Checks that two replicas, each given with its host name, are equal before any batch that they share.
-    fn compare_replicas(&mut self, (host, log): (&str, &ReplicaLog), (other_host, other_log): (&str, &ReplicaLog)) {
+    fn compare_replicas(
+        &mut self,
+        (host, log): (&str, &ReplicaLog),
+        (other_host, other_log): (&str, &ReplicaLog),
+        from: Offset,
+    ) {
         let cleaned = self.cleaned.get(&log.partition).copied().unwrap_or(Offset::ZERO);
         let repaired_from = self.repaired_from.get(&log.partition).copied().unwrap_or(Offset::ZERO);
-        let Some(difference) = reader::difference(log, other_log, cleaned.max(repaired_from)) else { return };
+        let Some(difference) = reader::difference(log, other_log, from.max(cleaned).max(repaired_from)) else { return };
         self.tally.record_violation(|| {
             Violation::of(REPLICAS_DIFFER)
                 .with("log", format!("{} on {host} and {other_host}", log.partition))
@@ -388,7 +403,7 @@ impl Checker for RecoverySound {
 
     fn inspect(&mut self, model: &Model, inspection: Inspection<'_>) {
         let Inspection::BeforeStart(disk) = inspection else { return };
-        let mut logs = self.read_logs(disk);
+        let mut logs = self.read_logs(model, disk);
 
         // Forget the previous start. That process may have ended before it opened a log, and a power failure may have
         // removed the log since.
@@ -438,17 +453,22 @@ impl Checker for RecoverySound {
         true
     }
 
-    fn observe(&mut self, _: &Model, event: &Stamped) {
-        self.epochs.observe(event);
+    fn observe(&mut self, model: &Model, event: &Stamped) {
+        self.epochs.observe(event, model.is_outside);
         match &event.what {
             Observation::LogOpened { partition, start, end, producers, clean } => {
-                self.check_producers(event, partition, producers, *end);
+                if let Some(producers) = producers {
+                    self.check_producers(event, partition, producers, *end);
+                }
                 self.known_log(event.node, partition).last_offset_by_producer.retain(|_, last| *last < *end);
-                self.check_opened_log(event, partition, Some(*start), *end);
+                self.check_opened_log(model, event, partition, Some(*start), *end);
                 // Recovery moves the recovery point to the log end offset, so the whole log must now be durable.
-                self.known_log(event.node, partition).durable = (!clean).then_some(*end);
+                // Kafka leaves the recovery point where it was.
+                self.known_log(event.node, partition).durable = (!clean && !model.is_outside).then_some(*end);
             }
-            Observation::QuorumOpened { end, .. } => self.check_opened_log(event, &reader::metadata(), None, *end),
+            Observation::QuorumOpened { end, .. } => {
+                self.check_opened_log(model, event, &reader::metadata(), None, *end)
+            }
             Observation::Appended { partition, last, producer: Some(producer), .. }
                 if self.setup.compacted(partition).is_some() =>
             {
@@ -512,7 +532,7 @@ impl Checker for RecoverySound {
     fn finish(&mut self, model: &Model, run: &RunEnd) -> Vec<Judgement> {
         let running_disks = run.disks.iter().filter(|disk| !model.is_down(disk.node));
         let logs: Vec<_> =
-            running_disks.map(|disk| (disk, model.parsed_disks.insert(disk, self.read_logs(disk)))).collect();
+            running_disks.map(|disk| (disk, model.parsed_disks.insert(disk, self.read_logs(model, disk)))).collect();
         let mut replicas: SortedMap<&TopicPartition, Vec<(&str, &ReplicaLog)>> = SortedMap::new();
         for (disk, logs) in &logs {
             self.tally.exempt(damaged_partitions(disk).len(), DAMAGED);
@@ -531,9 +551,11 @@ impl Checker for RecoverySound {
             }
         }
 
-        for list in replicas.values() {
+        for (partition, list) in &replicas {
+            // A follower of Kafka does not truncate batches that diverge below its leader's log start offset.
+            let from = if model.is_outside { log_start(run, partition) } else { Offset::ZERO };
             for pair in list.windows(2) {
-                self.compare_replicas(pair[0], pair[1]);
+                self.compare_replicas(pair[0], pair[1], from);
             }
         }
         vec![

@@ -84,7 +84,7 @@ fn open_log(mut checker: CheckerRig<RecoverySound>, end: i64) -> Option<String> 
     let start = Offset(0);
     let end = Offset(end);
     let producers = Vec::new();
-    emit(&mut checker, Observation::LogOpened { partition, start, end, clean: false, producers });
+    emit(&mut checker, Observation::LogOpened { partition, start, end, clean: false, producers: Some(producers) });
     violated_rule_or_reason(checker.finish(&RunEnd::default()))
 }
 
@@ -372,7 +372,9 @@ fn a_log_is_read_past_gaps_after_a_cleaner_pass_only_if_its_topic_is_undeclared(
         if is_cleaned {
             emit(&mut checker, Observation::LogCleaned { partition: test_partition(), end: Offset(5) });
         }
-        checker.read_logs(&disk(1, &[(SEGMENT, [batch(0..3, 1, 7), batch(5..6, 2, 9)].concat())]))[0].end.0
+        checker.read_logs(&Model::default(), &disk(1, &[(SEGMENT, [batch(0..3, 1, 7), batch(5..6, 2, 9)].concat())]))[0]
+            .end
+            .0
     };
     assert_eq!([end(&[], true), end(&[], false), end(&["t"], true)], [6, 3, 3]);
 }
@@ -468,7 +470,7 @@ fn the_log_start_offset_must_be_the_maximum_of_the_checkpoint_and_the_first_segm
                 start: Offset(start),
                 end: Offset(5),
                 clean: true,
-                producers: Vec::new(),
+                producers: Some(Vec::new()),
             },
         );
         violated_rule_or_reason(checker.finish(&RunEnd::default()))

@@ -319,7 +319,7 @@ fn a_batch_whose_append_was_never_reported_is_compared_with_what_the_leader_wrot
             start: Offset::ZERO,
             end: Offset(2),
             clean: false,
-            producers: Vec::new(),
+            producers: Some(Vec::new()),
         });
         lab.become_leader(ORDERS, LeaderEpoch(2));
         lab.commit_log(ORDERS);
@@ -520,7 +520,7 @@ fn a_state_that_is_recreated_in_an_unknown_log_is_not_the_deleted_state() {
             start: Offset::ZERO,
             end,
             clean: false,
-            producers: Vec::new(),
+            producers: Some(Vec::new()),
         });
         lab.become_leader(STATE_TOPIC, LeaderEpoch(2));
         lab.initialize_state(StateEpoch(1), StartOffset(0));
