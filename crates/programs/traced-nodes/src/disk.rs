@@ -146,7 +146,9 @@ impl Mirror {
             DiskOperation::SyncAll => steps = self.prepare_sync_of_all().await?,
         }
         if steps.is_empty() {
-            changes.into_iter().for_each(&*self.on_change);
+            for change in changes {
+                (self.on_change)(change);
+            }
             return Ok(Some(DiskAnswer::Done));
         }
 
@@ -157,7 +159,9 @@ impl Mirror {
             let answer = run_steps(&disk, steps).await.or_else(answer_of);
             drop(directories);
             if matches!(answer, Ok(DiskAnswer::Done)) {
-                changes.into_iter().for_each(&*on_change);
+                for change in changes {
+                    on_change(change);
+                }
             }
             reply(ticket, answer);
         });

@@ -25,9 +25,10 @@ const LAUNCHER_CLASSES: &str = "/wavetank/launcher";
 /// The node that the warm-up stops, and whose JVM it saves.
 const WARM_UP_HOST: &str = "b1";
 
-/// These make a node start sooner and run slower, and keep the JVM's own warnings out of its log.
-const TUNING: &str = "-Xmx2g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC \
-    -XX:+IgnoreUnrecognizedVMOptions --enable-native-access=ALL-UNNAMED";
+/// These make a node start sooner, and run slower.
+const TUNING: &str = "-Xmx2g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC";
+/// These keep the JVM's own warnings out of a node's log.
+const QUIET: &str = "-XX:+IgnoreUnrecognizedVMOptions --enable-native-access=ALL-UNNAMED";
 /// These keep the user and the computer out of a JVM's run.
 const ISOLATION: &str = "-XX:-UsePerfData -Djava.io.tmpdir=/wavetank -Duser.home=/wavetank";
 
@@ -68,7 +69,7 @@ impl JavaLaunch<'_> {
 
         let mut command = Command::new(kafka.java_home.join("bin/java"));
         command.arg0(format!("{JDK}/bin/java")).env_clear().env("TZ", "UTC").current_dir(real_home);
-        command.args(TUNING.split(' ')).args(ISOLATION.split(' '));
+        command.args(TUNING.split(' ')).args(QUIET.split(' ')).args(ISOLATION.split(' '));
         command.arg(if is_verbose { "-Dwavetank.log.level=INFO" } else { "-Dwavetank.log.level=WARN" });
         for (property, content) in LOG_CONFIGURATIONS {
             fs::write(real_home.join(format!("{property}.properties")), content)?;

@@ -218,16 +218,16 @@ impl Nodes {
             },
             Either::Right(_) => return Life::Stopped,
         };
-        env.observe(Observation::Fatal { why: FatalError::new(why) });
+        env.observe(Observation::Fatal { why });
         Life::Failed
     }
 
     /// Formats the node's disk if that is needed. An error says why that has failed.
-    async fn format(&self, host: &str, env: &Env) -> Result<(), String> {
+    async fn format(&self, host: &str, env: &Env) -> Result<(), FatalError> {
         if !self.needs_format || lock(&self.state).formatted.contains(host) {
             return Ok(());
         }
-        let describe = |error| format!("its disk could not be formatted: {error}");
+        let describe = |error| FatalError::new(format!("its disk could not be formatted: {error}"));
         let mut mirror = self.mirror(host, env);
 
         // A `format` that was killed may have left a part of its files.
@@ -282,10 +282,10 @@ impl Nodes {
     }
 }
 
-fn describe_exit(exit: Option<Exit>) -> String {
-    match exit {
+fn describe_exit(exit: Option<Exit>) -> FatalError {
+    FatalError::new(match exit {
         Some(Exit { status, last_error: Some(error) }) => format!("it ended with {status}, after {error}"),
         Some(Exit { status, .. }) => format!("it ended with {status}"),
         None => "it could not be run".to_owned(),
-    }
+    })
 }

@@ -283,7 +283,9 @@ fn run_world(
     let outcome = runner.map(Runner::finish).transpose()?;
     let unmeasured = in_world.map_err(RunError::Stalled)??;
     if let (Some(outcome), Some(described)) = (&outcome, &mut described) {
-        if let Some(why) = unmeasured.formation_failure().filter(|_| !is_interrupted.is_some_and(|ask| ask())) {
+        if let Some(why) = unmeasured.formation_failure()
+            && !is_interrupted.is_some_and(|ask| ask())
+        {
             return Err(TracedError::NotFormed { why, last_lines: outcome.last_lines.clone() }.into());
         }
         described.leaks.clone_from(&outcome.leaks);

@@ -229,7 +229,10 @@ impl Model {
         [written_at, next_at]: [Time; 2],
         timeout: Duration,
     ) -> Option<Reason> {
-        let partition = self.partitions.get(partition).filter(|_| self.is_outside)?;
+        if !self.is_outside {
+            return None;
+        }
+        let partition = self.partitions.get(partition)?;
         let min_isr = partition.replicas.values().filter_map(|replica| replica.min_isr).max().unwrap_or(1);
         let states = &partition.committed.states;
         let first = states.partition_point(|state| state.at <= written_at).saturating_sub(1);

@@ -67,12 +67,15 @@ fn show_metadata_log(world: &World, watch: &mut Watch, host: HostId) {
 /// Also shows the events, facts and files to the cluster of traced nodes, and gives the watch what that has found.
 pub(super) fn follow_traced(world: &World, watch: &Arc<Mutex<Watch>>, traced: &TracedCluster) {
     world.on_event(Box::new({
-        let (world, traced) = (world.clone(), traced.clone());
+        let world = world.clone();
+        let traced = traced.clone();
         move |event| traced.observe_event(&world, event)
     }));
 
     traced.nodes.follow_files(Arc::new({
-        let (world, watch, traced) = (world.clone(), Arc::clone(watch), traced.clone());
+        let world = world.clone();
+        let watch = Arc::clone(watch);
+        let traced = traced.clone();
         move |host, change| {
             let now = world.now();
             let reports = traced.observe_file_change(host, &change, now);
@@ -81,7 +84,9 @@ pub(super) fn follow_traced(world: &World, watch: &Arc<Mutex<Watch>>, traced: &T
     }));
 
     world.on_fact(Box::new({
-        let (world, watch, traced) = (world.clone(), Arc::clone(watch), traced.clone());
+        let world = world.clone();
+        let watch = Arc::clone(watch);
+        let traced = traced.clone();
         move |fact| {
             let mut watch = lock(&watch);
             let now = fact.at;

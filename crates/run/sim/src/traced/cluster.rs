@@ -101,7 +101,9 @@ impl TracedCluster {
         self.notify_of_events(&wire);
 
         let mut reports = Vec::new();
-        if let Some(derivation) = self.derivation.as_ref().filter(|_| !fact.is_forced) {
+        if let Some(derivation) = &self.derivation
+            && !fact.is_forced
+        {
             let mut derivation = lock(derivation);
             derivation.observe_fact(&fact.what, fact.at);
             reports = derivation.take_reports();

@@ -66,7 +66,9 @@ impl TracedCluster {
             let changes = black_box::cluster_changes(scenario, played, &times_of_changes(watch));
             cluster_checks::check_from_outside(counts.iter().sum(), &surprises, &changes, &mut findings);
         }
-        if let Some(auditor) = watch.auditor.take().filter(|_| self.follows_replicas()) {
+        if let Some(auditor) = watch.auditor.take()
+            && self.follows_replicas()
+        {
             add_findings(auditor, is_read.then_some(end), &mut findings);
         }
         black_box::add_checks(found, scenario, &findings, &watch.milestones);

@@ -160,7 +160,10 @@ impl Markers {
 
 /// From outside, a marker that a broker gives to its own replica may not be on the wire.
 fn own_marker_time(context: &RuleContext<'_>, transaction: &Transaction, partition: &TopicPartition) -> Option<Time> {
-    let replica = context.replica(partition).filter(|_| context.model.is_outside)?;
+    if !context.model.is_outside {
+        return None;
+    }
+    let replica = context.replica(partition)?;
     let log = context.model.written_log(&replica.partition)?;
     let view = log.lineage.view_of_epoch(replica.last_epoch?)?;
     let (stamp, last) = log.last_write_of(view, transaction.producer, *replica.end.now())??;

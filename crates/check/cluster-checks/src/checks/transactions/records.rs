@@ -86,10 +86,16 @@ impl Transactions {
                     new.previous_producer = old.producer;
                     new.previous_known_only_in = Some(write.stamp.epoch);
                 }
-                let why_failed = write.context.filter(|_| stamp.epoch == write.stamp.epoch).and_then(|context| {
-                    context.model.why_write_may_have_failed(write.partition, [stamp.at, write.stamp.at], old.timeout)
-                });
                 if let Some(context) = write.context {
+                    let why_failed = if stamp.epoch == write.stamp.epoch {
+                        context.model.why_write_may_have_failed(
+                            write.partition,
+                            [stamp.at, write.stamp.at],
+                            old.timeout,
+                        )
+                    } else {
+                        None
+                    };
                     let context = context.with_name(Name::TransactionalId(&name));
 
                     // A coordinator that has no record of the transactional id assigns a new producer id.

@@ -312,7 +312,8 @@ fn the_last_replica_may_be_damaged_beside_an_eligible_one() {
 fn a_controller_without_eligible_replicas_is_not_spared_the_loss_of_its_last_replica() {
     for infers_elr in [false, true] {
         let mut fixture = BudgetFixture::new(Keep::Committed);
-        (fixture.budget.has_elr, fixture.budget.infers_elr) = (true, infers_elr);
+        fixture.budget.has_elr = true;
+        fixture.budget.infers_elr = infers_elr;
         fixture.begin(&pause(&[2, 3]));
         fixture.isr(1, 1, &[1]);
         assert_eq!(fixture.ask(&power_off(&[1])).is_ok(), infers_elr);

@@ -57,8 +57,10 @@ impl Process {
 
     /// A follower takes its leader's high watermark, as far as it has the records.
     pub(super) fn read_message(&mut self, message: &WireMessage, known: &mut Known) -> Option<()> {
-        let is_of_replicas = message.frame.api == ApiKey::Fetch && message.route.port != CONTROLLER_PORT;
-        let request = message.request.as_ref().filter(|_| is_of_replicas)?;
+        if message.frame.api != ApiKey::Fetch || message.route.port == CONTROLLER_PORT {
+            return None;
+        }
+        let request = message.request.as_ref()?;
         let leader = node_id(&message.route.from);
         for (key, answer) in message.decode::<FetchResponse>()?.parts().filter(|(_, answer)| has_data(answer)) {
             if let Some(replica) = self.open_replica(&key, known)
@@ -122,6 +124,7 @@ impl Process {
             }
             if replica.open(key.id, known).is_some() {
                 replica.take_role(ReplicaRole::Follower, LeaderEpoch(asked.current_leader_epoch), known);
+                replica.fetch_from(Offset(asked.fetch_offset), known);
                 replica.raise_start(Offset(asked.log_start_offset).min(replica.end), known);
             }
         }
@@ -144,11 +147,15 @@ impl Process {
             replica.raise_start(Offset(answer.log_start_offset), known);
             replica.raise_high_watermark(high_watermark, known);
 
-            let records = answer.records.clone().filter(|_| is_for_consumer).unwrap_or_default();
+            if !is_for_consumer {
+                continue;
+            }
+            let records = answer.records.clone().unwrap_or_default();
             let offsets = Batches::new(records).map_while(Result::ok).map(|it| it.header);
             let offsets = offsets.map(|header| (header.base_offset, header.next_offset()));
             if let Some((from, to)) = offsets.reduce(|(from, _), (_, to)| (from, to)) {
-                let (partition, leader_epoch) = (replica.partition.clone(), replica.epoch);
+                let partition = replica.partition.clone();
+                let leader_epoch = replica.epoch;
                 known.report(self.node, Observation::Served { partition, from, to, high_watermark, leader_epoch });
             }
         }
@@ -178,8 +185,10 @@ impl Process {
                 // The response may be about a duplicate that an earlier leader has written.
                 continue;
             }
-            let (partition, leader_epoch) = (replica.partition.clone(), replica.epoch);
-            let (last, acks) = (end.plus(-1), sent.acks);
+            let partition = replica.partition.clone();
+            let leader_epoch = replica.epoch;
+            let last = end.plus(-1);
+            let acks = sent.acks;
             known.report(self.node, Observation::Acknowledged { partition, base, last, acks, leader_epoch });
         }
         Some(())
@@ -223,8 +232,8 @@ impl Process {
         for (key, asked) in request.decode::<AlterPartitionRequest>()?.parts() {
             self.confirm_epoch(&key, asked.leader_epoch, node_id(&request.route.from), known);
             let Some(replica) = self.open_replica(&key, known) else { continue };
-            let (leader_epoch, partition_epoch) =
-                (LeaderEpoch(asked.leader_epoch), PartitionEpoch(asked.partition_epoch));
+            let leader_epoch = LeaderEpoch(asked.leader_epoch);
+            let partition_epoch = PartitionEpoch(asked.partition_epoch);
             let state = replica.state(known);
             if state.partition_epoch != Some(partition_epoch) || replica.epoch != leader_epoch {
                 continue;

@@ -55,7 +55,7 @@ impl Process {
             replica.end = replica.files.end().unwrap_or(Offset::ZERO);
             replica.found = Some(FoundLog {
                 start: replica.files.start().max(starts.get(&replica.partition).copied()).unwrap_or(Offset::ZERO),
-                end: replica.files.end().filter(|_| replica.files.is_intact()),
+                end: if replica.files.is_intact() { replica.files.end() } else { None },
                 is_clean: files.contains_key(&format!("{directory}{CLEAN_MARK}")),
             });
         }
@@ -112,7 +112,8 @@ impl Process {
             Some(copy) if partition_of(to).is_some() => {
                 let new_replica = || Replica::new(self.node, partition.clone(), to);
                 let replica = self.replicas.entry(partition.clone()).or_insert_with(new_replica);
-                (replica.path, replica.files) = (Some(to.to_owned()), copy);
+                replica.path = Some(to.to_owned());
+                replica.files = copy;
                 replica.apply(Effect::Rearranged, known);
             }
             Some(_) => {}

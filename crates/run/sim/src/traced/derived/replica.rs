@@ -34,6 +34,8 @@ pub(super) struct Replica {
     is_discarding: bool,
     start: Offset,
     pub end: Offset,
+    /// Where the log ended before it was truncated, until it grows again.
+    former_end: Offset,
     high_watermark: Offset,
     pub role: ReplicaRole,
     pub epoch: LeaderEpoch,
@@ -55,6 +57,7 @@ impl Replica {
             is_discarding: false,
             start: Offset::ZERO,
             end: Offset::ZERO,
+            former_end: Offset::ZERO,
             high_watermark: Offset::NONE,
             role: ReplicaRole::Offline,
             epoch: LeaderEpoch::NONE,
@@ -81,7 +84,7 @@ impl Replica {
             known.report(self.node, Observation::ReplicaAssigned { partition: partition.clone(), topic_id });
             known.report(self.node, Observation::LogOpened { partition, start, end, clean, producers: None });
         }
-        (named_id.is_zero() || self.topic_id == Some(named_id)).then_some(())
+        if named_id.is_zero() || self.topic_id == Some(named_id) { Some(()) } else { None }
     }
 
     /// A follower that knows no leader epoch has truncated its log to the high watermark before it sends anything.
@@ -104,11 +107,15 @@ impl Replica {
         match effect {
             Effect::Appending(batches) => {
                 self.open(Uuid::ZERO, known)?;
-                batches.into_iter().for_each(|batch| self.begin_append(batch, known));
+                for batch in batches {
+                    self.begin_append(batch, known);
+                }
             }
             Effect::Appended(batches) => {
                 self.topic_id?;
-                batches.iter().for_each(|batch| self.finish_append(batch, known));
+                for batch in &batches {
+                    self.finish_append(batch, known);
+                }
             }
             Effect::Cleaned(end) => known.report(self.node, Observation::LogCleaned { partition, end }),
             Effect::Rearranged => {
@@ -161,6 +168,7 @@ impl Replica {
 
     fn finish_append(&mut self, Batch { header, .. }: &Batch, known: &mut Known) {
         self.end = header.next_offset();
+        self.former_end = Offset::ZERO;
         let appended = Observation::Appended {
             partition: self.partition.clone(),
             base: header.base_offset,
@@ -178,7 +186,8 @@ impl Replica {
 
     /// Reports a truncation, or that the log starts over at another offset.
     fn follow_end(&mut self, known: &mut Known) -> Option<()> {
-        let (from, to) = (self.end, self.files.end()?);
+        let from = self.end;
+        let to = self.files.end()?;
         if self.topic_id.is_none() {
             self.end = to;
             return None;
@@ -193,6 +202,7 @@ impl Replica {
             return None;
         }
         self.end = to;
+        self.former_end = self.former_end.max(from);
         self.high_watermark = self.high_watermark.min(to);
         self.disturbed_at = known.now;
 
@@ -206,10 +216,20 @@ impl Replica {
         Some(())
     }
 
+    /// A follower fetches from this offset. If it has truncated into a gap of compaction, its files end before that.
+    pub fn fetch_from(&mut self, to: Offset, known: &mut Known) {
+        let from = self.end;
+        if from < to && to < std::mem::replace(&mut self.former_end, Offset::ZERO) {
+            let partition = self.partition.clone();
+            known.report(self.node, Observation::Truncated { partition, from, to, leader_epoch: self.epoch });
+        }
+    }
+
     /// A new leader writes its epoch to the checkpoint at once. Nothing else shows it while the partition is idle.
     fn read_epochs(&mut self, known: &mut Known) -> Option<()> {
         let (epoch, start) = self.files.text(EPOCHS_FILE)?.lines().next_back()?.split_once(' ')?;
-        let (epoch, start) = (LeaderEpoch(epoch.parse().ok()?), Offset(start.parse().ok()?));
+        let epoch = LeaderEpoch(epoch.parse().ok()?);
+        let start = Offset(start.parse().ok()?);
         let topic_id = self.topic_id.or_else(|| known.ids.get(&self.partition.topic).copied())?;
         let state = known.partitions.get(&(topic_id, self.partition.partition))?;
 
@@ -229,7 +249,9 @@ impl Replica {
         if self.role == ReplicaRole::Leader {
             self.disturbed_at = known.now;
         }
-        (self.role, self.epoch, self.high_watermark) = (role, leader_epoch, Offset::NONE);
+        self.role = role;
+        self.epoch = leader_epoch;
+        self.high_watermark = Offset::NONE;
         let last_role = self.state(known).last_roles.entry(self.node).or_insert(leader_epoch);
         *last_role = leader_epoch.max(*last_role);
 

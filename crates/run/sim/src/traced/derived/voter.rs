@@ -68,12 +68,16 @@ impl Voter {
         match effect {
             Effect::Appending(batches) => {
                 self.open(known);
-                batches.into_iter().for_each(|batch| self.begin_append(batch, known));
+                for batch in batches {
+                    self.begin_append(batch, known);
+                }
             }
             Effect::Appended(batches) => {
                 for Batch { header, .. } in batches {
                     self.end = header.next_offset();
-                    let (base, last, epoch) = (header.base_offset, header.last_offset(), header.leader_epoch);
+                    let base = header.base_offset;
+                    let last = header.last_offset();
+                    let epoch = header.leader_epoch;
                     known.report(self.node, Observation::QuorumAppended { base, last, epoch, crc: header.crc });
                 }
             }
@@ -87,7 +91,8 @@ impl Voter {
             Effect::Rearranged if self.is_open => self.follow_end(known)?,
             Effect::Replaced(name) => {
                 let (end, epoch) = name.strip_suffix(".checkpoint")?.split_once('-')?;
-                let (end, epoch) = (Offset(end.parse().ok()?), LeaderEpoch(epoch.parse().ok()?));
+                let end = Offset(end.parse().ok()?);
+                let epoch = LeaderEpoch(epoch.parse().ok()?);
                 // Formatting writes a snapshot that ends at 0.
                 if end > Offset::ZERO {
                     known.report(self.node, Observation::QuorumSnapshot { end, epoch });
@@ -100,7 +105,8 @@ impl Voter {
 
     /// Followers only copy, so the first one to write a batch is the leader of its epoch.
     fn begin_append(&mut self, batch: Batch, known: &mut Known) {
-        let (base, epoch) = (batch.header.base_offset, batch.header.leader_epoch);
+        let base = batch.header.base_offset;
+        let epoch = batch.header.leader_epoch;
         let names_itself = self.state.as_ref().is_some_and(|it| (it.leader, it.epoch) == (self.node, epoch));
         if !names_itself && known.quorum_epochs.get(&epoch).is_some_and(|(_, end)| base < *end) {
             return;
