@@ -18,7 +18,7 @@ use tracer::{ClockError, Leak, Signal};
 use world::{ClockSetting, HostId, World};
 
 use crate::addresses::Addresses;
-use crate::broker::Broker;
+use crate::broker::{Broker, WarmJvm};
 use crate::broker_file::{DATA_FOLDER, Step, wipe};
 use crate::disk::DiskFolder;
 use crate::error::TracedError;
@@ -67,6 +67,8 @@ pub struct Runner<'a> {
     replaced: SortedSet<String>,
     /// The hosts that also print their INFO lines.
     pub verbose_hosts: &'a [String],
+    /// Ends a warm-up once it returns true. Other runs stop by themselves, and report what has happened.
+    pub is_interrupted: Option<fn() -> bool>,
     pending: Pending,
     output: Output,
     first_failed: Option<String>,
@@ -103,6 +105,7 @@ impl<'a> Runner<'a> {
             processes: SortedMap::new(),
             replaced: SortedSet::new(),
             verbose_hosts: &[],
+            is_interrupted: None,
             pending: Pending::default(),
             output: Output::default(),
             first_failed: None,
@@ -164,6 +167,10 @@ impl<'a> Runner<'a> {
         // A relay may have begun to wait for a socket that is ready.
         let mut has_output = self.nodes.relays.wakers.take_has_new_wait();
         loop {
+            let is_warm_up = matches!(self.broker.jvm, Some(WarmJvm::Unsaved { .. }));
+            if is_warm_up && self.error.is_none() && self.is_interrupted.is_some_and(|ask| ask()) {
+                return Err(io::ErrorKind::Interrupted.into());
+            }
             if has_output {
                 self.collect()?;
             }

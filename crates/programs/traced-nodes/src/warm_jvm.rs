@@ -65,11 +65,11 @@ impl Broker {
         let unfinished = cached.create().map_err(TracedError::WarmUp)?;
         let file = Arc::new(File::try_clone(unfinished.as_file()).map_err(TracedError::WarmUp)?);
         self.jvm = Some(WarmJvm::Unsaved { file, classes: cached.folder.clone() });
-        let log = run(WarmUp { scenario: WARM_UP, broker: &Self { next: None, ..self.clone() } })?;
+        let log = run(WarmUp { scenario: WARM_UP, broker: &Self { next: None, ..self.clone() } });
         if is_interrupted() {
             return Err(TracedError::Interrupted.into());
         }
-        self.jvm = Some(cached.keep(unfinished, &log).map_err(TracedError::WarmUp)?);
+        self.jvm = Some(cached.keep(unfinished, &log?).map_err(TracedError::WarmUp)?);
         Ok(())
     }
 }

@@ -256,6 +256,7 @@ fn run_world(
     let mut runner = broker.map(new_runner).transpose()?;
     let traced = runner.as_mut().zip(broker).map(|(runner, broker)| {
         runner.verbose_hosts = &verbose_hosts;
+        runner.is_interrupted = is_interrupted;
         TracedCluster::new(runner.nodes(), scenario, broker)
     });
     let is_paced = runner.is_some() || outside.is_some();
