@@ -354,7 +354,13 @@ fn every_scenario_in_the_repository_is_good() {
         let check = simctl(&["check", file]);
         assert_eq!(check.status.code(), Some(0), "{}", text(&check.stderr));
         // These need a topic of which no broker may fail.
-        let without_reserve = ["/canary.toml", "/leaderless-min-isr.toml", "/read-before-truncation.toml"];
+        let without_reserve = [
+            "/canary.toml",
+            "/leaderless-marker.toml",
+            "/leaderless-min-isr.toml",
+            "/overlapping-reassignment.toml",
+            "/read-before-truncation.toml",
+        ];
         let printed = text(&check.stderr);
         let is_as_meant = if without_reserve.iter().any(|name| file.ends_with(name)) {
             printed.matches("warning[").count() == 1 && printed.contains("S109")
