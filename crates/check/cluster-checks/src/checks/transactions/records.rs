@@ -104,7 +104,12 @@ impl Transactions {
                         if is_new { id.states.compaction_loss_reason(write.view, |_| true) } else { None };
                     check_transition(&context, &name, old, new, why_state_lost.or(why_failed));
                     match new.phase {
-                        Phase::Prepare(_) if why_failed.is_some() && old.phase != Phase::Ongoing => {}
+                        Phase::Prepare(_)
+                            if let Some(reason) = why_failed
+                                && old.phase != Phase::Ongoing =>
+                        {
+                            context.exempt(Guarantee::StaleRefused, reason);
+                        }
                         Phase::Prepare(commits) => check_decision(&context, &name, old, new, commits),
                         Phase::Complete(_) => markers.check_completion(&context, old, stamp),
                         Phase::Empty | Phase::Ongoing => {}

@@ -75,7 +75,7 @@ impl Outcome<'_> {
         if FATAL_ERRORS.contains(error) {
             exchange.require_unless(!states.all(is_valid), why_failed, CURRENT_PRODUCER_REJECTED, detail);
         } else if error.is_ok() && !states.any(|state| is_valid(state) || is_done(state)) {
-            exchange.require_unless(false, why_failed, TRANSACTION_REQUEST, detail);
+            exchange.require(false, TRANSACTION_REQUEST, detail);
         } else if error.is_ok() {
             exchange.require(states.any_committed(is_done), TRANSACTION_RESPONSE, detail);
         }
