@@ -4,6 +4,8 @@
 //! brokers and clients, the checks and the simulation would evict each other from the processor's caches. Checks read
 //! nothing but their inputs, so the delay changes no result. Every inspection and query empties the queue first.
 
+use std::time::Duration;
+
 use collections::{SortedMap, SortedSet};
 use history::{Run, Setup};
 use history_checks::{Check, Finding, Judgement, Tally, Violation};
@@ -79,8 +81,10 @@ impl Auditor {
 
     /// Declares that the events are derived from the nodes' files and messages, and disables the checkers that need
     /// more. The caller runs the checks of the clients' history, for which it has other facts.
-    pub fn look_from_outside(&mut self) {
+    /// `start_date` is the time from 1970 to the start of the run.
+    pub fn look_from_outside(&mut self, start_date: Duration) {
         self.model.is_outside = true;
+        self.model.start_date = start_date;
         self.retain(|check| {
             let has_history_check = history_checks::find_black_box_check(check.id).is_some() || check.id == "C-API";
             !check.needs_inside() && (!has_history_check || check.inputs.contains(&history_checks::Input::Disks))

@@ -121,6 +121,7 @@ pub const REASONS: &[&[DocumentedReason]] = &[
     crate::checks::transactions::stuck::REASONS,
     crate::disk::damage::REASONS,
     crate::model::REASONS,
+    crate::model::unseen::REASONS,
     crate::model::clock::wall::REASONS,
     crate::model::coordinators::coordinator::REASONS,
     crate::model::coordinators::deletions::REASONS,

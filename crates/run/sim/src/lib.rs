@@ -257,7 +257,7 @@ fn run_world(
     let traced = runner.as_mut().zip(broker).map(|(runner, broker)| {
         runner.verbose_hosts = &verbose_hosts;
         runner.is_interrupted = is_interrupted;
-        TracedCluster::new(runner.nodes(), scenario, broker)
+        TracedCluster::new(runner.nodes(), scenario, broker, date)
     });
     let is_paced = runner.is_some() || outside.is_some();
     let pacing_bridge = bridge.clone();

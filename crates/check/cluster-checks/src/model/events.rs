@@ -80,6 +80,7 @@ impl Model {
         self.partitions[id].update_data_losses(event);
         if self.is_outside {
             self.partitions[id].update_replicated_end();
+            self.partitions[id].record_commit_time(event.at());
         }
     }
 

@@ -45,6 +45,12 @@ impl Model {
             if log.lineage.view_of_epoch(stamp.epoch).is_some() {
                 log.record_producer_write(stamp, batch.header.producer_id, written);
             }
+            if self.is_outside {
+                let timestamp = Duration::from_millis(batch.header.max_timestamp.0.max(0).cast_unsigned());
+                let age = (self.start_date + stamp.at.since(Time::ZERO)).saturating_sub(timestamp);
+                let greatest = log.greatest_batch_ages.entry(batch.header.producer_id).or_default();
+                *greatest = age.max(*greatest);
+            }
         }
         self.coordinators.observe_fact(fact, &self.setup);
     }

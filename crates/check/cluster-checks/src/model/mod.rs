@@ -14,6 +14,7 @@
 //! | `metadata` | the metadata logs, the voters, and the committed metadata |
 //! | `coordinators` | group and transaction coordinators |
 //! | `clock` | each host's fault-adjusted clock and wall clock |
+//! | `unseen` | what may have happened in a node that is observed from outside |
 
 pub(crate) mod clock;
 pub(crate) mod coordinators;
@@ -24,6 +25,7 @@ pub(crate) mod node;
 pub(crate) mod partition;
 pub(crate) mod replica;
 pub(crate) mod track;
+pub(crate) mod unseen;
 
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
@@ -63,14 +65,6 @@ history_checks::reasons! {
     /// in the same broker epoch.
     FOLLOWER_SHUTTING_DOWN: ByDesign = "follower-shutting-down",
         "the follower's broker had begun a controlled shutdown";
-    /// Covers the record that follows such a write in `__transaction_state`. Kafka leaves the failed record in the log,
-    /// and goes on from the state before it.
-    WRITE_MAY_HAVE_FAILED: Unchecked = "write-may-have-failed",
-        "the coordinator's previous write may have timed out or lacked in-sync replicas";
-    /// Covers an epoch or a sequence number that is wrong unless a replica of another broker had expired the producer.
-    /// The scenario must shorten `producer.id.expiration.ms`, or falsify clocks.
-    PRODUCER_EXPIRY_UNSEEN: Unchecked = "producer-expiry-unseen",
-        "the producer's state may have expired, which is not visible from outside";
 }
 
 /// Identifies a request by the node that has read it, its client id and its correlation id.
@@ -128,6 +122,8 @@ pub struct Model {
     /// Whether the events are derived from the nodes' files and messages. The logs are then known exactly, but roles,
     /// high watermarks and log start offsets only as late as a message shows them.
     pub is_outside: bool,
+    /// From outside: the true date at which the run began, as the time since 1970.
+    pub start_date: Duration,
     /// The topics that allow unclean leader elections.
     pub unclean_topics: SortedSet<String>,
     /// The properties of each node, if they are known.
@@ -219,34 +215,6 @@ impl Model {
     /// See [`partition::Partition::replicated_end`]. It is zero from inside.
     pub(crate) fn replicated_end(&self, partition: &TopicPartition) -> Offset {
         self.partitions.get(partition).map_or(Offset::ZERO, |it| it.replicated_end)
-    }
-
-    /// From outside: a reason to doubt that a coordinator has applied a record, if it wrote that record and the next
-    /// one of its key at these times.
-    pub(crate) fn why_write_may_have_failed(
-        &self,
-        partition: &TopicPartition,
-        [written_at, next_at]: [Time; 2],
-        timeout: Duration,
-    ) -> Option<Reason> {
-        if !self.is_outside {
-            return None;
-        }
-        let partition = self.partitions.get(partition)?;
-        let min_isr = partition.replicas.values().filter_map(|replica| replica.min_isr).max().unwrap_or(1);
-        let states = &partition.committed.states;
-        let first = states.partition_point(|state| state.at <= written_at).saturating_sub(1);
-        let mut in_between = states[first..].iter().take_while(|state| state.at <= next_at);
-
-        // Its timers may run fast.
-        let has_timed_out = written_at + timeout / 2 <= next_at;
-        (has_timed_out || in_between.any(|state| state.isr.len() < min_isr as usize)).then_some(WRITE_MAY_HAVE_FAILED)
-    }
-
-    /// A reason to leave a producer's state unchecked, if it may expire without an event.
-    pub(crate) fn unseen_expiry_reason(&self) -> Option<Reason> {
-        let may_expire = self.setup.producers_expire_ms.is_some() || self.setup.clocks_lie;
-        (self.is_outside && may_expire).then_some(PRODUCER_EXPIRY_UNSEEN)
     }
 
     /// Whether a permitted election has lost a batch of this producer's transactional id. From outside, any such

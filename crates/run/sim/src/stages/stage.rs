@@ -68,17 +68,17 @@ impl<'a> Stage<'a> {
         let mut budget = Budget::new(&Config::of(scenario, setup.clone()));
         budget.changing_voters = scenario.cluster.first_voters().map(|_| Default::default());
         budget.infers_elr = setup.elr && traced.as_ref().is_some_and(|traced| traced.lacks_elr);
-        let derives_events = traced.as_ref().is_some_and(TracedCluster::follows_replicas);
-        if derives_events {
-            auditor.look_from_outside();
+        let followed = traced.as_ref().filter(|traced| traced.follows_replicas());
+        if let Some(followed) = followed {
+            auditor.look_from_outside(followed.start_date);
         }
-        let auditor = (traced.is_none() || derives_events).then_some(auditor);
+        let auditor = (traced.is_none() || followed.is_some()).then_some(auditor);
         let watch = Arc::new(Mutex::new(Watch::new(auditor, budget, &scenario.expect.reach, options.trace.clone())));
         let watched = || lock(&watch);
         watched().processes.registrations.set_timeouts(scenario);
         watched().cluster.places_groups_by_hash = traced.is_some();
         watched().processes.are_traced = traced.is_some();
-        watched().derives_events = derives_events;
+        watched().derives_events = followed.is_some();
         if traced.is_none() {
             watched().surveyor = Surveyor::new(scenario);
             watched().sampler = BrokerSampler::new(scenario);

@@ -60,6 +60,8 @@ pub(crate) fn fit_plan(plan: &mut Scenario, broker: &Broker) -> TracedBroker {
 #[derive(Clone)]
 pub(crate) struct TracedCluster {
     pub nodes: Nodes,
+    /// The time from 1970 to the start of the run.
+    pub start_date: Duration,
     pub(super) wire: Arc<Mutex<Wire>>,
     /// Whether the nodes answer unusual requests as an earlier release does, which the fuzzer clients do not expect.
     pub(super) is_older_than_reference: bool,
@@ -71,9 +73,10 @@ pub(crate) struct TracedCluster {
 }
 
 impl TracedCluster {
-    pub fn new(nodes: Nodes, scenario: &Scenario, broker: &Broker) -> Self {
+    pub fn new(nodes: Nodes, scenario: &Scenario, broker: &Broker, start_date: Duration) -> Self {
         Self {
             nodes,
+            start_date,
             wire: Arc::new(Mutex::new(Wire::new(scenario))),
             is_older_than_reference: broker.is_older_than(REFERENCE_RELEASE),
             lacks_elr: broker.is_older_than(FIRST_RELEASE_WITH_ELR),

@@ -14,7 +14,7 @@ use runtime::observation::ProducerBatch;
 use crate::checks::partitions::roles::{Requirement, Roles};
 use crate::disk::damage::DISK_FAILED;
 use crate::model::node::limits::millis;
-use crate::model::partition::lineage::LogView;
+use crate::model::partition::lineage::{LogView, WriteStamp};
 use crate::model::partition::written::{ProducerWrite, WriteKind, WrittenLog};
 use crate::model::replica::Replica;
 use crate::protocol_rule::context::{Guarantee, RuleContext, rules};
@@ -207,7 +207,10 @@ pub(crate) fn check_append(
     let (log, view) = log;
     let producer = batch.producer_id;
     let (stamp, last) = stored_value(Guarantee::StaleRefused, log.last_write_of(view, producer, Offset(i64::MAX)))?;
-    let why_forgotten = |stamp| log.forgotten_batch_reason(producer, stamp).or(context.model.unseen_expiry_reason());
+    let why_forgotten = |stamp: WriteStamp| {
+        let why_expired = || context.model.why_producer_may_have_expired(partition, producer, [stamp.at, context.now]);
+        log.forgotten_batch_reason(producer, stamp).or_else(why_expired)
+    };
     let exemption = why_forgotten(stamp);
     let detail = format_args!(
         "producer {producer}: appended {appended}, base sequence {}, after {last} at offset {}",

@@ -29,6 +29,7 @@ use crate::disk::reader::{DiskBatch, ReplicaLog};
 use crate::host_disk::HostDisk;
 use crate::model::Model;
 use crate::model::coordinators::table::decode_value;
+use crate::model::partition::committed::BatchId;
 use crate::run_end::RunEnd;
 
 history_checks::rules! {
@@ -72,6 +73,7 @@ const CONTROL_BIT: u8 = 0x20;
 /// The last record of a transactional id in `__transaction_state`.
 struct LastState {
     offset: i64,
+    epoch: LeaderEpoch,
     phase: Phase,
     state: TransactionLogValue,
 }
@@ -166,9 +168,6 @@ impl LogOnDisk<'_> {
     /// Returns an exemption if a replica expired the producer between the batches `before` and `batch`. A leader
     /// forgets the epochs of an expired producer.
     fn why_producer_expired(&self, producer: i64, before: Option<DiskBatch>, batch: &DiskBatch) -> Option<Reason> {
-        if let Some(reason) = self.model.unseen_expiry_reason() {
-            return Some(reason);
-        }
         let partition = &self.log.partition;
         let appended_at = |batch: &DiskBatch| {
             Some(self.model.committed_log(partition)?.first_appends.get(&(batch.base, batch.epoch))?.at)
@@ -179,6 +178,9 @@ impl LogOnDisk<'_> {
         let versions = self.model.partitions.get(partition).and_then(|it| it.written.producers.get(&producer));
         let known_at = versions.and_then(|it| it.written_at(before.base, before.epoch)).or(appended_at(&before));
         let between = known_at.unwrap_or(Time::ZERO)..=appended_at(batch).unwrap_or(Time::NEVER);
+        if self.model.is_outside {
+            return self.model.why_producer_may_have_expired(partition, producer, [*between.start(), *between.end()]);
+        }
         let mut expiries = self.model.coordinators.producer_expirations.get(&(partition.clone(), producer))?.iter();
         expiries.any(|at| between.contains(at)).then_some(PRODUCER_EXPIRED_BETWEEN_BATCHES)
     }
@@ -292,11 +294,16 @@ impl LogOnDisk<'_> {
         prepared_at.is_some_and(|at| at + COMPLETION_TIME > Time(self.facts.run.ended_ns))
     }
 
-    fn why_write_may_have_failed(&self, written: &LastState, next: Offset) -> Option<Reason> {
+    fn why_write_may_have_failed(&self, written: &LastState, (next, epoch): BatchId) -> Option<Reason> {
+        // A new coordinator loads the failed record like any other.
+        if epoch != written.epoch {
+            return None;
+        }
         let time_of = |offset| preparation_time(self.model, &self.log.partition, offset);
         let timeout = Duration::from_millis(written.state.transaction_timeout_ms.unsigned_abs().into());
         self.model.why_write_may_have_failed(
             &self.log.partition,
+            Offset(written.offset),
             [time_of(Offset(written.offset))?, time_of(next)?],
             timeout,
         )
@@ -308,26 +315,30 @@ impl LogOnDisk<'_> {
         // The current run of consecutive offsets. Two states are compared only within such a run, because compaction
         // may have removed a state between them otherwise.
         let mut consecutive = 0..0;
-        for record in self.log.contents(&self.disk.files).flat_map(|(_, bytes)| parse_records(bytes.to_vec())) {
+        let records = self
+            .log
+            .contents(&self.disk.files)
+            .flat_map(|(batch, bytes)| parse_records(bytes.to_vec()).into_iter().map(|record| (batch.epoch, record)));
+        for (epoch, record) in records {
             let run_start = if record.offset == consecutive.end { consecutive.start } else { record.offset };
             consecutive = run_start..record.offset + 1;
             let before = last_states.remove(&record.key);
             let Some((phase, state)) = record.value.as_ref().and_then(parse_state) else { continue };
-            last_states.insert(record.key, LastState { offset: record.offset, phase, state });
+            last_states.insert(record.key, LastState { offset: record.offset, epoch, phase, state });
             let Some(before) = before.filter(|it| consecutive.contains(&it.offset)) else { continue };
 
             tallies.of(Check::Markers).checked += 1;
             if !phase.may_follow(before.phase) {
                 let step = format!("{phase} after {}", before.phase);
                 let violation = Violation::of(IMPOSSIBLE_STEP);
-                let exemption = self.why_write_may_have_failed(&before, Offset(record.offset));
+                let exemption = self.why_write_may_have_failed(&before, (Offset(record.offset), epoch));
                 tallies.of(Check::Markers).violation_unless(exemption, || {
                     self.add_location(violation, Offset(record.offset)).with("step", step)
                 });
             }
         }
 
-        for LastState { offset, phase, state } in
+        for LastState { offset, phase, state, .. } in
             last_states.values().filter(|it| matches!(it.phase, Phase::Prepare(_)))
         {
             if self.is_recent(Offset(*offset)) {

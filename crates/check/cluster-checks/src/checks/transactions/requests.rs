@@ -69,8 +69,9 @@ impl Outcome<'_> {
             ValueOr(states.newest(), "none")
         );
         // After a failed write, Kafka's coordinator has another state than its log.
-        let why_failed = states.newest().zip(exchange.partition).and_then(|(state, partition)| {
-            exchange.model.why_write_may_have_failed(partition, [state.began.at, exchange.now], state.timeout)
+        let own_write = states.newest_version().filter(|(stamp, _)| stamp.epoch == self.coordinator_epoch);
+        let why_failed = own_write.zip(exchange.partition).and_then(|((stamp, state), partition)| {
+            exchange.model.why_write_may_have_failed(partition, stamp.offset, [stamp.at, exchange.now], state.timeout)
         });
         if FATAL_ERRORS.contains(error) {
             exchange.require_unless(!states.all(is_valid), why_failed, CURRENT_PRODUCER_REJECTED, detail);

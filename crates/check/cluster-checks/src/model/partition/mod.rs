@@ -29,6 +29,7 @@ use std::ops::{Index, IndexMut, Range};
 
 use collections::SortedMap;
 use history::hosts::{node_id, original_of};
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -52,6 +53,8 @@ pub struct Partition {
     pub bounds: Option<BatchBounds>,
     /// From outside: the highest offset that a leader may have committed without showing it yet.
     pub replicated_end: Offset,
+    /// From outside: each new end of the committed log, with the time at which a message first showed it.
+    pub commits: Vec<(Time, Offset)>,
 }
 
 impl fmt::Display for Partition {
@@ -151,6 +154,19 @@ impl Partition {
         }
     }
 
+    pub(crate) fn record_commit_time(&mut self, now: Time) {
+        let end = self.committed.committed_end.0;
+        if self.commits.last().is_none_or(|(_, known)| *known != end) {
+            self.commits.push((now, end));
+        }
+    }
+
+    /// The time by which the record that was written to `offset` at `written_at` was committed, or `Time::NEVER`.
+    pub(crate) fn commit_time(&self, offset: Offset, written_at: Time) -> Time {
+        let later = &self.commits[self.commits.partition_point(|(at, _)| *at < written_at)..];
+        later.iter().find(|(_, end)| offset < *end).map_or(Time::NEVER, |(at, _)| *at)
+    }
+
     fn note_compaction(&mut self, end: Offset) {
         let bounds = self.bounds.get_or_insert_default();
         bounds.compacted_below = bounds.compacted_below.max(Some(end));
@@ -204,6 +220,7 @@ impl Partitions {
                 written: WrittenLog::default(),
                 bounds: None,
                 replicated_end: Offset::ZERO,
+                commits: Vec::new(),
             });
             PartitionId(self.all.len() - 1)
         })

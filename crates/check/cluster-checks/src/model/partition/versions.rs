@@ -134,7 +134,11 @@ pub struct KeyStates<'a, T> {
 
 impl<'a, T> KeyStates<'a, T> {
     pub fn newest(&self) -> Option<&'a T> {
-        self.list[0].map(|(_, value)| value)
+        self.newest_version().map(|(_, value)| value)
+    }
+
+    pub(crate) fn newest_version(&self) -> KeyState<'a, T> {
+        self.list[0]
     }
 
     /// Whether the condition holds for at least one of the values.

@@ -1,6 +1,7 @@
 //! What the leaders of a partition have written: the leader epochs, each producer's batches, and open transactions.
 
 use std::fmt;
+use std::time::Duration;
 
 use collections::SortedMap;
 use history_checks::Reason;
@@ -123,6 +124,8 @@ pub struct WrittenLog {
     pub removed_below: Option<Offset>,
     /// When a replica last expired the state of each producer.
     pub producers_expired_at: SortedMap<i64, Time>,
+    /// From outside: the most by which the timestamp of each producer's batches was behind the time of their write.
+    pub greatest_batch_ages: SortedMap<i64, Duration>,
 }
 
 impl WrittenLog {

@@ -42,6 +42,7 @@ use crate::disk::reader::{self, ReplicaLog};
 use crate::event::{Stamped, StampedFact};
 use crate::host_disk::HostDisk;
 use crate::model::Model;
+use crate::model::unseen::PRODUCER_EXPIRY_UNSEEN;
 use crate::run_end::RunEnd;
 
 history_checks::rules! {
@@ -150,7 +151,7 @@ impl RecoverySound {
     fn read_logs(&self, model: &Model, disk: &HostDisk) -> Vec<ReplicaLog> {
         reader::logs_with_expiries(&disk.files, &self.setup, model.is_outside, |partition, producers| {
             let expiries = self.expiries.get(partition).cloned().unwrap_or_default();
-            let producers = producers.expiring(model.unseen_expiry_reason().is_some());
+            let producers = producers.expiring(model.hides_producer_expiry());
             producers.with_expiries(expiries).compacted_below(self.gaps_allowed_below(partition))
         })
     }
@@ -282,7 +283,7 @@ impl RecoverySound {
     }
 
     /// Checks an uncorrupted log at the end of the run.
-    fn check_final_log(&mut self, disk: &HostDisk, log: &ReplicaLog, run: &RunEnd) {
+    fn check_final_log(&mut self, model: &Model, disk: &HostDisk, log: &ReplicaLog, run: &RunEnd) {
         self.tally.checked += 1;
         let host = &disk.host;
         self.check_gaps(host, log);
@@ -293,7 +294,8 @@ impl RecoverySound {
         let gone =
             last_offsets.into_iter().flatten().filter(|(id, at)| **at >= log.first && !log.producers.ends(**id, **at));
         let (expired, gone): (Vec<_>, Vec<_>) = gone.partition(|(id, at)| log.producers.has_expired(**id, **at));
-        self.tally.exempt(expired.len() + log.producers.exempted_batches, PRODUCER_EXPIRED_ON_REPLICA);
+        let why_expired = if model.is_outside { PRODUCER_EXPIRY_UNSEEN } else { PRODUCER_EXPIRED_ON_REPLICA };
+        self.tally.exempt(expired.len() + log.producers.exempted_batches, why_expired);
         if let Some((id, at)) = gone.first() {
             self.tally.record_violation(|| {
                 Violation::of(LAST_BATCH_OF_PRODUCER)
@@ -537,7 +539,7 @@ impl Checker for RecoverySound {
         for (disk, logs) in &logs {
             self.tally.exempt(damaged_partitions(disk).len(), DAMAGED);
             for log in &logs.intact {
-                self.check_final_log(disk, log, run);
+                self.check_final_log(model, disk, log, run);
                 replicas.entry(&log.partition).or_default().push((&disk.host, log));
             }
             self.epochs.at_end(disk, &logs.intact);

@@ -1,0 +1,115 @@
+//! What may have happened in a node that is observed from outside, although no file or message shows it.
+
+use std::time::Duration;
+
+use history_checks::Reason;
+use protocol::run_time::Time;
+use protocol::{Offset, TopicPartition};
+
+use crate::model::Model;
+
+history_checks::reasons! {
+    /// Covers the record that follows such a write in `__transaction_state`, in the same leader epoch. The write must
+    /// have stayed uncommitted for half of the transaction timeout, or until the ISR was too small. Kafka leaves the
+    /// failed record in the log, and goes on from the state before it.
+    WRITE_MAY_HAVE_FAILED: Unchecked = "write-may-have-failed",
+        "the coordinator's previous write may have timed out or lacked in-sync replicas";
+    /// Covers an epoch or a sequence number that is wrong unless a replica of another broker had expired the producer.
+    /// The scenario must shorten `producer.id.expiration.ms`. While a log is written, the producer's earlier batch must
+    /// also have reached that age, unless faults falsify clocks. A disk does not show when its batches were written.
+    pub(crate) PRODUCER_EXPIRY_UNSEEN: Unchecked = "producer-expiry-unseen",
+        "the producer's state may have expired, which is not visible from outside";
+}
+
+impl Model {
+    /// A reason to doubt that a coordinator has applied its record at `offset`. It wrote that record at `written_at`,
+    /// and acted on the same key again at `next_at`.
+    pub(crate) fn why_write_may_have_failed(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+        [written_at, next_at]: [Time; 2],
+        timeout: Duration,
+    ) -> Option<Reason> {
+        if !self.is_outside {
+            return None;
+        }
+        let partition = self.partitions.get(partition)?;
+        let pending_until = partition.commit_time(offset, written_at).min(next_at);
+
+        let min_isr = partition.replicas.values().filter_map(|replica| replica.min_isr).max().unwrap_or(1);
+        let states = &partition.committed.states;
+        let first = states.partition_point(|state| state.at <= written_at).saturating_sub(1);
+        let mut while_pending = states[first..].iter().take_while(|state| state.at <= pending_until);
+        let has_lacked_replicas = while_pending.any(|state| state.isr.len() < min_isr as usize);
+
+        // Its timers may run fast.
+        let has_timed_out = written_at + timeout / 2 <= pending_until;
+        (has_timed_out || has_lacked_replicas).then_some(WRITE_MAY_HAVE_FAILED)
+    }
+
+    /// Whether the state of a producer can expire during the run without an event.
+    pub(crate) const fn hides_producer_expiry(&self) -> bool {
+        self.is_outside && self.setup.producers_expire_ms.is_some()
+    }
+
+    /// A reason to think that a leader had forgotten a producer at `next_at`, after its batch at `written_at`.
+    pub(crate) fn why_producer_may_have_expired(
+        &self,
+        partition: &TopicPartition,
+        producer: i64,
+        [written_at, next_at]: [Time; 2],
+    ) -> Option<Reason> {
+        if !self.hides_producer_expiry() {
+            return None;
+        }
+        let limit = Duration::from_millis(self.setup.producers_expire_ms?);
+
+        // Brokers count from a batch's timestamp, which is old already if the producer has retried the batch for long.
+        let age_at_write = self.written_log(partition)?.greatest_batch_ages.get(&producer).copied().unwrap_or_default();
+        let is_old_enough = next_at.since(written_at) + age_at_write >= limit;
+        (is_old_enough || self.setup.clocks_lie).then_some(PRODUCER_EXPIRY_UNSEEN)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use history::Setup;
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn at(seconds: u32) -> Time {
+        Time::ZERO + SECOND * seconds
+    }
+
+    fn outside_model() -> (Model, TopicPartition) {
+        let setup = Setup { producers_expire_ms: Some(3_000), ..Setup::default() };
+        let mut model = Model { setup, is_outside: true, ..Model::default() };
+        let name = TopicPartition { topic: "orders".into(), partition: 0 };
+        model.partitions.ensure(&name);
+        (model, name)
+    }
+
+    #[test]
+    fn a_write_that_was_committed_in_time_has_not_failed() {
+        let (mut model, name) = outside_model();
+        model.partitions.ensure(&name).commits = vec![(at(2), Offset(5)), (at(20), Offset(6))];
+        let why_failed = |offset| model.why_write_may_have_failed(&name, Offset(offset), [at(1), at(30)], SECOND * 10);
+
+        assert_eq!(why_failed(4), None);
+        assert_eq!(why_failed(5), Some(WRITE_MAY_HAVE_FAILED));
+    }
+
+    #[test]
+    fn a_producer_expires_only_when_its_batch_is_old_enough() {
+        let (mut model, name) = outside_model();
+        model.partitions.ensure(&name).written.greatest_batch_ages.insert(8, SECOND * 2);
+        let why_expired = |producer, now| model.why_producer_may_have_expired(&name, producer, [at(1), at(now)]);
+
+        assert_eq!(why_expired(7, 2), None);
+        assert_eq!(why_expired(7, 4), Some(PRODUCER_EXPIRY_UNSEEN));
+        assert_eq!(why_expired(8, 2), Some(PRODUCER_EXPIRY_UNSEEN));
+    }
+}
