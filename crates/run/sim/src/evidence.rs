@@ -65,7 +65,7 @@ pub(super) fn transcribe(world: &World, recorder: &Recorder, at: Moment, host: A
 
 /// Gives a recorder what traced nodes have logged.
 pub(super) fn transcribe_node_logs(recorder: &Recorder, entries: &[LogEntry]) {
-    for LogEntry { at, host, level, text } in entries {
+    for LogEntry { at, host, level, text, .. } in entries {
         recorder.add_log_line(LogLine {
             at: Moment::end_of(at.0),
             host: host.as_str().into(),

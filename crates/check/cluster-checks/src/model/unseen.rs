@@ -7,6 +7,7 @@ use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::model::Model;
+use crate::model::partition::Partition;
 
 history_checks::reasons! {
     /// Covers the record that follows such a write in `__transaction_state`, in the same leader epoch. The write must
@@ -14,6 +15,10 @@ history_checks::reasons! {
     /// failed record in the log, and goes on from the state before it.
     WRITE_MAY_HAVE_FAILED: Unchecked = "write-may-have-failed",
         "the coordinator's previous write may have timed out or lacked in-sync replicas";
+    /// Covers a fatal error for the producer of an ongoing transaction, if the ISR of its coordinator has been too small
+    /// since the last record. Kafka keeps the new epoch of a fence in memory, even if it could not write the record.
+    FENCE_MAY_BE_UNWRITTEN: Unchecked = "fence-may-be-unwritten",
+        "the coordinator may have fenced the producer while it lacked in-sync replicas";
     /// Covers an epoch or a sequence number that is wrong unless a replica of another broker had expired the producer.
     /// The scenario must shorten `producer.id.expiration.ms`. While a log is written, the producer's earlier batch must
     /// also have reached that age, unless faults falsify clocks. A disk does not show when its batches were written.
@@ -37,15 +42,19 @@ impl Model {
         let partition = self.partitions.get(partition)?;
         let pending_until = partition.commit_time(offset, written_at).min(next_at);
 
-        let min_isr = partition.replicas.values().filter_map(|replica| replica.min_isr).max().unwrap_or(1);
-        let states = &partition.committed.states;
-        let first = states.partition_point(|state| state.at <= written_at).saturating_sub(1);
-        let mut while_pending = states[first..].iter().take_while(|state| state.at <= pending_until);
-        let has_lacked_replicas = while_pending.any(|state| state.isr.len() < min_isr as usize);
-
         // Its timers may run fast.
         let has_timed_out = written_at + timeout / 2 <= pending_until;
-        (has_timed_out || has_lacked_replicas).then_some(WRITE_MAY_HAVE_FAILED)
+        (has_timed_out || has_lacked_replicas(partition, written_at, pending_until)).then_some(WRITE_MAY_HAVE_FAILED)
+    }
+
+    /// A reason to think that a coordinator has fenced the producer of a record that it wrote at `written_at`.
+    pub(crate) fn why_fence_may_be_unwritten(
+        &self,
+        name: &TopicPartition,
+        [written_at, now]: [Time; 2],
+    ) -> Option<Reason> {
+        let may_have_failed = self.is_outside && has_lacked_replicas(self.partitions.get(name)?, written_at, now);
+        may_have_failed.then_some(FENCE_MAY_BE_UNWRITTEN)
     }
 
     /// Whether the state of a producer can expire during the run without an event.
@@ -70,6 +79,13 @@ impl Model {
         let is_old_enough = next_at.since(written_at) + age_at_write >= limit;
         (is_old_enough || self.setup.clocks_lie).then_some(PRODUCER_EXPIRY_UNSEEN)
     }
+}
+
+fn has_lacked_replicas(partition: &Partition, from: Time, until: Time) -> bool {
+    let min_isr = partition.replicas.values().filter_map(|replica| replica.min_isr).max().unwrap_or(1);
+    let states = &partition.committed.states;
+    let first = states.partition_point(|state| state.at <= from).saturating_sub(1);
+    states[first..].iter().take_while(|state| state.at <= until).any(|state| state.isr.len() < min_isr as usize)
 }
 
 #[cfg(test)]

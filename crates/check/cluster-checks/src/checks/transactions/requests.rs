@@ -69,9 +69,16 @@ impl Outcome<'_> {
             ValueOr(states.newest(), "none")
         );
         // After a failed write, Kafka's coordinator has another state than its log.
-        let own_write = states.newest_version().filter(|(stamp, _)| stamp.epoch == self.coordinator_epoch);
-        let why_failed = own_write.zip(exchange.partition).and_then(|((stamp, state), partition)| {
-            exchange.model.why_write_may_have_failed(partition, stamp.offset, [stamp.at, exchange.now], state.timeout)
+        let why_failed = states.newest_version().zip(exchange.partition).and_then(|((stamp, state), partition)| {
+            let times = [stamp.at, exchange.now];
+            let why_fenced = exchange.model.why_fence_may_be_unwritten(partition, times);
+            if state.phase == Phase::Ongoing && why_fenced.is_some() {
+                return why_fenced;
+            }
+            if stamp.epoch != self.coordinator_epoch {
+                return None;
+            }
+            exchange.model.why_write_may_have_failed(partition, stamp.offset, times, state.timeout)
         });
         if FATAL_ERRORS.contains(error) {
             exchange.require_unless(!states.all(is_valid), why_failed, CURRENT_PRODUCER_REJECTED, detail);
