@@ -146,6 +146,10 @@ public class Client {
         }
     }
 
+    public void abortTransaction(String topic) {
+        producers.get(topic).abortTransaction();
+    }
+
     /** Sends to partition 0. The default producer is idempotent and uses acks=all. */
     public void send(String topic, String key, String value) {
         if (!producers.containsKey(topic)) createProducer(topic, Map.of());
@@ -168,11 +172,15 @@ public class Client {
         return acknowledged;
     }
 
-    /** Reads the keys and values of partition 0 up to its high watermark. */
+    /** Reads the committed keys and values of partition 0 up to its last stable offset. */
     public Object read(String topic, boolean checkCrcs) throws TimeoutException {
         var partition = new TopicPartition(topic, 0);
         var records = new ArrayList<List<String>>();
-        var properties = Map.of("auto.offset.reset", "earliest", "fetch.max.wait.ms", 50, "check.crcs", checkCrcs);
+        var properties = Map.of(
+            "auto.offset.reset", "earliest",
+            "isolation.level", "read_committed",
+            "fetch.max.wait.ms", 50,
+            "check.crcs", checkCrcs);
         try (var consumer = createConsumer(properties)) {
             consumer.assign(List.of(partition));
             long end = consumer.endOffsets(List.of(partition)).get(partition);
