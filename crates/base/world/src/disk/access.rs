@@ -162,12 +162,21 @@ impl Inner {
         let of_files = self.faults.of_files.iter().map(|(fault, files)| (*fault, matches_operation(files))).collect();
         let descriptor = if matches!(op, DiskOp::Open { .. }) { self.check_descriptors(disk.host) } else { Ok(()) };
         let should_pack = self.counters.bytes_written > PACKING_THRESHOLD_BYTES;
+        let write_back = self.hardware.drive(disk.host).map(|drive| drive.write_back_age());
 
         let device = self.device_mut(disk.host, &disk.device);
         device.active_faults.of_files = of_files;
         let touched = Touched::default();
-        let operation =
-            Operation { world, host: disk.host, device_name: &disk.device, device, now, should_pack, touched };
+        let operation = Operation {
+            world,
+            host: disk.host,
+            device_name: &disk.device,
+            device,
+            now,
+            should_pack,
+            write_back,
+            touched,
+        };
         operation.perform(op, descriptor)
     }
 

@@ -8,6 +8,8 @@
 //! 2. It submits an fsync, which seals that layer. A further write starts a second layer.
 //! 3. The fsync completes, and the first layer is dropped. A power loss can now undo only the second.
 //!
+//! A modelled drive also writes old pages back without an fsync, so its files start a new layer from time to time.
+//!
 //! The pages that a failed fsync has dropped ([`Lost`]) lie below all layers. The page cache still shows them, but no
 //! later fsync writes them.
 
@@ -40,8 +42,7 @@ pub(crate) struct File {
     pub len: u64,
     /// The content below this position has been compressed as far as possible.
     pub packed: u64,
-    /// The writes that are not durable, oldest first. All layers but the last are sealed, because their fsyncs are in
-    /// progress.
+    /// The writes that are not durable, oldest first. Only the last layer takes further writes.
     pub layers: VecDeque<Layer>,
     /// The pages that a failed fsync dropped and that have not been written again.
     pub lost: Option<Lost>,
@@ -55,6 +56,8 @@ pub(crate) struct File {
     pub handles: u32,
     /// The time at which the file's last operation completes.
     pub last_op_done_at: u64,
+    /// The start of the period of [`Self::write_back`] in which the file was last changed.
+    pub period_began_at: u64,
 }
 
 /// The writes between two fsyncs.
@@ -64,6 +67,8 @@ pub(crate) struct Layer {
     pub sync_id: Option<u64>,
     /// Whether a lying fsync has reported this layer as durable.
     pub is_reported_durable: bool,
+    /// The [`File::period_began_at`] of its writes.
+    pub period_began_at: u64,
     pub len_before: u64,
     pub dirty: Ranges,
     /// The bytes that the writes have overwritten.
@@ -168,8 +173,9 @@ impl File {
 
     /// Records in the current layer what is in `from..to`, before that is overwritten.
     fn save_for_undo(&mut self, from: u64, to: u64) {
-        if self.layers.back().is_none_or(|layer| layer.sync_id.is_some()) {
+        if self.layers.back().is_none_or(|it| it.sync_id.is_some() || it.period_began_at != self.period_began_at) {
             self.layers.push_back(Layer {
+                period_began_at: self.period_began_at,
                 sync_id: None,
                 is_reported_durable: false,
                 len_before: self.len,
@@ -197,13 +203,20 @@ impl File {
         });
     }
 
-    /// Seals the current layer, because an fsync has been submitted for it.
+    /// Seals the layers for which an fsync has just been submitted.
     pub fn seal(&mut self, sync_id: u64) {
-        if let Some(layer) = self.layers.back_mut()
-            && layer.sync_id.is_none()
-        {
+        for layer in self.layers.iter_mut().rev().take_while(|layer| layer.sync_id.is_none()) {
             layer.sync_id = Some(sync_id);
         }
+    }
+
+    /// Makes the writes durable that are older than `age`. Like Linux, it looks six times in that time. The pages that
+    /// a faulty drive has lied about or dropped stay as they are.
+    pub fn write_back(&mut self, now: u64, age: u64) {
+        let period = (age / 6).max(1);
+        self.period_began_at = now - now % period;
+        let is_old = |layer: &mut Layer| layer.period_began_at + period + age <= now && layer.sync_id.is_none();
+        while self.lost.is_none() && self.layers.pop_front_if(is_old).is_some() {}
     }
 
     /// Drops the layers that a completed fsync has made durable.

@@ -48,6 +48,8 @@ pub(super) struct Operation<'a> {
     pub now: u64,
     /// Whether to compress the file's content after a write.
     pub should_pack: bool,
+    /// The age at which the drive writes pages back, if it is modelled.
+    pub write_back: Option<u64>,
     pub touched: Touched,
 }
 
@@ -112,6 +114,7 @@ impl Operation<'_> {
         self.touched.position = at;
         self.touched.bytes = bytes;
         check_writable(sim)?;
+        self.write_back(sim.file);
         let result = self.device.write(sim.file, at, data);
         if self.should_pack {
             self.device.file(sim.file).pack(at + bytes);
@@ -135,8 +138,15 @@ impl Operation<'_> {
         self.device.check_faults(Cost::Write)?;
         self.device.check_room(growth)?;
         sim.truncations.fetch_add(1, Relaxed);
+        self.write_back(sim.file);
         self.device.file(sim.file).set_len(len);
         Ok(DiskOutput::Done)
+    }
+
+    fn write_back(&mut self, file: u64) {
+        if let Some(age) = self.write_back {
+            self.device.file(file).write_back(self.now, age);
+        }
     }
 
     fn file_len(&mut self, open: OpenFile) -> DiskOutput {

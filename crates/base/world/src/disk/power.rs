@@ -1,7 +1,8 @@
 //! The effect of a power loss on a disk.
 //!
-//! Fsynced data survives. Every other 4 KiB page ends up old, new, or torn between the units that a drive writes
-//! atomically. A file's unsynced length is also lost or kept. Unsynced directory changes are undone from some point on.
+//! Fsynced data survives, and so does what a modelled drive has written back. Every other 4 KiB page ends up old, new,
+//! or torn between the units that a drive writes atomically. A file's unsynced length is also lost or kept. Unsynced
+//! directory changes are undone from some point on.
 
 use std::sync::Arc;
 
@@ -26,8 +27,14 @@ impl Inner {
         self.end_process(host, End::Lost, false);
         let now = self.now;
         let mut loss = PowerLoss::default();
+        let write_back = self.hardware.drive(host).map(|drive| drive.write_back_age());
         let state = self.host_mut(host);
         for (name, device) in &mut state.devices {
+            if let Some(age) = write_back {
+                for file in device.files.values_mut() {
+                    file.write_back(now, age);
+                }
+            }
             device.power_loss(now, name, lose, torn_write, &mut loss);
         }
 

@@ -104,6 +104,10 @@ impl Drive {
         }
     }
 
+    pub const fn write_back_age(&self) -> u64 {
+        self.profile.write_back
+    }
+
     /// Simulates the background write-back that would have started before `now`.
     pub fn catch_up(&mut self, now: u64) {
         while let Some(&(since, file)) = self.aging.front() {

@@ -7,7 +7,10 @@ use std::time::Duration;
 
 use crate::support::{MS, S, US, read, zeros};
 use runtime::{Address, Env, OpenMode};
-use world::{Account, CpuProfile, DiskFault, Drive, DriveProfile, MachineProfile, Quantiles, Stop, World, below};
+use world::{
+    Account, CpuProfile, DiskFault, Drive, DriveProfile, Lose, MachineProfile, ProcessFault, Quantiles, Stop, World,
+    below,
+};
 
 const MIB: u64 = 1 << 20;
 
@@ -103,21 +106,43 @@ fn busy_tasks_share_the_cores_equally_and_take_over_those_of_a_paused_or_killed_
     });
 }
 
+fn with_page_cache() -> MachineProfile {
+    let drive = DriveProfile {
+        read_bytes_per_second: 50 * MIB,
+        write_bytes_per_second: 100 * MIB,
+        iops: 1_000,
+        queue: 1,
+        sync: Quantiles::fixed(2 * MS),
+        dirty: 20 * MIB,
+        write_back: 30 * S,
+        cache: 50 * MIB,
+    };
+    MachineProfile { drive: Some(drive), ..MachineProfile::default() }
+}
+
+#[test]
+fn a_power_failure_spares_what_the_drive_has_written_back() {
+    World::run(1, async |world| {
+        let host = world.add_host("a");
+        world.place(host, "a", with_page_cache());
+        let env = world.start(host);
+        let disk = env.disk("data");
+        let file = disk.open("log", OpenMode::Create).await.unwrap();
+        for _ in 0..100 {
+            disk.append(&file, zeros(4096)).await.unwrap();
+            env.sleep(Duration::from_secs(1)).await;
+        }
+
+        world.apply(ProcessFault::PowerOff { hosts: vec![host], lose: Lose::Unsynced, torn_write: None });
+        let kept_seconds = world.start(host).disk("data").read_all("log").await.unwrap().len() / 4096;
+        assert!((65..=70).contains(&kept_seconds), "{kept_seconds}");
+    });
+}
+
 #[test]
 fn page_cache_absorbs_writes_up_to_its_dirty_limit_and_the_drive_writes_each_byte_once() {
     World::run(1, async |world| {
-        let drive = DriveProfile {
-            read_bytes_per_second: 50 * MIB,
-            write_bytes_per_second: 100 * MIB,
-            iops: 1_000,
-            queue: 1,
-            sync: Quantiles::fixed(2 * MS),
-            dirty: 20 * MIB,
-            write_back: 30 * S,
-            cache: 50 * MIB,
-        };
-        let disk =
-            start(&world, "a", "a", MachineProfile { drive: Some(drive), ..MachineProfile::default() }).disk("data");
+        let disk = start(&world, "a", "a", with_page_cache()).disk("data");
         let file = disk.open("log", OpenMode::Create).await.unwrap();
         let block = zeros(MIB as usize);
         let mut last = 0;
