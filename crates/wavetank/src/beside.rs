@@ -1,26 +1,37 @@
 //! Reads the files that a scenario names.
 
-use std::path::Path;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 
 use scenario::deployed::Deployment;
-use scenario::{Files, Problems, Setting, Source, Spanned, code};
+use scenario::{CURRENT_FOLDER, FileError, Files, Problems, Setting, Source, Spanned, code};
 use server::properties::placeholders::{Providers, is_of_providers};
 use user_files::input;
 
 /// The files beside a scenario, or else in the current folder.
 pub struct Beside<'a>(pub &'a Path);
 
+impl Beside<'_> {
+    /// A path whose state cannot be read counts as found, so that the user learns of the error.
+    fn find(&self, name: &str) -> Option<PathBuf> {
+        let candidates = match name.strip_prefix(CURRENT_FOLDER) {
+            Some(relative) => vec![std::path::absolute(relative).ok()?],
+            None => vec![self.0.with_file_name(name), name.into()],
+        };
+        let is_missing = |error: io::Error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory);
+        candidates.into_iter().find(|path| !path.symlink_metadata().is_err_and(is_missing))
+    }
+}
+
 impl Files for Beside<'_> {
-    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
-        let found = [self.0.with_file_name(name), name.into()].into_iter().find(|path| path.is_file());
-        let path = found.ok_or("there is no such file beside the scenario or in the current folder")?;
-        let bytes = input::read(&path, input::SCENARIO_MAX).map_err(|error| error.to_string())?;
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), FileError> {
+        let path = self.find(name).filter(|path| !path.is_dir()).ok_or(FileError::NotFound)?;
+        let bytes = input::read(&path, input::SCENARIO_MAX).map_err(|why| FileError::Unreadable(why.to_string()))?;
         Ok((path.display().to_string(), bytes))
     }
 
     fn locate(&self, name: &str) -> Option<String> {
-        let found = [self.0.with_file_name(name), name.into()].into_iter().find(|path| path.exists())?;
-        Some(std::path::absolute(found).ok()?.display().to_string())
+        Some(std::path::absolute(self.find(name)?).ok()?.display().to_string())
     }
 
     fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting> {

@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use scenario::quoted;
 use scenario::traced::APACHE_KAFKA;
+use scenario::{CURRENT_FOLDER, quoted};
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct ClusterOptions {
@@ -35,17 +35,19 @@ pub struct ClusterOptions {
 impl ClusterOptions {
     /// The `--set` options that these options stand for.
     pub fn sets(&self) -> Vec<String> {
-        let config = self.config.as_deref().map(|path| format!("cluster.properties={}", quoted(&absolute(path))));
+        let config =
+            self.config.as_deref().map(|path| format!("cluster.properties={}", quoted(&from_current_folder(path))));
         let brokers = self.brokers.map(|brokers| format!("cluster.brokers={brokers}"));
         let profile = self.profile.as_deref().map(|name| {
             // The names of instances have dots too. An unknown size should get a suggestion, not "no such file".
             let is_instance = name.ends_with("large") || scenario::profile_names().any(|known| known == name);
             let is_path = name.contains('/') || name.contains('.') && !is_instance;
             let is_file = !name.starts_with("file:") && (is_path || Path::new(name).is_file());
-            let value = if is_file { format!("file:{}", absolute(Path::new(name))) } else { name.to_owned() };
+            let value =
+                if is_file { format!("file:{}", from_current_folder(Path::new(name))) } else { name.to_owned() };
             format!("hardware.profile={}", quoted(&value))
         });
-        let driver = self.driver.as_deref().map(|path| format!("driver={}", absolute(path)));
+        let driver = self.driver.as_deref().map(|path| format!("driver={}", from_current_folder(path)));
         let broker = self.broker.as_deref().map(|path| format!("cluster.broker={}", broker_value(path)));
         let next = self.next_broker.as_deref().map(|path| format!("cluster.next_broker={}", broker_value(path)));
         let skip_faults = self.skip_faults.then(|| "cluster.skip_faults=true".to_owned());
@@ -54,10 +56,12 @@ impl ClusterOptions {
 }
 
 fn broker_value(path: &Path) -> String {
-    quoted(&if path == Path::new(APACHE_KAFKA) { APACHE_KAFKA.to_owned() } else { absolute(path) })
+    quoted(&if path == Path::new(APACHE_KAFKA) { APACHE_KAFKA.to_owned() } else { from_current_folder(path) })
 }
 
-/// Makes a path from the command line absolute, because a scenario resolves relative paths against its own folder.
-fn absolute(path: &Path) -> String {
-    std::path::absolute(path).as_deref().unwrap_or(path).display().to_string()
+/// Spells a path from the command line for a scenario, which would look for it in its own folder first. A relative path
+/// stays relative, so that the commands in a report work in another checkout.
+fn from_current_folder(path: &Path) -> String {
+    let prefix = if path.is_relative() { CURRENT_FOLDER } else { "" };
+    format!("{prefix}{}", path.display())
 }

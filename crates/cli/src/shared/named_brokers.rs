@@ -3,6 +3,8 @@
 //! A broker file has shell commands, and the folder of a Kafka release has code. Scenarios, tokens and run folders are
 //! passed around as data, so none of them may choose such a program. Only `apache-kafka` is built in.
 
+use std::path::Path;
+
 use report::shell_word;
 use scenario::traced::APACHE_KAFKA;
 use scenario::{Reading, Rejection, Scenario, code, quoted};
@@ -56,6 +58,13 @@ pub(crate) fn sets_of(scenario: &Scenario) -> Vec<String> {
 
 /// The options with which a suggested command may run them, each preceded by a space.
 pub(crate) fn options_of(scenario: &Scenario) -> String {
-    let option = |key: &BrokerKey| Some(format!(" {} {}", key.option, shell_word(&key.program_of(scenario)?)));
+    let option = |key: &BrokerKey| Some(format!(" {} {}", key.option, shell_word(&shorten(key.program_of(scenario)?))));
     KEYS.iter().filter_map(option).collect()
+}
+
+/// Makes a path below the current folder relative, so that it holds in another checkout too.
+fn shorten(path: String) -> String {
+    let current = std::path::absolute(".").unwrap_or_default();
+    let relative = Path::new(&path).strip_prefix(current).map(|rest| format!("./{}", rest.display()));
+    relative.unwrap_or(path)
 }

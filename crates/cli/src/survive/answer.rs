@@ -262,7 +262,7 @@ fn describe_stopped(scenario: &Scenario, unserved: &[String], max_width: usize) 
 }
 
 fn longest_outage_us<'a>(runs: impl IntoIterator<Item = &'a FinishedRun>) -> Option<f64> {
-    runs.into_iter().filter_map(|run| run.line.figures.get("outage").copied()).reduce(f64::max)
+    runs.into_iter().filter_map(|run| Some(run.line.amount("outage")?.value)).reduce(f64::max)
 }
 
 /// The longest outage of these runs. If writes stay stopped in one, it is a lower bound, and the cell has no number.

@@ -2,9 +2,9 @@
 
 use collections::SortedSet;
 use scenario::deployed::{
-    DeployedNode, DeployedTopic, Deployment, LAST_WITH_ZOOKEEPER, MAX_BROKERS, Version, feature_levels, implied,
+    DeployedNode, DeployedTopic, Deployment, LAST_WITH_ZOOKEEPER, MAX_BROKERS, Version, implied, older_defaults,
 };
-use scenario::yaml::Node;
+use scenario::yaml::{Node, Value};
 use scenario::{Problems, Remarks, Setting, Spanned, code};
 
 use crate::values::{Expanded, parse_version};
@@ -48,6 +48,29 @@ const ALLOWED: &[&str] = &[
 /// Only operators that no longer run Kafka 3 allow these. A file does not show the version of its operator.
 const ALLOWED_LATELY: [&str; 3] =
     ["broker.heartbeat.interval.ms", "broker.session.timeout.ms", "controller.socket.timeout.ms"];
+
+/// The keys of `spec.kafka` and of a pool that are read, or that change no answer.
+const UNDERSTOOD_KEYS: &[&str] = &[
+    "affinity",
+    "brokerRackInitImage",
+    "config",
+    "image",
+    "jmxOptions",
+    "listeners",
+    "livenessProbe",
+    "logging",
+    "metadataVersion",
+    "metrics",
+    "metricsConfig",
+    "rack",
+    "readinessProbe",
+    "replicas",
+    "roles",
+    "storage",
+    "template",
+    "tolerations",
+    "version",
+];
 
 /// The labels with which Kubernetes marks the zone of a node.
 const ZONE_LABELS: [&str; 2] = ["topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone"];
@@ -121,6 +144,9 @@ pub(super) fn read(documents: &[Node], problems: &mut Problems) -> Option<Deploy
 
     for spec in pools.iter().map(|pool| pool.spec).chain([kafka]) {
         record_ignored(spec, &mut deployment.remarks);
+    }
+    if deployment.version.is_none_or(|version| version >= (4, 0)) {
+        deployment.remarks.details.push("that an upgraded cluster keeps its old feature levels".to_owned());
     }
     for kind in ["KafkaUser", "KafkaRebalance"] {
         if !of_cluster(kind).is_empty() {
@@ -232,7 +258,7 @@ fn add_nodes(
 }
 
 fn settings_of(kafka: &Node, version: Option<Version>, remarks: &mut Remarks) -> Vec<Setting> {
-    let mut settings = version.map(feature_levels).unwrap_or_default();
+    let mut settings = version.map(older_defaults).unwrap_or_default();
     let may_have_new_operator =
         kafka.text(&["version"]).and_then(parse_version).or(version).is_none_or(|it| it >= (4, 0));
     for (name, value) in kafka.get(&["config"]).map(Node::entries).unwrap_or_default() {
@@ -244,10 +270,19 @@ fn settings_of(kafka: &Node, version: Option<Version>, remarks: &mut Remarks) ->
             continue;
         }
 
-        let text = value.text(&[]).unwrap_or_default().to_owned();
-        settings.push((name.clone(), Spanned::new(text, value.span.clone())));
+        settings.push((name.clone(), Spanned::new(text_of(value), value.span.clone())));
     }
     settings
+}
+
+/// The operator joins a list with commas. A map becomes a text that no property accepts, so that it is reported.
+fn text_of(value: &Node) -> String {
+    match &value.value {
+        Value::Null => String::new(),
+        Value::Scalar { text, .. } => text.clone(),
+        Value::List(items) => Vec::from_iter(items.iter().map(text_of)).join(","),
+        Value::Map(_) => "{...}".to_owned(),
+    }
 }
 
 fn topic_of(resource: &Node) -> DeployedTopic {
@@ -255,10 +290,10 @@ fn topic_of(resource: &Node) -> DeployedTopic {
     let config = resource.get(&["spec", "config"]).map(Node::entries).unwrap_or_default().iter();
     DeployedTopic {
         name: name.unwrap_or_default().to_owned(),
-        partitions: resource.text(&["spec", "partitions"]).map(str::to_owned),
-        replicas: resource.text(&["spec", "replicas"]).map(str::to_owned),
+        partitions: resource.get(&["spec", "partitions"]).map(text_of),
+        replicas: resource.get(&["spec", "replicas"]).map(text_of),
         has_assignment: false,
-        config: config.filter_map(|(name, value)| Some((name.value.clone(), value.text(&[])?.to_owned()))).collect(),
+        config: config.map(|(name, value)| (name.value.clone(), text_of(value))).collect(),
     }
 }
 
@@ -271,11 +306,13 @@ fn log_dirs(pool: &Node) -> Option<Setting> {
 
 /// Names the keys of `spec.kafka` or of a pool that could change an answer, and are not read.
 fn record_ignored(spec: &Node, remarks: &mut Remarks) {
-    let present = |keys: &[&str]| {
-        Vec::from_iter(keys.iter().filter(|key| spec.get(&[**key]).is_some()).map(|key| format!("`{key}`")))
-    };
-    remarks.ignored.extend(present(&["quotas", "tieredStorage"]));
-    remarks.details.extend(present(&["resources", "jvmOptions", "authorization"]));
+    for (key, _) in spec.entries() {
+        match key.value.as_str() {
+            key if UNDERSTOOD_KEYS.contains(&key) => {}
+            key @ ("resources" | "jvmOptions" | "authorization") => remarks.details.push(format!("`{key}`")),
+            key => remarks.ignored.push(format!("`{key}`")),
+        }
+    }
     // Strimzi always encrypts replication.
     remarks.details.push("the listeners' TLS and authentication".to_owned());
 

@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 use scenario::deployed::Deployment;
-use scenario::{Files, Problems, Reading, Rejection, Scenario, Setting, Source, Spanned, node};
+use scenario::{FileError, Files, Problems, Reading, Rejection, Scenario, Setting, Source, Spanned, node};
 
 const SCENARIO: &str = r#"schema = 2
 name = "base"
@@ -22,8 +22,8 @@ const REBALANCE_DELAY: &str = "group.initial.rebalance.delay.ms";
 struct Folder<'a>(&'a [(&'a str, &'a str)]);
 
 impl Files for Folder<'_> {
-    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
-        let (path, text) = self.0.iter().find(|(path, _)| *path == name).ok_or("no such file")?;
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), FileError> {
+        let (path, text) = self.0.iter().find(|(path, _)| *path == name).ok_or(FileError::NotFound)?;
         Ok(((*path).to_owned(), (*text).into()))
     }
 
@@ -180,6 +180,72 @@ fn a_command_can_override_properties_and_create_topics() {
 
     let edits = service("apache/kafka", "command: sh -c 'sed -i s/a/b/ /etc/kafka/x && /etc/kafka/docker/run'");
     assert!(depends_on(&read_yaml(&edits), "`command`"));
+}
+
+#[test]
+fn a_call_of_a_tool_is_applied_or_harmless_or_a_condition() {
+    let with_call = |call: &str| {
+        let script = format!("kafka-topics --bootstrap-server kafka-a --create --topic audit; {call}");
+        let set_up = format!("  setup: {{ image: apache/kafka, command: '{script}' }}\n");
+        read_yaml(&(nodes("apache/kafka", &["broker,controller"]) + &set_up))
+    };
+    let altered =
+        with_call("kafka-configs --alter --topic audit --add-config cleanup.policy=[compact,delete],flush.ms=5");
+    let config = &altered.topic("audit").unwrap().config;
+    assert_eq!((&*config["cleanup.policy"], &*config["flush.ms"]), ("compact,delete", "5"));
+
+    for (call, is_condition) in [
+        ("kafka-configs.sh --alter --entity-type topics --entity-name audit --add-config flush.ms=5", false),
+        ("kafka-configs.sh --alter --entity-type topics --entity-name other --add-config flush.ms=5", true),
+        ("kafka-configs.sh --alter --entity-type brokers --entity-default --add-config min.insync.replicas=3", true),
+        ("kafka-topics --alter --topic audit --partitions 9", true),
+        ("kafka-topics --bootstrap-server kafka-a --list", false),
+        ("kafka-storage format -t abc -c server.properties --ignore-formatted", false),
+        ("kafka-storage format -t abc -c server.properties --release-version 3.7", true),
+        ("kafka-reassign-partitions --execute", true),
+        ("rpk topic create orders", true),
+    ] {
+        assert_eq!(depends_on(&with_call(call), call.split([' ', '.']).next().unwrap()), is_condition, "{call}");
+    }
+}
+
+#[test]
+fn the_controller_decides_the_defaults_of_topics() {
+    let yaml = nodes("apache/kafka", &["controller", "broker", "broker"]);
+    let with_two_replicas = |role: &str| {
+        let yaml = yaml.replace(&format!("'{role}'"), &format!("'{role}', KAFKA_DEFAULT_REPLICATION_FACTOR: 2"));
+        read_with_group(&yaml, "classic").scenario
+    };
+    assert_eq!([with_two_replicas("broker"), with_two_replicas("controller")].map(|it| replicas(&it, "t")), [1, 2]);
+    assert!(depends_on(&with_two_replicas("broker"), "default.replication.factor"));
+}
+
+#[test]
+fn an_unreadable_file_and_an_old_release_are_conditions() {
+    let yaml = nodes("apache/kafka:3.9.0", &["broker,controller"; 3]);
+    assert_eq!(read_yaml(&yaml).availability_conditions(), [""; 0]);
+    for name in [".env", "compose.override.yaml"] {
+        assert!(depends_on(&read(&[("compose.yaml", &yaml), (name, "A=1\nB\0=\x002\0")]), name), "{name}");
+    }
+    assert!(depends_on(&read_yaml(&yaml.replace("environment", "env_file: ssl.env, environment")), "ssl.env"));
+    assert!(depends_on(&read_yaml(&yaml.replace("3.9.0", "3.7.0")), "Kafka 3.7"));
+}
+
+#[test]
+fn a_file_that_many_services_extend_counts_once() {
+    let base = format!("x-notes: '{}'\nservices: {{ base: {{ image: nginx }} }}", "-".repeat(500_000));
+    let services =
+        (0..200).map(|number| format!("  app{number}: {{ extends: {{ file: base.yaml, service: base }} }}\n"));
+    let yaml = nodes("apache/kafka", &["broker,controller"]) + &String::from_iter(services);
+    assert_eq!(read(&[("compose.yaml", &yaml), ("base.yaml", &base)]).cluster.brokers, 1);
+}
+
+#[test]
+fn strimzi_joins_a_list_and_an_unknown_key_is_a_condition() {
+    let scenario =
+        read_yaml(&strimzi("config: { log.cleanup.policy: [compact, delete] }, novelty: 1", &[("north", 3)]));
+    assert_eq!(property(&scenario, "log.cleanup.policy"), Some("compact,delete"));
+    assert!(depends_on(&scenario, "novelty"));
 }
 
 #[test]

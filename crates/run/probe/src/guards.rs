@@ -237,6 +237,13 @@ pub const GUARDS: &[Guard] = &[
          quorum is lost if it restarts before the other voter has the record",
     )
     .reproduced(),
+    guard(
+        "batch-above-segment",
+        Risk::Outage,
+        "A follower copied a batch that is larger than `segment.bytes`. Kafka's follower fails for good, so it never \
+         joins the ISR and a reassignment never ends",
+    )
+    .reproduced(),
     guard("full-metadata-disk", Risk::Outage, "The metadata log waited for disk space. A Kafka node exits"),
     guard(
         "corrupt-snapshot",

@@ -71,8 +71,8 @@ pub use model::{
     Allow, Arrivals, Cluster, DiskSpec, Expect, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load, Pace, Phase,
     Produce, Reach, Scenario, Timers, Topic, Work, client_host, initial_load,
 };
-pub use parse::include::Files;
 pub use parse::include::deployment::model as deployed;
+pub use parse::include::{CURRENT_FOLDER, FileError, Files};
 pub use parse::presets::{describe_profiles, profile_names};
 pub use parse::property::Setting;
 pub use parse::reader::added::BadAddition;

@@ -1,15 +1,15 @@
-//! Finds what matters in the command of a container: how it starts Kafka, and which topics it creates.
+//! Finds what matters in the command of a container: how it starts Kafka, and which tools it calls.
 //!
 //! A command is often a script inside `sh -c`. Property values and topic names have no spaces, so the text is split
 //! into words without regard to its quotes.
-
-use scenario::deployed::DeployedTopic;
 
 use super::service::file_name;
 use super::variables::{self, Budget, Variables};
 
 const SERVER: &str = "kafka-server-start";
-const TOPICS_TOOL: &str = "kafka-topics";
+pub(super) const TOPICS_TOOL: &str = "kafka-topics";
+/// Other programs that administer Kafka.
+const OTHER_TOOLS: [&str; 5] = ["rpk", "kafkactl", "kaf", "topicctl", "jikkou"];
 /// Programs that only run the words after them.
 const LAUNCHERS: [&str; 4] = ["sh", "bash", "exec", "env"];
 /// Programs that cannot change a property.
@@ -105,29 +105,34 @@ impl Command {
         values.filter_map(|value| value.split_once('='))
     }
 
-    /// The topics of each `kafka-topics --create`.
-    pub(crate) fn created_topics(&self) -> Vec<DeployedTopic> {
-        let mut topics = Vec::new();
-        // Folded YAML can put several calls into one line.
-        let calls =
-            self.statements.iter().flat_map(|words| words.split(|word| program_name(word) == TOPICS_TOOL).skip(1));
-        for words in calls.filter(|words| words.iter().any(|word| word == "--create")) {
-            let option = |name| option_values(words, name).pop().map(str::to_owned);
-            let config = option_values(words, "--config").into_iter().filter_map(|it| it.split_once('='));
-            topics.push(DeployedTopic {
-                name: option("--topic").unwrap_or_default(),
-                partitions: option("--partitions"),
-                replicas: option("--replication-factor"),
-                has_assignment: option("--replica-assignment").is_some(),
-                config: config.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
-            });
+    /// Each call of a tool that may talk to Kafka, with its arguments.
+    pub(crate) fn tool_calls(&self) -> Vec<(&str, &[String])> {
+        let mut calls = Vec::new();
+        for words in &self.statements {
+            // Folded YAML can put several calls into one line.
+            let mut starts = (0..words.len()).filter(|index| is_tool_at(words, *index)).peekable();
+            while let Some(start) = starts.next() {
+                let end = starts.peek().copied().unwrap_or(words.len());
+                calls.push((program_name(&words[start]), &words[start + 1..end]));
+            }
         }
-        topics
+        calls
     }
 }
 
+/// Hosts and topics often have names like those of Kafka's tools, but they follow an option or end a statement.
+fn is_tool_at(words: &[String], index: usize) -> bool {
+    let name = program_name(&words[index]);
+    let is_word = name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '-');
+    let is_value = index > 0 && words[index - 1].starts_with("--") && !words[index].ends_with(".sh");
+    let has_options = words[index + 1..].iter().any(|word| word.starts_with('-'));
+    name == TOPICS_TOOL
+        || OTHER_TOOLS.contains(&name)
+        || name.starts_with("kafka-") && is_word && !is_value && has_options
+}
+
 /// The values of `--option VALUE` and `--option=VALUE`.
-fn option_values<'a>(words: &'a [String], option: &str) -> Vec<&'a str> {
+pub(super) fn option_values<'a>(words: &'a [String], option: &str) -> Vec<&'a str> {
     let mut values = Vec::new();
     for (index, word) in words.iter().enumerate() {
         match word.strip_prefix(option) {

@@ -5,13 +5,14 @@ use std::ops::Range;
 
 use collections::SortedMap;
 use config::names::{self, Standing};
-use scenario::deployed::{self, DeployedNode, DeployedTopic, LAST_WITH_ZOOKEEPER, Version, feature_levels};
+use scenario::deployed::{self, DeployedNode, DeployedTopic, LAST_WITH_ZOOKEEPER, Version, older_defaults};
 use scenario::{Problems, Remarks, Setting, Source, Spanned, code, ignored_server_property};
 
 use super::command::Command;
 use super::images::{self, Base, Image, TOPICS_SEPARATOR};
 use super::project::Loader;
 use super::service::{MountSource, Service, file_name};
+use super::tools::SetUp;
 use super::variables::Variables;
 use crate::values::Expanded;
 
@@ -137,7 +138,7 @@ impl<'a> Container<'a> {
         if has_zookeeper {
             version = Some(LAST_WITH_ZOOKEEPER);
         }
-        let levels = version.into_iter().flat_map(feature_levels);
+        let levels = version.into_iter().flat_map(older_defaults);
         settings.splice(..0, levels.map(|(name, value)| implied(&name.value, &value.value)));
         let last_of_each = SortedMap::from_iter(settings.into_iter().map(|it| (it.name.clone(), it)));
 
@@ -384,14 +385,17 @@ impl<'a> Container<'a> {
         remarks.assume(image, text);
     }
 
-    /// The topics that the image, the command or a mounted script creates.
-    pub fn read_topics(&self, loader: &mut Loader<'_>, remarks: &mut Remarks) -> Vec<DeployedTopic> {
-        let mut topics = self.command.created_topics();
-        for script in self.command.words().filter(|word| word.ends_with(".sh")) {
+    /// Adds what the image, the commands or a mounted script do to the cluster.
+    pub fn read_set_up(&self, set_up: &mut SetUp, loader: &mut Loader<'_>, remarks: &mut Remarks) {
+        let name = &self.service.name;
+        let hooks = Command::parse(&self.service.hooks.join("\n"), &self.variables, &mut loader.budget);
+        set_up.add_calls(&self.command, name);
+        set_up.add_calls(&hooks, name);
+        for script in self.command.words().chain(hooks.words()).filter(|word| word.ends_with(".sh")) {
             // Only a script in a Kafka image is worth an assumption if it is missing.
             let mut of_script = Remarks::default();
             if let Some(source) = self.read_mounted(script, loader, &mut of_script) {
-                topics.extend(Command::parse(&source.text, &self.variables, &mut loader.budget).created_topics());
+                set_up.add_calls(&Command::parse(&source.text, &self.variables, &mut loader.budget), name);
             }
             if self.is_image_known {
                 remarks.append(of_script);
@@ -404,9 +408,8 @@ impl<'a> Container<'a> {
         {
             let separators = self.variables.get(TOPICS_SEPARATOR).map_or(",", |it| &it.text);
             let items = list.text.split(|letter| letter == '\n' || separators.contains(letter)).map(str::trim);
-            topics.extend(items.filter(|item| !item.is_empty()).map(topic_of));
+            set_up.created.extend(items.filter(|item| !item.is_empty()).map(topic_of));
         }
-        topics
     }
 }
 

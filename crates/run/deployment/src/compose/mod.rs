@@ -7,6 +7,7 @@ mod container;
 mod images;
 mod project;
 mod service;
+mod tools;
 mod variables;
 
 use collections::{SortedSet, StableSort};
@@ -18,25 +19,30 @@ use wording::counted;
 use container::{Container, assume_empty};
 use project::{Loader, Project};
 use service::Service;
-use variables::Budget;
+use tools::SetUp;
 
 /// `documents` are those of the file at `path`. `None` after an error.
 pub(super) fn read(path: &str, documents: Vec<Node>, files: &dyn Files, problems: &mut Problems) -> Option<Deployment> {
-    let mut loader = Loader { files, problems, budget: Budget::new() };
+    let mut loader = Loader::new(files, problems);
     let project = loader.load(path, documents)?;
     let mut deployment = Deployment::default();
     let mut containers = Vec::from_iter(project.services.iter().map(|service| Container::new(service, &mut loader)));
     select_profiles(&project, &mut containers, &mut deployment.remarks);
 
     let ensemble_size = containers.iter().map(Container::ensemble_size).max().unwrap_or(0);
+    let mut set_up = SetUp::default();
     for container in &containers {
-        deployment.topics.extend(container.read_topics(&mut loader, &mut deployment.remarks));
+        container.read_set_up(&mut set_up, &mut loader, &mut deployment.remarks);
         if container.is_node() {
             add_nodes(&mut deployment, container, ensemble_size, &mut loader)?;
         }
     }
     loader.check_budget()?;
+    set_up.apply_to(&mut deployment);
     record_other_files(&project, &containers, &mut deployment.remarks);
+    for path in &loader.unreadable {
+        assume_empty(path, &mut deployment.remarks);
+    }
 
     if deployment.nodes.is_empty() {
         let error = problems.whole(code::UNREADABLE, "this Docker Compose YAML has no Kafka broker");
@@ -160,6 +166,12 @@ fn complete_quorum(deployment: &mut Deployment, ensemble_size: usize) {
         let simulated = counted(deployment.nodes.iter().filter(|node| node.is_controller).count(), "voter");
         let text = format!("{simulated}, although the file's controllers do not match controller.quorum.voters");
         deployment.remarks.assume("controller.quorum.voters", text);
+    }
+
+    // A dynamic quorum gets its voters when the nodes are formatted, or from an administrator.
+    let is_dynamic = deployment.nodes.iter().any(|node| node.value("controller.quorum.bootstrap.servers").is_some());
+    if is_dynamic && listed.is_none() && present > 1 {
+        deployment.remarks.assume("the voters", format!("all {present} controllers are voters of the dynamic quorum"));
     }
 }
 

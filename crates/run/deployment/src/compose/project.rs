@@ -4,9 +4,10 @@
 //! Problems are shown in the user's file. What comes from another file stands at the place that names that file.
 
 use std::ops::Range;
+use std::rc::Rc;
 
 use scenario::yaml::{self, Value};
-use scenario::{Files, Problem, Problems, Severity, Source, code};
+use scenario::{FileError, Files, Problem, Problems, Severity, Source, code};
 
 use super::service::{ComposeFile, Node, Service, beside, file_name, is_reset};
 use super::variables::{self, Budget, Variables};
@@ -36,9 +37,17 @@ pub struct Loader<'a> {
     pub files: &'a dyn Files,
     pub problems: &'a mut Problems,
     pub budget: Budget,
+    /// The files that exist, but cannot be read.
+    pub unreadable: Vec<String>,
+    /// The files that `extends` has named, with the variables that were substituted in them.
+    bases: Vec<(String, Variables, Rc<[ComposeFile]>)>,
 }
 
-impl Loader<'_> {
+impl<'a> Loader<'a> {
+    pub fn new(files: &'a dyn Files, problems: &'a mut Problems) -> Self {
+        Self { files, problems, budget: Budget::new(), unreadable: Vec::new(), bases: Vec::new() }
+    }
+
     /// `documents` are those of the user's file at `path`.
     pub fn load(&mut self, path: &str, documents: Vec<yaml::Node>) -> Option<Project> {
         let mut project = Project::default();
@@ -74,14 +83,23 @@ impl Loader<'_> {
         Some(project)
     }
 
-    /// `None` if the file cannot be read, which is no error.
+    /// `None` if the file is missing or unreadable, which is no error. Every answer names the unreadable files.
     pub fn read(&mut self, path: &str) -> Option<Source> {
         if !self.budget.spend(STEP_BYTES) {
             return None;
         }
-        let (path, bytes) = self.files.read(path).ok()?;
-        self.budget.spend(bytes.len());
-        Some(Source::new(path, problem::decode_text(&bytes).ok()?.text))
+        let source = match self.files.read(path) {
+            Ok((path, bytes)) => {
+                self.budget.spend(bytes.len());
+                problem::decode_text(&bytes).ok().map(|decoded| Source::new(path, decoded.text))
+            }
+            Err(FileError::Unreadable(_)) => None,
+            Err(FileError::NotFound) => return None,
+        };
+        if source.is_none() {
+            self.unreadable.push(path.to_owned());
+        }
+        source
     }
 
     pub(crate) fn check_budget(&mut self) -> Option<()> {
@@ -264,12 +282,8 @@ impl Loader<'_> {
             self.check_depth(depth, extends)?;
             match extends.text(&["file"]).map(|name| file.resolve(name)) {
                 None => self.merge_base(service, extends, file, variables, depth + 1)?,
-                Some(path) => match self.read(&path) {
-                    Some(source) => {
-                        for other in self.parse(&source, &extends.span, variables)?.iter().take(1) {
-                            self.merge_base(service, extends, other, variables, depth + 1)?;
-                        }
-                    }
+                Some(path) => match self.read_base(&path, &extends.span, variables)?.first() {
+                    Some(other) => self.merge_base(service, extends, other, variables, depth + 1)?,
                     None => service.unread.push(path),
                 },
             }
@@ -279,6 +293,20 @@ impl Loader<'_> {
         self.check_budget()?;
         service.merge(definition, file, variables);
         Some(())
+    }
+
+    /// The documents of a file that a service extends, or none if it cannot be read. Many services share such a file.
+    fn read_base(&mut self, path: &str, span: &Range<usize>, variables: &Variables) -> Option<Rc<[ComposeFile]>> {
+        if let Some((.., documents)) = self.bases.iter().find(|known| known.0 == path && known.1 == *variables) {
+            return Some(Rc::clone(documents));
+        }
+
+        let documents: Rc<[ComposeFile]> = match self.read(path) {
+            Some(source) => self.parse(&source, span, variables)?.into(),
+            None => Rc::default(),
+        };
+        self.bases.push((path.to_owned(), variables.clone(), Rc::clone(&documents)));
+        Some(documents)
     }
 
     fn merge_base(

@@ -76,6 +76,8 @@ pub struct Service {
     pub file_variables: Variables,
     pub entrypoint: String,
     pub command: String,
+    /// The commands of `healthcheck` and `post_start`.
+    pub hooks: Vec<String>,
     pub volumes: Vec<Mount>,
     pub configs: Vec<Mount>,
     pub profiles: Vec<String>,
@@ -106,6 +108,8 @@ impl Service {
                 "env_file" => self.env_files.extend(values.iter().filter_map(|it| env_file_of(it, file))),
                 "entrypoint" => self.entrypoint = Vec::from_iter(texts()).join(" "),
                 "command" => self.command = Vec::from_iter(texts()).join(" "),
+                "healthcheck" => self.hooks.push(join_words(node, "test")),
+                "post_start" => self.hooks.extend(values.iter().map(|hook| join_words(hook, "command"))),
                 "volumes" => self.volumes.extend(values.iter().filter_map(|it| volume_of(it, file))),
                 "configs" => self.configs.extend(values.iter().filter_map(|it| config_of(it, file))),
                 "profiles" => self.profiles.extend(texts().map(str::to_owned)),
@@ -190,6 +194,11 @@ impl Service {
 
 pub fn is_reset(node: &Node) -> bool {
     node.tag.as_deref() == Some("reset")
+}
+
+/// The command at a key, which is a text or a list of words.
+fn join_words(node: &Node, key: &str) -> String {
+    Vec::from_iter(node.one_or_more(&[key]).iter().filter_map(|word| word.text(&[]))).join(" ")
 }
 
 fn spanned_text(node: &Node) -> Option<Spanned<String>> {

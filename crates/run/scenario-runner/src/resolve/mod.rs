@@ -84,6 +84,7 @@ impl Resolver<'_> {
                 let clients = self.clients.iter().filter(|(_, own)| *own == rack).map(|(host, _)| host.clone());
                 self.cluster.rack(rack).into_iter().chain(clients).collect()
             }
+            NodeTerm::Nodes => self.cluster.hosts(),
             NodeTerm::There => self.there.map(str::to_owned).into_iter().collect(),
             NodeTerm::Except(inner) => {
                 let not = self.hosts(inner);

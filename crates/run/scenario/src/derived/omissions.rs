@@ -29,6 +29,8 @@ pub struct Remarks {
     pub(crate) hosts: Vec<String>,
     /// The topics that a deployment creates.
     pub(crate) topics: Vec<String>,
+    /// How each rate file was read.
+    pub(crate) rates: Vec<String>,
 }
 
 impl Remarks {
@@ -42,13 +44,14 @@ impl Remarks {
         self.details.extend(other.details);
         self.hosts.extend(other.hosts);
         self.topics.extend(other.topics);
+        self.rates.extend(other.rates);
     }
 }
 
 /// One kind of difference between the user's input and the simulated cluster.
 #[derive(Clone, Debug)]
 pub struct Omission {
-    /// `assumed`, `ignored`, `added` or `hosts`.
+    /// `assumed`, `ignored`, `added`, `hosts` or `rates`.
     pub label: &'static str,
     /// Never empty.
     pub items: Vec<String>,
@@ -87,10 +90,12 @@ impl Scenario {
 
     /// The subjects of the assumptions, and the ignored items, that could change which failures the cluster survives.
     pub fn availability_conditions(&self) -> Vec<String> {
-        let lists = [&self.notes.assumed_subjects, &self.notes.ignored, &self.cluster.ignored];
-        let mut items = lists.map(Phrases::as_slice).concat();
+        let ignored = [&self.notes.ignored, &self.cluster.ignored].into_iter().flat_map(Phrases::to_vec);
+        let mut items = self.notes.assumed_subjects.to_vec();
+        items.extend(ignored.filter(|item| may_affect_availability(item)));
+
         let mut seen = SortedSet::new();
-        items.retain(|item| may_affect_availability(item) && seen.insert(item.clone()));
+        items.retain(|item| seen.insert(item.clone()));
         items
     }
 
@@ -111,6 +116,7 @@ impl Scenario {
             Omission { label: "ignored", items: self.ignored() },
             Omission { label: "added", items: added },
             Omission { label: "hosts", items: self.notes.deployed_hosts.to_vec() },
+            Omission { label: "rates", items: self.notes.rates.to_vec() },
         ];
         all.into_iter().filter(|omission| !omission.items.is_empty()).collect()
     }
@@ -128,6 +134,7 @@ impl Scenario {
         self.notes.ignored_details.add_new(remarks.details);
         self.notes.deployed_hosts.add_new(remarks.hosts);
         self.notes.deployed_topics.add_new(remarks.topics);
+        self.notes.rates.add_new(remarks.rates);
     }
 
     pub(crate) fn record_ignored(&mut self, items: Vec<String>) {

@@ -63,7 +63,7 @@ impl Lint<'_> {
         let votes = |term: &NodeTerm| match term {
             NodeTerm::Host(host) => voters.contains(host),
             NodeTerm::Rack(rack) => self.scenario.cluster.rack(rack).iter().any(|host| voters.contains(host)),
-            NodeTerm::Controller | NodeTerm::Minority | NodeTerm::Majority => true,
+            NodeTerm::Controller | NodeTerm::Minority | NodeTerm::Majority | NodeTerm::Nodes => true,
             NodeTerm::Leader(..)
             | NodeTerm::Follower(..)
             | NodeTerm::Coordinator(_)

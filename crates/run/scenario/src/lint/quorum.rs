@@ -87,6 +87,7 @@ impl Lint<'_> {
             | NodeTerm::There => Down::Some(usize::from(combined)),
             NodeTerm::Minority => Down::Some(voters.len().saturating_sub(1) / 2),
             NodeTerm::Majority => Down::Some(voters.len() / 2 + 1),
+            NodeTerm::Nodes => Down::Some(voters.len()),
             NodeTerm::Except(inner) => match &**inner {
                 NodeTerm::Host(name) if combined => named(std::slice::from_ref(name), false),
                 NodeTerm::Rack(rack) if combined => named(&self.scenario.cluster.rack(rack), false),

@@ -19,6 +19,8 @@ pub struct InputNotes {
     pub(crate) deployed_hosts: Phrases,
     /// The topics that a deployment creates.
     pub(crate) deployed_topics: Phrases,
+    /// How each rate file was read.
+    pub(crate) rates: Phrases,
 }
 
 /// Phrases that are safe to print, because `?` replaces their control characters.

@@ -159,6 +159,8 @@ pub struct Cluster {
     pub broker: String,
     /// `next_broker`: the broker to which a `roll` can move the nodes, or empty.
     pub next_broker: String,
+    /// `broker_config`: the properties that such a broker gets unchanged. They win over `config`.
+    pub broker_config: BTreeMap<String, String>,
     /// `skip_faults`: the faults that cannot apply to `broker` are left out.
     pub skips_unsupported_faults: bool,
 }

@@ -25,6 +25,12 @@ pub(crate) fn read_properties(entries: &[Entry], of: PropertyOf, problems: &mut 
     read_checked(entries, of, &|name, value| property::check(of, name, value), problems)
 }
 
+/// The properties for another broker, which checks the values itself.
+pub(crate) fn portable_properties(entries: &[Entry], problems: &mut Problems) -> BTreeMap<String, String> {
+    let check = |name: &str, _: &str| if property::is_portable(name) { Ok(()) } else { Err(PropertyProblem::Name) };
+    read_checked(entries, PropertyOf::Node, &check, problems)
+}
+
 fn read_checked(
     entries: &[Entry],
     of: PropertyOf,

@@ -117,6 +117,32 @@ pub(crate) fn is_of_security_table(name: &str) -> bool {
     config::secure::acts_on(name) && !name.contains("max.connection")
 }
 
+/// Whether a property of Kafka works on any machine. Addresses, paths, security and plug-ins do not, and an unknown
+/// name may hold a secret.
+pub(crate) fn is_portable(name: &str) -> bool {
+    const LOCAL_WORDS: &[&str] = &[
+        "authorizer",
+        "class",
+        "delegation.token",
+        "host.name",
+        "listener",
+        "password",
+        "providers",
+        "remote.log.storage.system",
+        "reporters",
+        "sasl.",
+        "ssl.",
+        "zookeeper",
+    ];
+    let is_known = !matches!(names::of_node(name), Standing::Unknown | Standing::PlugIn);
+    let is_local = OURS.contains(&name) || OF_DIRECTORIES.contains(&name) || matches!(name, "port" | "broker.rack");
+    is_known
+        && !is_local
+        && !is_of_security_table(name)
+        && !name.starts_with("wavetank.")
+        && !LOCAL_WORDS.iter().any(|word| name.contains(word))
+}
+
 fn refused(why: validation::RefusedValue) -> PropertyProblem {
     PropertyProblem::Value(why.to_string())
 }

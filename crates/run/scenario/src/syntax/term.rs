@@ -25,6 +25,8 @@ pub enum NodeTerm {
     Minority,
     /// One voter more than may fail, drawn by the seed.
     Majority,
+    /// Every broker and every dedicated controller.
+    Nodes,
     /// Every broker except these.
     Except(Box<Self>),
     /// The host of the event that the fault follows.
@@ -91,6 +93,7 @@ impl fmt::Display for NodeTerm {
             Self::Any => f.write_str("any"),
             Self::Minority => f.write_str("minority"),
             Self::Majority => f.write_str("majority"),
+            Self::Nodes => f.write_str("nodes"),
             Self::Except(inner) => write!(f, "except({inner})"),
             Self::There => f.write_str("there"),
             Self::Rack(rack) => write!(f, "rack({rack})"),
@@ -166,11 +169,12 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, ParseError>
         }
     };
     match word {
-        "controller" | "any" | "minority" | "majority" | "there" if word == text => Ok(match word {
+        "controller" | "any" | "minority" | "majority" | "nodes" | "there" if word == text => Ok(match word {
             "controller" => NodeTerm::Controller,
             "any" => NodeTerm::Any,
             "minority" => NodeTerm::Minority,
             "majority" => NodeTerm::Majority,
+            "nodes" => NodeTerm::Nodes,
             _ => NodeTerm::There,
         }),
         "leader" | "follower" => {

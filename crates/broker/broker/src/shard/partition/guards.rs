@@ -2,7 +2,8 @@
 //! describes each one.
 
 use instrument::guards;
-use protocol::Offset;
+use protocol::batch::{AnyBatch, AnyBatches};
+use protocol::{Chunks, Offset};
 use replication::{AlterResponse, Event, Role, View};
 
 use super::state::HostedPartition;
@@ -34,6 +35,15 @@ impl HostedPartition {
             && let Some(next) = producer.window().iter().find(|span| span.base >= end)
         {
             self.arm_guard("forgotten-batch", next.base);
+        }
+    }
+
+    /// Reports the fetched batches that do not fit into a segment.
+    pub(super) fn report_large_batches(&self, records: &Chunks) {
+        let limit = self.log.config().segment_bytes;
+        let is_too_large = |batch| matches!(batch, Ok(AnyBatch::Now(batch)) if batch.bytes.len() as u64 > limit);
+        if records.len() as u64 > limit && AnyBatches::new(records.clone()).any(is_too_large) {
+            guards::acted("batch-above-segment", &self.name);
         }
     }
 

@@ -39,6 +39,7 @@ impl HostedPartition {
             return Some(ErrorCode::UnknownLeaderEpoch);
         }
 
+        self.report_large_batches(&records);
         let end = fetched.batches.last().map_or(fetched.offset, |batch| batch.last.plus(1));
         self.is_lagging = fetched.diverging.is_none() && end < fetched.high_watermark;
         self.leader_high_watermark = Some(fetched.high_watermark);

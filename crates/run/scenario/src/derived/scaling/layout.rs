@@ -259,7 +259,7 @@ fn failed_brokers(scenario: &Scenario) -> u32 {
         NodeTerm::Controller => u32::from(are_voters),
         NodeTerm::Minority | NodeTerm::Majority => u32::from(are_voters) * scenario.cluster.brokers / 2,
         // It reaches every partition in any layout.
-        NodeTerm::Except(_) => 0,
+        NodeTerm::Nodes | NodeTerm::Except(_) => 0,
         _ => 1,
     };
 

@@ -1,14 +1,15 @@
 //! The cluster that the properties of one of its nodes describe. What one node cannot know of the others is assumed,
 //! and a warning says so. A deployment describes all nodes.
 
-use collections::SortedSet;
+use collections::{SortedMap, SortedSet};
 use config::inheritance;
 use config::secure::Protocol;
 use security::sasl::Mechanism;
 use wording::counted;
 
 use super::deployment::model::{
-    DeployedNode, Deployment, LAST_WITH_ZOOKEEPER, Version, feature_levels, implied, uses_zookeeper,
+    DeployedNode, Deployment, LAST_WITH_ZOOKEEPER, Version, decided_by_controller, implied, older_defaults,
+    uses_zookeeper,
 };
 use super::deployment::topics;
 use crate::derived::omissions::Remarks;
@@ -46,7 +47,7 @@ pub(super) fn describe(
     let mut properties = settings.to_vec();
     if deployment.map_or_else(|| uses_zookeeper(settings), |deployment| deployment.uses_zookeeper) {
         version = Some(LAST_WITH_ZOOKEEPER);
-        let levels = feature_levels(LAST_WITH_ZOOKEEPER).into_iter();
+        let levels = older_defaults(LAST_WITH_ZOOKEEPER).into_iter();
         properties.extend(levels.filter(|(name, _)| file.value(&name.value).is_none()));
         file.remarks.ignored.push("ZooKeeper (simulated as KRaft)".to_owned());
         file.assumed.extend([
@@ -75,6 +76,7 @@ pub(super) fn describe(
         vec![entry("brokers", TomlValue::Integer(brokers)), entry("controllers", TomlValue::Integer(controllers))];
     entries.extend(file.racks(brokers, controllers));
     entries.push(entry("config", TomlValue::Table(file.config(&properties, settings, problems))));
+    entries.extend(file.broker_config());
     if let Some(deployment) = deployment {
         for (host, node) in deployment.hosts(brokers, controllers) {
             entries.extend(file.host_config(&host, node, problems));
@@ -156,6 +158,14 @@ impl<'a> Description<'a> {
         if roles == Some("controller") {
             self.assumed
                 .push("the file configures a controller; its properties are also applied to the brokers".to_owned());
+        }
+        if is_apart && !is_zookeepers {
+            let mut decided = decided_by_controller(None).into_iter().filter(|it| *it != "num.partitions");
+            let others = if roles == Some("broker") { "controllers" } else { "brokers" };
+            if let Some(property) = decided.find(|it| self.value(it).is_some() && replacement(self.root, it).is_none())
+            {
+                self.remarks.assume(property, format!("the {others} also have this file's {property}"));
+            }
         }
         if own_brokers.is_none() && (is_apart || voters.is_none()) {
             let which = if is_apart { "" } else { ", which are also the controllers" };
@@ -320,6 +330,21 @@ impl<'a> Description<'a> {
         true
     }
 
+    /// Whether another broker runs the nodes, and gets this property as the file has it.
+    fn is_passed_on(&self, name: &str) -> bool {
+        self.own(&["cluster", "broker"]).is_some()
+            && property::is_portable(name)
+            && replacement(self.root, name).is_none()
+    }
+
+    /// `broker_config`, if another broker gets any property.
+    fn broker_config(&self) -> Option<Entry> {
+        let last_of_each = SortedMap::from_iter(self.settings.iter().map(|(name, value)| (&name.value, &value.value)));
+        let passed = last_of_each.iter().filter(|(name, _)| self.is_passed_on(name));
+        let entries = Vec::from_iter(passed.map(|(name, value)| entry(name, TomlValue::Text((*value).clone()))));
+        (!entries.is_empty()).then(|| entry("broker_config", TomlValue::Table(entries)))
+    }
+
     /// Whether the file's directories matter: it has several for data, or a fault names one with `dir`.
     fn needs_directories(&self, of_node: &[Setting]) -> bool {
         let log_dirs = of_node.iter().rfind(|(name, _)| name.value == "log.dirs").map_or("", |(_, it)| &it.value);
@@ -346,6 +371,8 @@ impl<'a> Description<'a> {
                 _ if property::OF_DIRECTORIES.contains(&name.value.as_str()) && !self.needs_directories(of_node) => {}
                 Err(PropertyProblem::Idle(_))
                     if self.takes_security() && property::is_of_security_table(&name.value) => {}
+                Err(PropertyProblem::Idle(_))
+                    if self.is_passed_on(&name.value) && self.value(&name.value) == Some(value.value.trim()) => {}
                 Err(PropertyProblem::Idle(_)) => {
                     self.remarks.ignored.extend(ignored_property(&name.value, &value.value));
                     idle.push(name);

@@ -4,10 +4,21 @@ use super::deployment::model::Deployment;
 use crate::parse::property::Setting;
 use crate::syntax::diagnostic::{Problems, Source, code};
 
+/// A path that begins with this is relative to the current folder, and never to the scenario.
+pub const CURRENT_FOLDER: &str = "$PWD/";
+
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    #[error("there is no such file beside the scenario or in the current folder")]
+    NotFound,
+    #[error("{0}")]
+    Unreadable(String),
+}
+
 /// Reads the files that a scenario names.
 pub trait Files {
-    /// The path and the bytes of a file. `Err` says why it cannot be read.
-    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String>;
+    /// The path and the bytes of a file.
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), FileError>;
 
     /// The absolute path of a file or folder that is not read. `None` if there is none.
     fn locate(&self, _name: &str) -> Option<String> {

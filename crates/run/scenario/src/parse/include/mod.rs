@@ -17,7 +17,7 @@ mod tests;
 
 use std::ops::Range;
 
-pub use files::Files;
+pub use files::{CURRENT_FOLDER, FileError, Files};
 pub(crate) use format::Format;
 
 use crate::derived::omissions::Remarks;
@@ -101,11 +101,13 @@ pub(crate) fn include(
     for load in table(root, "load").into_iter().flatten() {
         let TomlValue::Table(keys) = &mut load.node.value else { continue };
         if let Some((rate, span)) = text(keys, "rate")
-            && let Some(name) = rate.strip_prefix(FILE)
-            && let Some(steps) = includer
-                .read(name, &span, Format::Rates, |_, source, problems| rates::read(&source.text, length, problems))?
+            && let Some((name, meaning)) = rate.strip_prefix(FILE).map(rates::Meaning::split_off)
+            && let Some(rates) = includer.read(name, &span, Format::Rates, |_, source, problems| {
+                rates::read(&source.text, meaning, length, problems)
+            })?
         {
-            *rate = formula::show_steps(&steps);
+            remarks.rates.push(format!("{} replays {}", load.key, rates.description));
+            *rate = formula::show_steps(&rates.steps);
         }
         includer.lines(keys)?;
         includer.avro(keys)?;
@@ -145,7 +147,7 @@ impl Includer<'_> {
     ) -> Result<Option<T>, Refused> {
         let opened =
             self.files.ok_or_else(|| "this scenario was loaded without file access".to_owned()).and_then(|files| {
-                let (path, bytes) = files.read(name.trim())?;
+                let (path, bytes) = files.read(name.trim()).map_err(|why| why.to_string())?;
                 Ok((files, path, problem::decode_text(&bytes).map_err(|why| why.to_string())?))
             });
         let (files, path, decoded) = match opened {

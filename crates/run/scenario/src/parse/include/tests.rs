@@ -17,7 +17,7 @@ expect = {}
 struct OneFile<'a>(&'a [u8]);
 
 impl Files for OneFile<'_> {
-    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), crate::FileError> {
         Ok((name.to_owned(), self.0.into()))
     }
 

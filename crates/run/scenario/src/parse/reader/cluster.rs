@@ -34,8 +34,8 @@ pub(crate) const MAX_COUNT: i64 = 1_000;
 keys! {
     static CLUSTER: Cluster = "Cluster";
 
-    /// The number of brokers. A `properties` file can supply it.
-    "brokers": integer(1..=MAX_BROKERS) => field!(brokers), required, swarm;
+    /// The number of brokers.
+    "brokers": integer(1..=MAX_BROKERS) => field!(brokers), derived("that of the `properties` file, or 3"), swarm;
     /// The number of dedicated controllers. With 0, the brokers are also the controllers.
     "controllers": integer(0..=9) => field!(controllers), default(0), always, swarm;
     /// Kafka's default timeouts, or all of them scaled down together: a broker session lasts 1.5 s instead of 9 s.
@@ -69,6 +69,8 @@ keys! {
     "broker": broker_name() => field!(broker), unset("Wavetank's");
     /// The broker to which a `roll` with `to = "next"` moves such nodes. `--next-broker` sets this key.
     "next_broker": string() => field!(next_broker), unset("none");
+    /// Properties that only such a broker gets, unchanged. They come from the `properties` file.
+    "broker_config": portable_properties() => field!(broker_config), unset("none");
     /// Leaves out the faults that cannot apply to that broker. `--skip-faults` sets this key.
     "skip_faults": boolean() => field!(skips_unsupported_faults), default(false);
 }
@@ -152,6 +154,14 @@ fn phrases() -> Format<Phrases> {
     )
 }
 
+fn portable_properties() -> Format<BTreeMap<String, String>> {
+    let read = |fields: &mut Fields<'_>, key, cx: &mut Context<'_>| {
+        let (_, entries) = fields.table(key, cx.problems)?;
+        Some(configs::portable_properties(entries, cx.problems))
+    };
+    custom("table", read, |config| toml_text::properties(&config))
+}
+
 fn set_racks(cluster: &mut Cluster, racks: HostLists) {
     for (rack, hosts) in racks {
         for host in hosts {
@@ -161,7 +171,7 @@ fn set_racks(cluster: &mut Cluster, racks: HostLists) {
 }
 
 pub(super) fn read(mut fields: Fields<'_>, schema: u32, cx: &mut Context<'_>) -> Cluster {
-    // If `brokers` is invalid, the rest of the file is checked against three brokers.
+    // If `brokers` is invalid, the rest of the file is checked against its default.
     let mut cluster = Cluster { brokers: 3, timers: Timers::of_schema(schema), ..Cluster::default() };
     let is_host_config = |key: &str| key.strip_prefix("config_").is_some_and(term::is_host);
     for extra in fields.rest(is_host_config) {

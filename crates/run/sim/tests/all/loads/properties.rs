@@ -8,7 +8,7 @@ use super::{played, problems_of, read, read_with, row};
 struct Shared;
 
 impl Files for Shared {
-    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), scenario::FileError> {
         let text = "acks=1\nlinger.ms=20\ncompression.type=LZ4\nsasl.jaas.config=hunter2\nmax.poll.records=7\n\
                     enable.auto.commit=false\nauto.commit.interval.ms=100\ngroup.id=other\n\
                     partition.assignment.strategy=org.apache.kafka.clients.consumer.CooperativeStickyAssignor";

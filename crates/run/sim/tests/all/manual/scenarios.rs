@@ -90,7 +90,7 @@ fn whole(example: &Table) -> String {
 struct Named;
 
 impl Files for Named {
-    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), scenario::FileError> {
         Ok((name.to_owned(), b"0,100\n66,100".to_vec()))
     }
 

@@ -7,7 +7,10 @@ use config::names::{self, Standing};
 
 use crate::parse::include::placeholders;
 use crate::syntax::diagnostic::{Problems, Source, code};
-use model::Deployment;
+use model::{Deployment, Version};
+
+/// The simulation has the feature levels and defaults of this release and of the later ones.
+const OLDEST_MODELLED: Version = (3, 9);
 
 /// Whether a file is YAML. A flat list of Kafka's properties as `name: value` is also a valid properties file.
 pub(super) fn is_yaml(source: &Source) -> bool {
@@ -50,6 +53,16 @@ pub(super) fn validate(
     if !(1..=model::MAX_BROKERS).contains(&deployment.brokers().count()) {
         problems.whole(code::OUT_OF_RANGE, "this YAML file must describe 1 to 99 brokers");
         return None;
+    }
+
+    deployment.apply_controller_defaults();
+    if let Some((major, minor)) = deployment.version.filter(|version| *version < OLDEST_MODELLED) {
+        let release = format!("Kafka {major}.{minor}");
+        let text = format!(
+            "the version {major}.{minor} behaves like 3.9, although it may refuse writes to a topic with fewer replicas \
+             than min.insync.replicas, and ignores unclean.leader.election.enable"
+        );
+        deployment.remarks.assume(&release, text);
     }
     Some(deployment)
 }

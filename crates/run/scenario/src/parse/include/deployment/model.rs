@@ -18,9 +18,10 @@ const OF_CONTROLLERS: [&str; 6] = [
     "unclean.leader.election.enable",
 ];
 
-/// A new topic gets the value of whichever broker creates it.
-const REPLICATION_FACTORS: [&str; 3] =
-    ["default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor"];
+/// A new internal topic gets the value of whichever broker creates it.
+const REPLICATION_FACTORS: [&str; 2] = ["offsets.topic.replication.factor", "transaction.state.log.replication.factor"];
+
+const FIRST_WITH_ELR: Version = (4, 1);
 
 /// A major and a minor version of Kafka.
 pub type Version = (u32, u32);
@@ -76,10 +77,24 @@ pub fn uses_zookeeper(settings: &[Setting]) -> bool {
     has("zookeeper.connect") && !has("process.roles")
 }
 
-/// Turns off the features that a new cluster of this Kafka version lacks.
-pub fn feature_levels(version: Version) -> Vec<Setting> {
-    let features = [("wavetank.transaction.version", (4, 0)), ("wavetank.eligible.leader.replicas.version", (4, 1))];
-    features.iter().filter(|(_, since)| version < *since).map(|(name, _)| implied(name, "0")).collect()
+/// The feature levels and defaults in which a new cluster of this Kafka version differs from one of 4.3.
+pub fn older_defaults(version: Version) -> Vec<Setting> {
+    let defaults = [
+        ("wavetank.transaction.version", "0", (4, 0)),
+        ("wavetank.eligible.leader.replicas.version", "0", FIRST_WITH_ELR),
+        ("log.message.timestamp.after.max.ms", "9223372036854775807", (4, 0)),
+    ];
+    defaults.iter().filter(|(.., until)| version < *until).map(|(name, value, _)| implied(name, value)).collect()
+}
+
+/// The defaults of topics that KRaft takes from the active controller's file, whatever the brokers have. `version` is
+/// `None` for the newest Kafka.
+pub(crate) fn decided_by_controller(version: Option<Version>) -> Vec<&'static str> {
+    let mut properties = vec!["default.replication.factor", "num.partitions"];
+    if version.is_none_or(|version| version >= FIRST_WITH_ELR) {
+        properties.push("min.insync.replicas");
+    }
+    properties
 }
 
 impl DeployedNode {
@@ -129,6 +144,36 @@ impl Deployment {
             .zip(self.brokers().collect::<Vec<_>>().into_iter().cycle());
         let controllers = (1..=controllers).map(|number| format!("c{number}")).zip(self.dedicated_controllers());
         brokers.take(MAX_BROKERS).chain(controllers).collect()
+    }
+
+    /// Gives all nodes the first controller's value of each property that the controller decides.
+    pub(crate) fn apply_controller_defaults(&mut self) {
+        // A ZooKeeper server has no settings, and neither has a controller outside the file.
+        let is_known = |node: &&DeployedNode| node.is_controller && !node.settings.is_empty();
+        let Some(decider) = self.nodes.iter().find(is_known).or(self.nodes.first()).cloned() else { return };
+
+        for property in decided_by_controller(self.version) {
+            let value = decider.value(property);
+            let differs = |node: &DeployedNode| !node.settings.is_empty() && node.value(property) != value;
+            if !self.nodes.iter().any(differs) {
+                continue;
+            }
+
+            let name = &decider.name;
+            let text =
+                format!("{property} of the other nodes gives way to the {} of {name}", value.unwrap_or("default"));
+            if property == "num.partitions" {
+                self.remarks.details.push(text);
+            } else {
+                self.remarks.assume(property, text);
+            }
+
+            let setting = decider.settings.iter().rfind(|(name, _)| name.value == property);
+            for node in &mut self.nodes {
+                node.settings.retain(|(name, _)| name.value != property);
+                node.settings.extend(setting.cloned());
+            }
+        }
     }
 
     /// The default replication factors in which the brokers differ.

@@ -10,7 +10,10 @@ use crate::syntax::diagnostic::Problems;
 pub(super) struct Column {
     pub place: usize,
     pub name: String,
+    /// What its name, its first cell or the title states.
     pub unit: Unit,
+    /// Whether the name is a unit, such as `records`.
+    is_named_by_unit: bool,
 }
 
 pub(super) struct Columns {
@@ -23,7 +26,8 @@ pub(super) struct Columns {
 
 impl Column {
     fn new(place: usize, name: &str) -> Self {
-        Self { place, name: name.to_owned(), unit: Unit::of(name) }
+        let unit = Unit::of_name(name);
+        Self { place, name: name.to_owned(), is_named_by_unit: unit.is_some(), unit: unit.unwrap_or_default() }
     }
 
     /// The records or bytes a second in this row; `None` if its cell is empty. A cell's own unit wins.
@@ -61,8 +65,7 @@ impl Columns {
         for column in &mut values {
             add_context(grid, column, &texts);
         }
-        let (bytes, records): (Vec<_>, Vec<_>) =
-            values.iter().filter(|column| column.unit.is_load()).partition(|column| column.unit.bytes.is_some());
+        let (bytes, records): (Vec<_>, Vec<_>) = values.iter().partition(|column| column.unit.bytes.is_some());
         let Some(records) = the_one(grid, &records)? else {
             let title = format!("cannot find a column with the record rate among: {}", list(&values));
             return Err(grid.mistake_in_head(title, "name that column `records`, or add a unit, like `records/min`"));
@@ -85,14 +88,12 @@ impl Columns {
 
 /// Refuses a name that leaves the unit of its column open.
 fn check_name(grid: &Grid, Column { name, unit, .. }: &Column) -> Result<(), Mistake> {
-    let is_divided = name.rsplit_once(')').is_some_and(|(_, behind)| behind.contains('/'));
-    if unit.has(&["rate", "irate", "increase"]) && (unit.has_factor() || is_divided) {
-        let label = "name the column with its unit, like `records/min` or `MiB/s`";
-        return Err(grid.mistake_in_head(
-            format!("the unit of `{name}` is unclear, because its query multiplies or divides the rate"),
-            label,
-        ));
+    let is_doubtful = |text: &&str| unit.seconds.is_none() && Unit::of(text).states_period();
+    if let Some(text) = [name.as_str(), grid.title.trim()].into_iter().find(is_doubtful) {
+        let label = "name the column by its unit alone, like `records/min` or `records/s`";
+        return Err(grid.mistake_in_head(format!("`{text:.60}` could be a unit, or only a name"), label));
     }
+
     let mut words = name.split(|letter: char| !letter.is_alphanumeric());
     match words.find(|word| unit.bytes.is_some() && may_be_bits(word)) {
         Some(word) => {
@@ -113,7 +114,7 @@ fn take_time(grid: &Grid, values: &mut Vec<Column>) -> Result<(Column, Option<us
     let sample = |column: &Column| first_value(grid, column).unwrap_or_default();
     let has_date = |column: &Column| sample(column).matches(['-', '/', '.']).count() >= 2 && has_year(sample(column));
     let has_clock = |column: &Column| sample(column).contains(':');
-    let named = || values.iter().position(|column| column.unit.is_time());
+    let named = || values.iter().position(|column| Unit::of(&column.name).is_time());
     let time = values.iter().position(has_date).or(values.iter().position(has_clock)).or_else(named);
     let time = values.remove(time.ok_or_else(|| {
         grid.mistake_in_head(
@@ -141,12 +142,13 @@ fn add_context(grid: &Grid, column: &mut Column, texts: &[Column]) {
     let of_cell = first_value(grid, column).and_then(|cell| Unit::of_suffix(split(cell).1));
     let unit = &mut column.unit;
     unit.bytes = unit.bytes.or(of_cell.as_ref().and_then(|own| own.bytes).map(|_| 1.0));
-    unit.seconds = unit.seconds.or(of_cell.and_then(|own| own.seconds)).or(Unit::of(&grid.title).seconds);
+    let of_title = Unit::of_name(&grid.title);
+    unit.seconds = [Some(unit.clone()), of_cell, of_title].into_iter().flatten().find_map(|it| it.seconds);
 }
 
-/// The only one of these columns, or else the only one with a plain name.
+/// The only one of these columns, or else the only one whose name is a unit.
 fn the_one(grid: &Grid, columns: &[&Column]) -> Result<Option<Column>, Mistake> {
-    let plain: Vec<&Column> = columns.iter().copied().filter(|column| column.unit.is_plain()).collect();
+    let plain: Vec<&Column> = columns.iter().copied().filter(|column| column.is_named_by_unit).collect();
     match (columns, &plain[..]) {
         ([], _) => Ok(None),
         ([one], _) | (_, [one]) => Ok(Some((*one).clone())),

@@ -146,8 +146,8 @@ fn of_json(text: &str) -> Result<Grid, Mistake> {
         return refuse(0..0, "this JSON contains no time series".to_owned(), label);
     };
     let name = series.pointer("/metric/__name__").or(series.get("expression")).and_then(Value::as_str);
-    let mut name = name.unwrap_or("value").to_owned();
-    name.extend(series.pointer("/unit/1/name").and_then(Value::as_str).map(|per| format!(" per {per}")));
+    let period = series.pointer("/unit/1/name").and_then(Value::as_str);
+    let name = period.map_or_else(|| name.unwrap_or("value").to_owned(), |period| format!("records per {period}"));
     let cell = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let row = |cells: [String; 2]| Row { span: 0..0, cells: cells.iter().collect() };
     Ok(Grid {

@@ -7,7 +7,7 @@ use crate::syntax::units::RecordSize;
 /// The steps with the titles of all warnings, or the place and the title of the first error.
 fn outcome(text: &str, phases: Option<u64>) -> Result<(String, Vec<String>), (&str, String)> {
     let mut problems = Problems::default();
-    let steps = read(text, phases, &mut problems);
+    let steps = read(text, None, phases, &mut problems).steps;
     if let Some(error) = problems.list.iter().find(|it| it.severity == problem::Severity::Error) {
         return Err((&text[error.place.clone().and_then(|place| place.span).unwrap_or(0..0)], error.title.clone()));
     }
@@ -95,18 +95,14 @@ fn a_wrong_row_is_shown() {
 #[test]
 fn a_table_that_has_no_rate_of_a_load_is_refused_with_the_cause() {
     for (text, words) in [
-        ("second,records_failed\n0,1\n5,2", "column with the record rate"),
         ("Time,Bytes in\n0,1\n5,2", "column with the record rate"),
         ("Time,orders\n0,1 MB/s\n5,2 MB/s", "column with the record rate"),
-        ("Time,records/partition\n0,1\n5,2", "column with the record rate"),
         ("Time,b1,b2\n0,1,2\n5,2,3", "several series: `b1`, `b2`"),
         ("series,time,value\na,0,1\nb,0,1\n", "not later"),
         (r#"[{"values":[]},{"values":[]}]"#, "2 series"),
-        ("Time,kafka_messagesin_total\n0,100\n5,200\n10,300", "counter"),
-        ("Time,kafka_messagesin_total\n0,100\n5,200\n10,3", "counter"),
-        ("Time,sum(rate(sent[5m])) * 60\n0,1\n5,2", "its query multiplies"),
+        ("Time,orders per minute\n0,1\n5,2", "could be a unit, or only a name"),
+        ("Orders per hour\nTime,orders\n0,1\n5,2", "could be a unit, or only a name"),
         ("Time,records,kb/s\n0,1,1\n5,2,2", "bits or bytes"),
-        ("query,time,value\nsum:sent{*}.as_count(),0,200\nsum:sent{*}.as_count(),20,100", "a count, not a rate"),
         ("date,records\n01/02/2026,1\n02/02/2026,1", "the day or the month"),
         ("time,records\n0.4166667,1\n0.4168981,1", "fractions of a day"),
         ("time,records\n20260302100000,1\n20260302100020,1", "not a valid Unix time"),
@@ -116,6 +112,33 @@ fn a_table_that_has_no_rate_of_a_load_is_refused_with_the_cause() {
         let found = outcome(text, None);
         assert!(found.as_ref().is_err_and(|(_, title)| title.contains(words)), "{text}: {found:?}");
     }
+}
+
+#[test]
+fn a_name_is_no_unit_unless_all_its_words_are() {
+    for name in ["k8s-logs", "billing.daily", "events.hourly", "cpu-offset", "mb-orders", "rate(bytes_total[1m])"] {
+        let expected = "steps(0s: 100/s, 20s: 90/s, 40s: 0/s)".to_owned();
+        assert_eq!(outcome(&format!("Time,{name}\n0,100\n20,90"), None), Ok((expected, vec![])), "{name}");
+    }
+}
+
+#[test]
+fn a_long_column_that_only_rises_needs_its_meaning() {
+    let table = |name: &str, values: &[u64]| {
+        let rows = values.iter().enumerate().map(|(index, value)| format!("\n{},{value}", 10 * index));
+        format!("time,{name}{}", String::from_iter(rows))
+    };
+    let rising = [100, 200, 400, 500, 600, 700, 800, 900, 1_000];
+    let restarted = [9_100, 9_200, 9_400, 100, 200, 300, 400, 500, 600];
+    for values in [rising, restarted] {
+        let text = table("orders", &values);
+        assert!(outcome(&text, None).is_err_and(|(_, title)| title.contains("a rate or a counter")));
+        let describe = |meaning| read(&text, Some(meaning), None, &mut Problems::default()).description;
+        assert_eq!(describe(Meaning::Counter), "`orders` as a counter of records, mean 11.250/s, peak 20/s");
+        assert!(describe(Meaning::Rate).starts_with("`orders` as records per second"));
+    }
+    assert!(outcome(&table("records/s", &rising), None).is_ok());
+    assert!(outcome(&table("orders", &[1, 2, 3, 4, 5, 4, 6, 7, 8]), None).is_ok());
 }
 
 #[test]

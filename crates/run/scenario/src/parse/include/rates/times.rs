@@ -7,6 +7,7 @@ use super::columns::Columns;
 use super::grid::{Grid, Row};
 use super::mistake::Mistake;
 use super::numbers::Notation;
+use super::unit::Unit;
 use crate::syntax::diagnostic::Problems;
 use crate::syntax::units::show_duration;
 
@@ -105,7 +106,7 @@ fn numbers(grid: &Grid, columns: &Columns, notation: Notation) -> Result<Vec<f64
     let first = numbers[0];
     let has_small_step = numbers.windows(2).any(|pair| (pair[1] - pair[0]).abs() < 0.1);
     let unix = [1.0, 1e-3, 1e-6, 1e-9].into_iter().find(|unit| (1e9..5e9).contains(&(first * unit)));
-    let unit = match unix.or(columns.time.unit.of_times()) {
+    let unit = match unix.or(Unit::of(&columns.time.name).of_times()) {
         _ if SPREADSHEET_DAYS.contains(&first) && has_small_step => DAY,
         Some(unit) if first * unit < 1e10 => unit,
         None if first < 1e10 => 1.0,

@@ -1,4 +1,7 @@
-//! What the words of a column's name, or those behind a number, say: `records/min`, `Bytes in (KiB)`, `1.2 K ops/s`.
+//! The units of a rate file: `records/min`, `Bytes in (KiB)`, `1.2 K ops/s`.
+//!
+//! A text is a unit only if all its words are in these lists. Monitoring tools name a column after a topic or a query,
+//! whose words mean nothing here.
 
 const TIMES: &[(&[&str], f64)] = &[
     (&["ns", "nanos", "nanoseconds"], 1e-9),
@@ -14,8 +17,6 @@ const TIMES: &[(&[&str], f64)] = &[
 const RATES: &[(&[&str], f64)] = &[
     (&["ops", "rps", "wps", "cps", "mps", "eps", "tps", "qps"], 1.0),
     (&["opm", "rpm", "wpm", "cpm", "mpm", "epm", "tpm", "qpm"], 60.0),
-    (&["hourly"], 3_600.0),
-    (&["daily"], 86_400.0),
 ];
 const SIZES: &[(&[&str], f64)] = &[
     (&["kb", "kbyte", "kbytes", "kilobytes"], 1e3),
@@ -39,17 +40,9 @@ const RECORDS: &[&str] =
 const TIME_NAMES: &[&str] = &["time", "timestamp", "date", "datetime", "t", "ts", "epoch", "elapsed"];
 /// Words that add nothing to the name of a column of records or bytes.
 const PLAIN: &[&str] = &["per", "in", "sent", "produced", "written", "rate", "value", "total", "count", "b"];
-/// Words of metrics that are no load.
-const OTHER: &[&str] = &[
-    "failed", "failure", "failures", "error", "errors", "dropped", "rejected", "lost", "retries", "lag", "latency",
-    "size", "offset", "percent", "cpu",
-];
-/// A metric `per` one of these is not that of the whole load.
-const PARTS: &[&str] =
-    &["record", "message", "msg", "batch", "request", "partition", "broker", "producer", "client", "host", "month"];
 
 /// The words of a text, with what they say.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Unit {
     /// In lower case; a slash is `per`.
     words: Vec<String>,
@@ -84,7 +77,6 @@ fn words(text: &str) -> Vec<String> {
             '{' | '}' => in_braces = letter == '{',
             _ if in_braces => {}
             '/' => spaced.push_str(" per "),
-            '*' => spaced.push_str(" times "),
             '%' => spaced.push_str(" percent "),
             _ if !letter.is_alphanumeric() => spaced.push(' '),
             _ => spaced.extend(begins_word.then_some(' ').into_iter().chain(letter.to_lowercase())),
@@ -94,7 +86,12 @@ fn words(text: &str) -> Vec<String> {
 }
 
 impl Unit {
-    /// Of a column's name.
+    /// The unit that a name states. `None` if it has other words too.
+    pub fn of_name(name: &str) -> Option<Self> {
+        Some(Self::of(name)).filter(Self::is_plain)
+    }
+
+    /// What the words of a text would say if it were a unit.
     pub fn of(text: &str) -> Self {
         let words = words(text);
         let per = |rest: &[String]| match rest {
@@ -109,10 +106,8 @@ impl Unit {
         };
         let follows = |one: &str, other: &str| words.windows(2).any(|pair| pair[0] == one && pair[1] == other);
         let seconds = (0..words.len()).find_map(|at| per(&words[at..])).filter(|it| *it > 0.0).or(first(RATES));
-        let has_bytes = words.iter().any(|word| word.contains("bytes")) || follows("b", "per");
-        let bytes = first(SIZES).or(has_bytes.then_some(1.0));
-        let scale = first(SCALES).or((follows("x", "1000") || follows("1000", "s")).then_some(1e3));
-        Self { words, seconds, bytes, scale }
+        let bytes = first(SIZES).or(follows("b", "per").then_some(1.0));
+        Self { seconds, bytes, scale: first(SCALES), words }
     }
 
     /// Of the text behind a number. `None` if that is no unit of a rate.
@@ -130,30 +125,21 @@ impl Unit {
         (is_known && unit.is_plain() && !is_time).then_some(unit)
     }
 
-    pub fn has(&self, wanted: &[&str]) -> bool {
+    fn has(&self, wanted: &[&str]) -> bool {
         self.words.iter().any(|word| wanted.contains(&word.as_str()))
     }
 
-    /// Whether it multiplies by a number. A star may also stand for all series.
-    pub fn has_factor(&self) -> bool {
-        let has = |pair: &[String], wanted: fn(&str) -> bool| pair.iter().any(|word| wanted(word));
-        self.words.windows(2).any(|pair| has(pair, |it| it == "times") && has(pair, |it| it.parse::<u64>().is_ok()))
+    /// Whether it states a period other than a second, as in `per minute`.
+    pub fn states_period(&self) -> bool {
+        self.has(&["per"]) && self.seconds.is_some_and(|seconds| seconds != 1.0)
     }
 
     /// Whether it says no more than records or bytes, with a unit.
-    pub fn is_plain(&self) -> bool {
+    fn is_plain(&self) -> bool {
         let is_unit = |word: &str| [TIMES, RATES, SIZES, SCALES].iter().any(|table| value_of(table, word).is_some());
         let is_period = |word: &str| self.seconds.is_some() && word.parse::<u32>().is_ok();
         let is_known = |word: &str| RECORDS.contains(&word) || PLAIN.contains(&word) || is_unit(word);
         self.words.iter().all(|word| is_known(word) || is_period(word))
-    }
-
-    /// Whether it can be the records or the bytes that a whole load sends.
-    pub fn is_load(&self) -> bool {
-        let is_of_part = self.words.windows(2).any(|pair| pair[0] == "per" && PARTS.contains(&pair[1].as_str()));
-        let is_of_readers = self.bytes.is_some() && self.words.iter().any(|it| it == "out" || it.contains("bytesout"));
-        let has_failed = self.words.iter().any(|word| word.starts_with("failed"));
-        !(self.has(OTHER) || is_of_part || is_of_readers || has_failed)
     }
 
     /// Whether it names a column of times.
