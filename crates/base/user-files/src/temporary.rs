@@ -34,6 +34,32 @@ impl LockedFolder {
     }
 }
 
+/// Fails if the file system of a temporary folder is full, or so nearly full that a write may have failed.
+pub fn require_room(folder: &Path) -> io::Result<()> {
+    const MIN_FREE_BYTES: u64 = 1 << 20;
+
+    let state = rustix::fs::statvfs(folder)?;
+    let lacks_blocks = state.f_blocks > 0 && state.f_bavail * state.f_frsize < MIN_FREE_BYTES;
+    if lacks_blocks || state.f_files > 0 && state.f_favail == 0 {
+        return Err(unusable(io::ErrorKind::StorageFull, "is full"));
+    }
+    Ok(())
+}
+
+/// Fails if no library can be loaded from a temporary folder.
+pub fn require_execution(folder: &Path) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if rustix::fs::statvfs(folder)?.f_flag.contains(rustix::fs::StatVfsMountFlags::NOEXEC) {
+        return Err(unusable(io::ErrorKind::PermissionDenied, "is mounted with noexec"));
+    }
+    Ok(())
+}
+
+fn unusable(kind: io::ErrorKind, why: &str) -> io::Error {
+    let folder = std::env::temp_dir();
+    io::Error::new(kind, format!("the temporary folder {} {why}; name another one in TMPDIR", folder.display()))
+}
+
 /// Removes the current user's abandoned folders whose names begin with `prefix`. Only a [`LockedFolder`] may have such
 /// a name.
 pub fn remove_abandoned(prefix: &str) {

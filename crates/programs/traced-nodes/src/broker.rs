@@ -66,6 +66,18 @@ impl Broker {
         name
     }
 
+    /// Its name, and a digest of its commands and of the names and sizes of its jars.
+    pub fn identify(&self) -> String {
+        let mut parts = Vec::new();
+        for Self { file, kafka, .. } in self.with_next() {
+            parts.extend([file.start.clone(), file.format.clone().unwrap_or_default()]);
+            let jars = kafka.iter().flat_map(|kafka| kafka.libs.read_dir()).flatten().flatten();
+            parts.extend(jars.map(|jar| format!("{:?} {:?}", jar.file_name(), jar.metadata().map(|it| it.len()).ok())));
+        }
+        parts.sort_unstable();
+        format!("{} ({:08x})", self.name(), crc32c::crc32c(parts.concat().as_bytes()))
+    }
+
     pub fn kafka_version(&self) -> Option<String> {
         Some(self.kafka.as_ref()?.version.clone())
     }
@@ -105,6 +117,9 @@ impl Broker {
         if self.kafka.is_some() {
             notes.extend(properties::raise_segment_sizes(plan));
             notes.extend(properties::name_ignored(plan));
+        }
+        if self.with_next().any(|broker| broker.kafka.as_ref().is_some_and(|kafka| kafka.is_at_least([4, 0]))) {
+            notes.extend(properties::name_removed(plan));
         }
         notes
     }

@@ -111,7 +111,9 @@ impl Variables {
         let data = home.join(DATA_FOLDER).display().to_string();
         let mut all = node_properties(plan, host, &data, endpoints);
         let mut of_scenario = node::properties(plan, host);
-        let of_machine = node::machine_properties(plan, host);
+        let mut of_machine = node::machine_properties(plan, host);
+        let is_common = |name: &String| plan.cluster.host_config.get(host).is_none_or(|own| !own.contains_key(name));
+        of_machine.extend(plan.cluster.broker_config.clone().into_iter().filter(|(name, _)| is_common(name)));
         all.extend(of_machine.clone());
         of_scenario.extend(of_machine);
         let mut scenario_lines = Vec::new();

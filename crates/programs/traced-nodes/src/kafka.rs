@@ -22,7 +22,9 @@ pub(crate) struct Installation {
 
 impl Installation {
     pub fn find(home: &Path) -> Result<Self, TracedError> {
-        let libs = home.join("libs");
+        // Confluent's archive has its jars in another folder.
+        let libs =
+            Some(home.join("share/java/kafka")).filter(|libs| libs.is_dir()).unwrap_or_else(|| home.join("libs"));
         let Some(version) = find_version(&libs) else { return Err(TracedError::NoKafka { libs }) };
         if numbers_of(&version)[..] < OLDEST_RELEASE[..] {
             return Err(TracedError::OldKafka(version));
@@ -52,8 +54,16 @@ fn find_version(libs: &Path) -> Option<String> {
     names.filter_map(version).min_by_key(String::len)
 }
 
+/// The numbers of a version. Confluent's `7.9.0-ccs` is Kafka 3.9.
 fn numbers_of(version: &str) -> Vec<u32> {
-    version.split(|letter: char| !letter.is_ascii_digit()).map_while(|digits| digits.parse().ok()).collect()
+    let digits = version.split(|letter: char| !letter.is_ascii_digit());
+    let mut numbers: Vec<u32> = digits.map_while(|digits| digits.parse().ok()).collect();
+    if let Some(major) = numbers.first_mut()
+        && (version.ends_with("-ccs") || version.ends_with("-ce"))
+    {
+        *major = major.saturating_sub(4);
+    }
+    numbers
 }
 
 /// Returns its home and its version. The command itself may be a script of a version manager.
@@ -93,5 +103,6 @@ mod tests {
         }
         assert_eq!(find_version(libs.path()).unwrap(), "3.10.0");
         assert!(numbers_of("3.10.0")[..] > OLDEST_RELEASE[..] && numbers_of("3.1.2")[..] < OLDEST_RELEASE[..]);
+        assert_eq!(numbers_of("7.9.1-ccs"), [3, 9, 1]);
     }
 }

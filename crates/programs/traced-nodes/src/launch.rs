@@ -9,7 +9,7 @@ use runtime::Address;
 use scenario::Scenario;
 use scenario::hardware::disk_of;
 use tracer::{Machine, Mount};
-use user_files::temporary::{LockedFolder, remove_abandoned};
+use user_files::temporary::{self, LockedFolder, remove_abandoned};
 
 use crate::addresses::Addresses;
 use crate::broker::Broker;
@@ -36,6 +36,15 @@ impl RunFolder {
         fs::write(path.join("nsswitch.conf"), "hosts: files\npasswd: files\ngroup: files\n")?;
         fs::write(path.join("mounts"), "disk / ext4 rw 0 0\n")?;
         Ok(Self { path, _folder: folder })
+    }
+
+    pub fn require_room(&self) -> io::Result<()> {
+        temporary::require_room(&self.path)
+    }
+
+    /// A JVM unpacks the libraries of its compression codecs into the folder.
+    pub fn require_execution(&self) -> io::Result<()> {
+        temporary::require_execution(&self.path)
     }
 
     pub fn of_node(&self, host: &str) -> PathBuf {

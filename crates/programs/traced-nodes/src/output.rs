@@ -25,6 +25,8 @@ pub struct LogEntry {
     pub level: Level,
     /// The line from its level on.
     pub text: String,
+    /// Whether the node ran the next broker.
+    pub is_of_next: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -38,6 +40,7 @@ struct Line {
     at: Time,
     host: String,
     text: String,
+    is_of_next: bool,
 }
 
 impl Line {
@@ -56,11 +59,11 @@ pub(crate) struct Output {
 
 impl Output {
     /// Takes whole lines.
-    pub fn add(&mut self, at: Time, host: &str, lines: &[u8]) {
+    pub fn add(&mut self, at: Time, host: &str, is_of_next: bool, lines: &[u8]) {
         for line in String::from_utf8_lossy(lines).lines() {
             let text = line.trim_end().replace(char::is_control, " ");
             self.bytes += text.len();
-            self.lines.push_back(Line { at, host: host.to_owned(), text });
+            self.lines.push_back(Line { at, host: host.to_owned(), text, is_of_next });
         }
         while self.bytes > MAX_LOG_BYTES
             && let Some(oldest) = self.lines.pop_front()
@@ -83,14 +86,14 @@ impl Output {
             {
                 text += &format!(": {}", shorten(&next.text));
             }
-            Some(LogEntry { at: line.at, host: line.host.clone(), level, text })
+            Some(LogEntry { at: line.at, host: line.host.clone(), level, text, is_of_next: line.is_of_next })
         })
     }
 
     /// The lines of all nodes in the order of their times.
     pub fn log(&self) -> String {
         let mut log = String::new();
-        for Line { at, host, text } in &self.lines {
+        for Line { at, host, text, .. } in &self.lines {
             _ = writeln!(log, "{:>12.6} {host} {text}", (*at - Time::ZERO).as_secs_f64());
         }
         log
@@ -125,7 +128,7 @@ mod tests {
     #[test]
     fn an_entry_begins_at_its_level_and_the_log_has_every_line() {
         let mut output = Output::default();
-        output.add(Time::ZERO, "b1", b"[12:00:00] WARN node 2 is gone\x1b\n\tat Main.run\nINFO no ERROR\n");
+        output.add(Time::ZERO, "b1", false, b"[12:00:00] WARN node 2 is gone\x1b\n\tat Main.run\nINFO no ERROR\n");
 
         let entries = Vec::from_iter(output.entries().map(|entry| (entry.level, entry.text)));
         assert_eq!(entries, [(Level::Warning, "WARN node 2 is gone ".into()), (Level::Info, "INFO no ERROR".into())]);
@@ -136,8 +139,8 @@ mod tests {
     #[test]
     fn an_error_includes_its_exception() {
         let mut output = Output::default();
-        output.add(Time(5), "b1", b"ERROR Exiting\nIllegalState: level 30\n\tat Main.run\nother\n");
-        output.add(Time(5), "b1", b"WARN later\n");
+        output.add(Time(5), "b1", false, b"ERROR Exiting\nIllegalState: level 30\n\tat Main.run\nother\n");
+        output.add(Time(5), "b1", false, b"WARN later\n");
         assert_eq!(output.last_error("b1", Time(5)).unwrap(), "ERROR Exiting: IllegalState: level 30");
         assert_eq!(output.last_error("b1", Time(6)), None);
     }

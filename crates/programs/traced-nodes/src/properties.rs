@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use collections::SortedSet;
+use config::names::{self, Standing};
 use scenario::Scenario;
 
 const MIN_SEGMENT_BYTES: u64 = 1 << 20;
@@ -13,7 +14,8 @@ fn all_configs(plan: &mut Scenario) -> impl Iterator<Item = &mut BTreeMap<String
     plan.cluster.host_config.values_mut().chain([&mut plan.cluster.config]).chain(of_topics)
 }
 
-/// Scenarios use tiny segments to make logs roll often. Kafka refuses to start with them.
+/// Scenarios use tiny segments to make logs roll often. Kafka refuses to start with them. The sizes in a user's file
+/// stay, because the user must learn of that refusal.
 pub(crate) fn raise_segment_sizes(plan: &mut Scenario) -> Option<String> {
     for topic in &mut plan.topics {
         // Only Kafka 4.1 and later know this name.
@@ -22,8 +24,10 @@ pub(crate) fn raise_segment_sizes(plan: &mut Scenario) -> Option<String> {
         }
     }
 
+    let of_user = plan.cluster.broker_config.clone();
+    let is_ours = |name: &String, value: &String| name.ends_with("segment.bytes") && of_user.get(name) != Some(value);
     let mut raised = SortedSet::new();
-    for (name, value) in all_configs(plan).flatten().filter(|(name, _)| name.ends_with("segment.bytes")) {
+    for (name, value) in all_configs(plan).flatten().filter(|(name, value)| is_ours(name, value)) {
         let least = if name.starts_with("metadata.") { MIN_METADATA_SEGMENT_BYTES } else { MIN_SEGMENT_BYTES };
         if value.parse().is_ok_and(|bytes: u64| bytes < least) {
             *value = least.to_string();
@@ -39,6 +43,13 @@ pub(crate) fn name_ignored(plan: &mut Scenario) -> Option<String> {
     let ignored =
         SortedSet::from_iter(names.filter(|name| name.starts_with("wavetank.") && *name != "wavetank.conduct"));
     (!ignored.is_empty()).then(|| format!("Kafka ignores {}", Vec::from_iter(ignored).join(", ")))
+}
+
+/// Names the user's properties that Kafka 4 has removed. Kafka ignores them in silence.
+pub(crate) fn name_removed(plan: &Scenario) -> Option<String> {
+    let is_removed = |name: &&String| matches!(names::of_node(name), Standing::Removed(_));
+    let removed = Vec::from_iter(plan.cluster.broker_config.keys().filter(is_removed).cloned());
+    (!removed.is_empty()).then(|| format!("Kafka 4 no longer knows {}", removed.join(", ")))
 }
 
 #[cfg(test)]
@@ -59,5 +70,12 @@ mod tests {
         assert!(note.ends_with(": metadata.log.segment.bytes=8388608, segment.bytes=1048576"), "{note}");
         assert_eq!(plan.topics[0].config["segment.bytes"], "1048576");
         assert_eq!(name_ignored(&mut plan).unwrap(), "Kafka ignores wavetank.shards");
+
+        for config in [&mut plan.cluster.config, &mut plan.cluster.broker_config] {
+            config.insert("log.segment.bytes".to_owned(), "524288".to_owned());
+        }
+        plan.cluster.broker_config.insert("log.message.format.version".to_owned(), "3.0".to_owned());
+        assert_eq!(raise_segment_sizes(&mut plan), None);
+        assert_eq!(name_removed(&plan).unwrap(), "Kafka 4 no longer knows log.message.format.version");
     }
 }

@@ -20,6 +20,7 @@ use world::{ClockSetting, HostId, World};
 use crate::addresses::Addresses;
 use crate::broker::{Broker, WarmJvm};
 use crate::broker_file::{DATA_FOLDER, Step, wipe};
+use crate::complaints;
 use crate::disk::DiskFolder;
 use crate::error::TracedError;
 use crate::launch::{Launch, RunFolder};
@@ -35,6 +36,7 @@ struct Process {
     output: OutputPipe,
     started_at: Time,
     is_paused: bool,
+    is_of_next: bool,
     clock: ClockSetting,
 }
 
@@ -52,6 +54,8 @@ pub struct Outcome {
     /// What the nodes have printed.
     pub log: String,
     pub entries: Vec<LogEntry>,
+    /// What an operator should know of their warnings and errors.
+    pub complaints: Vec<String>,
     /// The last lines of the first node that has failed, or else of the first node.
     pub last_lines: String,
 }
@@ -88,6 +92,9 @@ impl<'a> Runner<'a> {
     ) -> Result<Self, TracedError> {
         let addresses = Addresses([plan.cluster.hosts(), clients].concat());
         let folder = RunFolder::create(&addresses)?;
+        if broker.kafka.is_some() {
+            folder.require_execution()?;
+        }
         let relays = Relays { addresses, wakers: Wakers::default(), checksum: 0.into(), responses: 0.into() };
         let mut disks = SortedMap::new();
         if traced::needs_simulated_disks(plan) || broker.has_kafka_logs() {
@@ -140,10 +147,12 @@ impl<'a> Runner<'a> {
         }
         let leaks = self.driver.tracer.leaks().keys();
         let host = self.first_failed.or_else(|| self.plan.cluster.hosts().into_iter().next()).unwrap_or_default();
+        let entries = Vec::from_iter(self.output.entries());
         Ok(Outcome {
             leaks: leaks.map(Leak::to_string).collect(),
             log: self.output.log(),
-            entries: self.output.entries().collect(),
+            complaints: complaints::describe(&entries, self.plan),
+            entries,
             last_lines: self.output.last_lines(&host),
         })
     }
@@ -233,8 +242,9 @@ impl<'a> Runner<'a> {
 
         let (output, writer) = OutputPipe::open(MAX_LINE_BYTES)?;
         self.driver.start(host.clone(), Some(machine), command.stdout(writer.try_clone()?).stderr(writer))?;
-        let process =
-            Process { id, events, output, started_at: self.now(), is_paused: false, clock: ClockSetting::default() };
+        let is_of_next = self.replaced.contains(&host);
+        let clock = ClockSetting::default();
+        let process = Process { id, events, output, started_at: self.now(), is_paused: false, is_of_next, clock };
         self.processes.insert(host, process);
         Ok(())
     }
@@ -264,11 +274,16 @@ impl<'a> Runner<'a> {
 
     /// Looks at everything that the processes may have done.
     fn collect(&mut self) -> io::Result<()> {
+        // A node cannot tell a full disk of this computer from a fault.
+        if self.error.is_none() {
+            self.folder.require_room()?;
+        }
+
         let now = self.now();
         let mut events = self.driver.take_events();
         for (host, process) in &mut self.processes {
             while let Transfer::Done(lines) = process.output.read_lines() {
-                self.output.add(now, host, &lines);
+                self.output.add(now, host, process.is_of_next, &lines);
                 self.driver.tracer.note_input();
             }
 

@@ -170,6 +170,11 @@ pub fn check_brokers(scenario: &Scenario) -> Result<(), RunError> {
     Ok(Broker::of(scenario).map(drop)?)
 }
 
+/// Names the scenario's brokers so that another release or broker file gets another name. `None` for Wavetank's.
+pub fn identify_brokers(scenario: &Scenario) -> Option<String> {
+    Some(Broker::of(scenario).ok()??.identify())
+}
+
 /// Does now what the first run with the scenario's brokers would do before it begins. `announce` gets the name of each
 /// broker that needs a warm-up.
 pub fn warm_up_brokers(
@@ -290,6 +295,7 @@ fn run_world(
             return Err(TracedError::NotFormed { why, last_lines: outcome.last_lines.clone() }.into());
         }
         described.leaks.clone_from(&outcome.leaks);
+        described.omissions.extend_from_slice(&outcome.complaints);
         if let Some(transcript) = transcript {
             transcript.forget_commits();
             evidence::transcribe_node_logs(transcript, &outcome.entries);

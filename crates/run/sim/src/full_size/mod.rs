@@ -39,6 +39,8 @@ const MIN_BUDGET_S: f64 = 20.0;
 const MIN_WINDOW_COST_S: f64 = 2.5;
 /// No window runs whose shortest form costs more than this many budgets.
 const MAX_BUDGETS_PER_WINDOW: f64 = 10.0;
+/// In a shorter window, the latencies may rise throughout by chance.
+const CONVINCING_WINDOW_NS: u64 = 1_000_000_000;
 /// The share of the budget that pays for load. The rest is for starting and checking the clusters.
 const LOAD_SHARE: f64 = 0.6;
 /// A period with fewer simulated records can have too many bytes by chance, such as the rest of a backlog.
@@ -284,12 +286,18 @@ impl Runner<'_, '_> {
             rate => rate,
         };
         let pace = if rate.is_some() { Pace::Capacity } else { Pace::Given };
+        let mut is_first = true;
         loop {
             let layout = sizing.layout(self.budget_s, rate);
             let window = self.run(state, &layout, pace)?;
             let latency_ns = window.rows().map(|row| row.latency.p50_us * 1_000).max().unwrap_or(0);
-            match sizing.lengthened(&layout, latency_ns, self.spare_s, state.length_ns) {
-                Some(longer) if window.trend() != Trend::Stable => sizing = longer,
+
+            // An overload changes every later result, so a longer window must confirm it, whatever that costs.
+            let needs_confirmation =
+                std::mem::take(&mut is_first) && layout.window_ns < CONVINCING_WINDOW_NS && window.shows_backlog();
+            let budget_s = if needs_confirmation { MAX_BUDGETS_PER_WINDOW * sizing.min_cost() } else { 0.0 };
+            match sizing.lengthened(&layout, latency_ns, self.spare_s.max(budget_s), state.length_ns) {
+                Some(longer) if needs_confirmation || window.trend() != Trend::Stable => sizing = longer,
                 _ => return Ok(window),
             }
             self.spare_s -= sizing.min_cost();
