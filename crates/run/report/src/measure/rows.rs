@@ -109,6 +109,28 @@ impl PhaseRow {
         (statistic == Statistic::Mean || youngest_us <= latency.us(statistic)).then_some(latency.censored)
     }
 
+    /// The highest value that a latency statistic can have if the failed records count as the slowest ones. `None` if
+    /// the statistic may be that of a failed record, which has no latency.
+    pub(crate) fn latency_limit_us(&self, is_e2e: bool, statistic: Statistic) -> Option<u64> {
+        let PhaseDelivery { latency_buckets, e2e_buckets, .. } = &self.delivery;
+        let (latency, buckets) = if is_e2e { (&self.e2e, e2e_buckets) } else { (&self.latency, latency_buckets) };
+        let failed = self.failed + self.unknown;
+        if failed == 0 {
+            return Some(latency.us(statistic));
+        }
+        let Statistic::Quantile(permille) = statistic else { return None };
+
+        // A failed record has a sample of the produce latency, which may be the lowest, but no end-to-end sample.
+        let records = if is_e2e { latency.samples + failed } else { latency.samples };
+        let slower = (records * (1_000 - u64::from(permille)) / 1_000).checked_sub(failed)?;
+        let mut above = 0;
+        let bucket = buckets.iter().rfind(|bucket| {
+            above += bucket.records;
+            above > slower
+        });
+        Some(bucket.map_or(latency.max_us, |bucket| bucket.up_to_us.min(latency.max_us)))
+    }
+
     /// The backlog, if it accounts for more than 1 % of the phase's throughput.
     pub(crate) fn notable_backlog(&self) -> Option<u64> {
         Some(self.delivery.backlog).filter(|backlog| backlog * 100 > self.acked_within)

@@ -56,6 +56,11 @@ impl CensoredLatency {
         Self { latency, censored_from_us: has_old_unfinished.then_some(youngest_us) }
     }
 
+    /// Makes the percentiles from this value on lower bounds.
+    fn bound_from(&mut self, from_us: u64) {
+        self.censored_from_us = Some(self.censored_from_us.map_or(from_us, |known| known.min(from_us)));
+    }
+
     pub(super) fn amount(&self, statistic: Statistic) -> Option<Amount> {
         let is_p95 = statistic == Statistic::Quantile(950);
         let micros = if is_p95 { self.latency.known_p95_us()? } else { self.latency.us(statistic) };
@@ -375,7 +380,16 @@ impl<'a> Tables<'a> {
         ];
         let unmeasured_from_us = delivered.and_then(|delivered| delivered.unmeasured_from_us);
         for (latency, from_us) in latencies.iter_mut().zip(unmeasured_from_us.into_iter().flatten()) {
-            latency.censored_from_us = Some(latency.censored_from_us.map_or(from_us, |known| known.min(from_us)));
+            latency.bound_from(from_us);
+        }
+
+        // A percentile that may be that of a failed record says only how fast the failure was.
+        for (latency, is_e2e) in latencies.iter_mut().zip([false, true]) {
+            let mut percentiles =
+                [500, 900, 950, 990, 999].map(Statistic::Quantile).into_iter().chain([Statistic::Max]);
+            if let Some(first) = percentiles.find(|it| row.latency_limit_us(is_e2e, *it).is_none()) {
+                latency.bound_from(latency.latency.us(first));
+            }
         }
         latencies
     }

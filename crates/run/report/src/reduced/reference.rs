@@ -68,6 +68,14 @@ impl Reference {
     }
 }
 
+impl FullSizeWindow {
+    /// Whether a producer or a consumer seems to fall behind. In a short window that can be chance.
+    pub fn shows_backlog(&self) -> bool {
+        let mut paths = self.samples.0.iter().flat_map(|(load, paths)| paths.keys().map(move |path| (load, path)));
+        paths.any(|(load, path)| Reference::measure(self, load, path).is_some_and(|it| it.growth.is_some()))
+    }
+}
+
 /// The distribution of the steady samples, mixed with those of each pause trial by its share of the time.
 fn with_pauses(steady: &[Sample], series: &Series, trials: &[PauseTrial]) -> Mixture {
     const WHOLE: u64 = 1_000_000;

@@ -33,7 +33,7 @@ pub struct TracedBroker {
     pub leaks: Vec<String>,
     /// The labels of the faults that `--skip-faults` has left out.
     pub skipped_faults: Vec<String>,
-    /// What else the scenario asks for and the run has not done.
+    /// What else the scenario asks for and the run has not done, and what the nodes have complained of.
     pub omissions: Vec<String>,
 }
 

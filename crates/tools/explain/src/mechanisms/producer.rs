@@ -17,7 +17,7 @@ use crate::mechanisms::mechanism::{Kind, Mechanism};
 use crate::mechanisms::partition::{
     self, BROKER_SESSION_TIMEOUT, GROUP_COORDINATOR, REPLICA_LAG_TIME_MAX, TRANSACTION_COORDINATOR,
 };
-use crate::mechanisms::requests::Requests;
+use crate::mechanisms::requests::{Requests, explain_rejection};
 use crate::mechanisms::run::{Run, format_instant, millis_setting};
 use crate::mechanisms::sampling::sample;
 use crate::{ACKS_ALL, NO_ERROR_CODE};
@@ -163,24 +163,32 @@ impl<'a> Producer<'a> {
         };
         // The history does not have the sizes of headers, so the buffer counts as full at 95 %.
         let capacity = self.config.buffer_memory / 20 * 19;
-        let mut pending =
-            Vec::from_iter(self.sends().filter(|it| it.done_ns.saturating_sub(it.intended_ns) > MIN_BUFFERED_NS));
-        pending.stable_sort_by_key(|send| send.intended_ns);
+        let reserves_batches = self.run.plan.cluster.conduct().is_kafka() && self.run.plan.scale.applied().is_none();
+        let reservation = if reserves_batches { self.config.batch_size.max(1) } else { 1 };
+
+        // The records of a batch get their outcome together. Kafka's producer reserves a whole batch for the first one.
+        let mut batch_bytes: SortedMap<_, usize> = SortedMap::new();
+        let mut pending = Vec::new();
+        for send in self.sends().filter(|it| it.done_ns.saturating_sub(it.intended_ns) > MIN_BUFFERED_NS) {
+            let bytes = batch_bytes.entry((send.client, send.partition, send.done_ns)).or_default();
+            let reserved = bytes.next_multiple_of(reservation);
+            *bytes += size_of(send);
+            pending.push((send, bytes.next_multiple_of(reservation) - reserved));
+        }
+        pending.stable_sort_by_key(|(send, _)| send.intended_ns);
         let mut by_end = pending.clone();
-        by_end.stable_sort_by_key(|send| send.done_ns);
+        by_end.stable_sort_by_key(|(send, _)| send.done_ns);
 
         // Replay the sends in order of time, and track the buffered bytes of each client.
         let mut ended = by_end.into_iter().peekable();
         let mut used: SortedMap<u16, usize> = SortedMap::new();
-        let first = pending.into_iter().find(|send| {
-            while let Some(done) = ended.next_if(|it| it.done_ns <= send.intended_ns) {
-                *used.entry(done.client).or_default() -= size_of(done);
+        let (first, _) = pending.into_iter().find(|(send, bytes)| {
+            while let Some((done, bytes)) = ended.next_if(|(it, _)| it.done_ns <= send.intended_ns) {
+                *used.entry(done.client).or_default() -= bytes;
             }
             let used = used.entry(send.client).or_default();
-            *used += size_of(*send);
-            *used + size_of(*send) > capacity
-                && time.contains(&send.intended_ns)
-                && self.run.has_fixed_rate(send.intended_ns)
+            *used += bytes;
+            *used + bytes > capacity && time.contains(&send.intended_ns) && self.run.has_fixed_rate(send.intended_ns)
         })?;
 
         let detail = format!(
@@ -239,28 +247,6 @@ impl<'a> Producer<'a> {
             return None;
         }
 
-        let code = ErrorCode::from_code(code);
-        let rejection =
-            Mechanism::new(Kind::Rejection, format!("writes of {name} to {topic} failed with {}", code.name()));
-        let of_topic = |key| run.topic_setting(topic, key, send.done_ns);
-        Some(match code {
-            ErrorCode::MessageTooLarge => {
-                rejection.with_setting(of_topic("max.message.bytes")).with_setting("message.max.bytes")
-            }
-            ErrorCode::RecordListTooLarge => rejection.with_setting(of_topic("segment.bytes")),
-            ErrorCode::NotEnoughReplicas | ErrorCode::NotEnoughReplicasAfterAppend => {
-                rejection.with_setting(of_topic("min.insync.replicas"))
-            }
-            ErrorCode::InvalidTimestamp => {
-                rejection.with_setting("message.timestamp.after.max.ms").with_setting("message.timestamp.before.max.ms")
-            }
-            ErrorCode::InvalidProducerEpoch | ErrorCode::ProducerFenced => rejection
-                .with_setting("transactional.id")
-                .with_setting(millis_setting("transaction.timeout.ms", config.transaction_timeout)),
-            _ => match self.load.options.shape.number("retries") {
-                Some(retries) => rejection.with_setting(format!("retries={retries}")),
-                None => rejection,
-            },
-        })
+        Some(explain_rejection(run, self.load, config, topic, ErrorCode::from_code(code), send.done_ns))
     }
 }

@@ -158,6 +158,9 @@ impl Requests<'_> {
             ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition => {
                 Mechanism::new(Kind::MissingTopic, detail)
             }
+            _ if self.is_producer && !code.is_retriable() => {
+                explain_rejection(self.run, self.load, self.config, topic, code, at_ns)
+            }
             _ => Mechanism::new(Kind::Retries, detail)
                 .with_setting(millis_setting("retry.backoff.max.ms", self.config.retry_backoff_max)),
         })
@@ -192,5 +195,38 @@ impl Requests<'_> {
         let usual = latencies.iter().filter(|latency| latency.samples > 0);
         let longest_usual_ns = usual.map(|it| slow_wait_ns(it.p50_us * 1_000).min(2 * it.p99_us * 1_000)).min();
         longest_usual_ns.is_none_or(|usual_ns| self.time.end.saturating_sub(self.time.start) > usual_ns)
+    }
+}
+
+/// Names the settings by which a broker refuses the records of a workload with this error.
+pub(super) fn explain_rejection(
+    run: &Run<'_>,
+    load: &Load,
+    config: &ClientConfig,
+    topic: &str,
+    code: ErrorCode,
+    at_ns: u64,
+) -> Mechanism {
+    let name = &load.name.value;
+    let rejection = Mechanism::new(Kind::Rejection, format!("writes of {name} to {topic} failed with {}", code.name()));
+    let of_topic = |key| run.topic_setting(topic, key, at_ns);
+    match code {
+        ErrorCode::MessageTooLarge => {
+            rejection.with_setting(of_topic("max.message.bytes")).with_setting("message.max.bytes")
+        }
+        ErrorCode::RecordListTooLarge => rejection.with_setting(of_topic("segment.bytes")),
+        ErrorCode::NotEnoughReplicas | ErrorCode::NotEnoughReplicasAfterAppend => {
+            rejection.with_setting(of_topic("min.insync.replicas"))
+        }
+        ErrorCode::InvalidTimestamp => {
+            rejection.with_setting("message.timestamp.after.max.ms").with_setting("message.timestamp.before.max.ms")
+        }
+        ErrorCode::InvalidProducerEpoch | ErrorCode::ProducerFenced => rejection
+            .with_setting("transactional.id")
+            .with_setting(millis_setting("transaction.timeout.ms", config.transaction_timeout)),
+        _ => match load.options.shape.number("retries") {
+            Some(retries) => rejection.with_setting(format!("retries={retries}")),
+            None => rejection,
+        },
     }
 }

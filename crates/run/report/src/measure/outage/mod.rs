@@ -332,11 +332,27 @@ impl<'a> RunPast<'a> {
         let before = states.iter().rfind(|state| state.at_ns <= gap.from_ns)?;
         let after = states.iter().rfind(|state| state.at_ns <= gap.to_ns + OUTAGE_NS)?;
         let left: Vec<NodeId> = before.isr.iter().filter(|node| !after.isr.contains(node)).copied().collect();
+        let joined: Vec<NodeId> = after.isr.iter().filter(|node| !before.isr.contains(node)).copied().collect();
         if before.leader != after.leader {
             Some(format!("the leader changed from {} to {}", node_name(before.leader), node_name(after.leader)))
+        } else if !left.is_empty() {
+            Some(format!("{} left the ISR", nodes(&left)))
         } else {
-            (!left.is_empty()).then(|| format!("{} left the ISR", nodes(&left)))
+            (!joined.is_empty()).then(|| format!("{} joined the ISR", nodes(&joined)))
         }
+    }
+
+    /// A healthy broker that had left an ISR before a gap, and has joined it again since the gap began.
+    fn find_returning(&self, gap: &Gap) -> Option<NodeId> {
+        self.states.values().find_map(|states| {
+            let (before, after) = states.split_at(states.partition_point(|state| state.at_ns <= gap.from_ns));
+            let is_returning = |node: &&NodeId| {
+                before.last().is_some_and(|state| !state.isr.contains(node))
+                    && before.iter().any(|state| state.isr.contains(node))
+                    && self.ill(&host_of(**node), gap.from_ns).is_none()
+            };
+            after.iter().flat_map(|state| state.isr).find(is_returning).copied()
+        })
     }
 
     /// Describes the circumstances of a gap that the state of the cluster does not explain.
@@ -347,7 +363,7 @@ impl<'a> RunPast<'a> {
             Some(pipeline) => format!("the pipeline {pipeline} had read records but committed no output"),
             None => "its clients waited".to_owned(),
         };
-        if self.facts.faults.is_empty()
+        if labels.is_empty()
             && let Some(change) = self.change_during(gap, partition)
         {
             return format!("{what} while {change}");
@@ -355,9 +371,10 @@ impl<'a> RunPast<'a> {
         if labels.is_empty() {
             // The end of a fault may disturb the cluster too. For example, ending a `twin` fault kills a process.
             let ended = self.spans().rfind(|span| span.end_ns.abs_diff(gap.from_ns) < OUTAGE_NS);
-            return match ended {
-                Some(span) => format!("{what} just after the end of a fault ({})", span.label),
-                None => format!("{what}, and no fault was active"),
+            return match (ended, self.find_returning(gap)) {
+                (Some(span), _) => format!("{what} just after the end of a fault ({})", span.label),
+                (None, Some(node)) => format!("{what} while {} caught up after its return", node_name(node)),
+                (None, None) => format!("{what}, and no fault was active"),
             };
         }
         format!("{what}; active faults: {}", abbreviate(&labels))

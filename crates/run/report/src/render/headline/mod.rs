@@ -163,7 +163,10 @@ fn worst_p99(result: &RunResult, rows: &[&PhaseRow], is_e2e: bool) -> Option<Key
     // If the p99 of any row is only a lower bound, that row may in truth be the worst, so the result is a lower bound.
     let rows_with_lower_bound = |permille| {
         let phases = measured.phases.iter().filter(|row| row.measured);
-        phases.filter(move |row| row.unfinished(is_e2e, Statistic::Quantile(permille)).is_some())
+        let statistic = Statistic::Quantile(permille);
+        let has_failed =
+            move |row: &PhaseRow| latency(row).samples > 0 && row.latency_limit_us(is_e2e, statistic).is_none();
+        phases.filter(move |row| row.unfinished(is_e2e, statistic).is_some() || has_failed(row))
     };
     let p99 = marked(latency(worst).p99_us * 1_000, rows_with_lower_bound(990).next().is_some());
     let p50 = marked(latency(worst).p50_us * 1_000, rows_with_lower_bound(500).any(|row| row == worst));

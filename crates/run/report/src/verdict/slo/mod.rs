@@ -221,6 +221,15 @@ impl SloInput<'_> {
             row.why = self.explain_other_phase(slo, value);
         }
 
+        if met
+            && !is_minimum
+            && let Some(failed) = self.count_decisive_failures(slo, limit)
+        {
+            row.verdict = SloVerdict::NoSamples;
+            row.margin = None;
+            row.why = Some(format!("{} failed, and a failure is no latency of a write", counted(failed, "record")));
+        }
+
         if let Some(why) = why_lower_bound {
             // A lower bound decides the SLO only if every higher value would give the same verdict.
             let is_decided = value > limit || value == limit && matches!(slo.op, Op::AtLeast | Op::Below);
@@ -266,6 +275,21 @@ impl SloInput<'_> {
         let is_e2e = matches!(slo.metric, Metric::EndToEnd(_));
         let rows = self.rows(&slo.when, Scope::of(slo, self.scenario)?);
         rows.filter_map(|row| row.unfinished(is_e2e, statistic)).max()
+    }
+
+    /// The number of failed records, if a latency may be above its limit once they count as the slowest records.
+    fn count_decisive_failures(&self, slo: &Slo, limit_ns: f64) -> Option<u64> {
+        let (Metric::Produce(statistic) | Metric::Echo(statistic) | Metric::EndToEnd(statistic)) = slo.metric else {
+            return None;
+        };
+        let is_e2e = matches!(slo.metric, Metric::EndToEnd(_));
+        let is_read = |row: &&PhaseRow| self.measurements.delivery.readers.iter().any(|it| it.topic == row.topic);
+        let may_miss = |row: &&PhaseRow| {
+            row.latency_limit_us(is_e2e, statistic).is_none_or(|micros| !is_met(slo.op, micros as f64 * 1e3, limit_ns))
+        };
+
+        let rows = self.rows(&slo.when, Scope::of(slo, self.scenario)?).filter(|row| !is_e2e || is_read(row));
+        Some(rows.filter(may_miss).map(|row| row.failed + row.unknown).sum()).filter(|failed| *failed > 0)
     }
 
     /// Returns a note if the value of a phase is caused by the backlog of an earlier phase, or by a fault in a later
