@@ -137,6 +137,7 @@ pub fn main(
     }
 
     let code = match outcome {
+        Ok(Ok(0)) if terminal.has_lost_result => BUG,
         Ok(Ok(code)) => code,
         Ok(Err(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
         Ok(Err(error)) => {

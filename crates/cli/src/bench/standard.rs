@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use local_machine::folder::{self, marked};
+use local_machine::interrupt;
 use report::document::{Block, Content, Document, Priority, Table, Tone};
 use scenario::Scenario;
 use scenario::hardware::machine_of;
@@ -53,8 +54,12 @@ pub fn report(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8,
     let out = batch::claim_folder(&arguments.batch.out.join(&scenario.name), &name)?;
     let report = StandardReport { arguments, scenario, setup, out };
 
-    let plans = report.run(terminal)?;
-    report.publish(&plans, terminal)
+    let mut finished = Vec::new();
+    match report.run(&mut finished, terminal) {
+        Err(_) if interrupt::is_requested() && !finished.is_empty() => {}
+        result => result?,
+    }
+    report.publish(&finished, terminal)
 }
 
 fn real_target(BenchArguments { target, on, .. }: &BenchArguments) -> Result<Option<RealArguments>, CommandError> {
@@ -108,7 +113,8 @@ struct StandardReport<'a> {
 }
 
 impl StandardReport<'_> {
-    fn run(&self, terminal: &mut Terminal) -> Result<Vec<(Section, Plan)>, CommandError> {
+    /// Adds each section to `finished` when its runs are complete.
+    fn run(&self, finished: &mut Vec<(Section, Plan)>, terminal: &mut Terminal) -> Result<(), CommandError> {
         let mut plans = Vec::new();
         for section in Section::FIXED {
             plans.push((section, self.plan(section, 0.0)?));
@@ -124,26 +130,25 @@ impl StandardReport<'_> {
 
         let mut searches = Searches::default();
         let mut peak = 0.0;
-        for (section, plan) in &mut plans {
+        for (section, mut plan) in plans {
             if is_searched {
-                searches.run(plan, &self.setup, section.key(), terminal)?;
+                searches.run(&mut plan, &self.setup, section.key(), terminal)?;
             } else {
-                runner::run(plan, &self.setup, section.key(), terminal)?;
+                runner::run(&mut plan, &self.setup, section.key(), terminal)?;
             }
-            if *section == Section::Acks {
+            if section == Section::Acks {
                 peak = plan.grid.points[0].median("throughput").unwrap_or(0.0);
             }
+            mark_doubts(&mut plan)?;
+            finished.push((section, plan));
         }
         if is_searched && peak > 0.0 {
             let mut plan = self.plan(Section::Rate, peak)?;
             runner::run(&mut plan, &self.setup, Section::Rate.key(), terminal)?;
-            plans.push((Section::Rate, plan));
+            mark_doubts(&mut plan)?;
+            finished.push((Section::Rate, plan));
         }
-
-        for (_, plan) in &mut plans {
-            mark_doubts(plan)?;
-        }
-        Ok(plans)
+        Ok(())
     }
 
     fn plan(&self, section: Section, peak: f64) -> Result<Plan, CommandError> {
@@ -164,7 +169,11 @@ impl StandardReport<'_> {
 
     fn publish(&self, plans: &[(Section, Plan)], terminal: &mut Terminal) -> Result<u8, CommandError> {
         let mut document = Document::new(format!("standard report of {}", self.scenario.name));
-        document.set_verdict("MEASURED", Tone::Good);
+        if interrupt::is_requested() {
+            document.set_verdict("INTERRUPTED, SO SECTIONS ARE MISSING", Tone::Warn);
+        } else {
+            document.set_verdict("MEASURED", Tone::Good);
+        }
         let first = &plans[0].1.grid;
         document.add_sentences([format!("{}.", first.caption[0]), describe_baseline(&self.scenario)]);
         if self.setup.real.is_some() {
@@ -194,7 +203,9 @@ impl StandardReport<'_> {
                 let point = self.rerun(plan, point, rate, terminal)?;
                 reruns.points.push(point.clone());
                 Ok(point)
-            })?;
+            });
+            // A trade needs further runs.
+            let trade = if interrupt::is_requested() { trade.unwrap_or_default() } else { trade? };
             // The screen must not lose a row of the table to a trade, unless that trade risks records.
             let priority = if *section == Section::Acks { Priority::Caveat } else { Priority::Extra };
             trades.extend(trade.map(|trade| Block::sentence(trade).with_priority(priority).counted_as("trade")));

@@ -18,7 +18,7 @@ pub struct CompareArguments {
     pub a: PathBuf,
     /// The run or sweep after the change
     pub b: PathBuf,
-    /// Exit with 3 if B is worse than allowed, or 4 if data is missing
+    /// Exit with 3 if B is worse than allowed, or 4 if that is undecided
     #[arg(long)]
     pub gate: bool,
     /// Tolerated regression: 2%, lag(billing)=10% or events=any [default: 1%]

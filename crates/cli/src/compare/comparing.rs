@@ -2,9 +2,10 @@
 
 use collections::{SortedSet, StableSort};
 use report::Verdict;
-use report::document::{Document, Table, Tone};
+use report::document::{Block, Document, Table, Tone};
 use report::metrics::Kind;
 use scenario::metric::View;
+use seed_search::sweep::groups::distinct;
 
 use super::arguments::CompareArguments;
 use super::screen::Change;
@@ -21,6 +22,8 @@ pub struct Outcome {
     pub is_worse: bool,
     /// Whether something could not be compared.
     pub is_incomplete: bool,
+    /// The metrics whose interval reaches beyond the tolerance, although chance can explain their change.
+    pub undecided: Vec<String>,
     pub is_better: bool,
     pub has_equal_traces: bool,
     pub changes: Vec<Change>,
@@ -30,7 +33,7 @@ pub struct Outcome {
 
 impl Outcome {
     pub const fn is_unchanged(&self) -> bool {
-        !(self.is_worse || self.is_incomplete || self.is_better)
+        !(self.is_worse || self.is_incomplete || self.is_better) && self.undecided.is_empty()
     }
 
     /// Sets the document's verdict, and returns the exit code for `--gate`.
@@ -38,11 +41,17 @@ impl Outcome {
         let (word, tone, gate) = match self {
             Self { is_worse: true, .. } => ("WORSE", Tone::Bad, Verdict::Slo),
             Self { is_incomplete: true, .. } => ("INCOMPLETE", Tone::Warn, Verdict::Inconclusive),
+            _ if !self.undecided.is_empty() => ("UNDECIDED", Tone::Warn, Verdict::Inconclusive),
             Self { is_better: true, .. } => ("BETTER", Tone::Good, Verdict::Pass),
             Self { has_equal_traces: true, .. } => ("EQUAL", Tone::Good, Verdict::Pass),
             _ => ("SAME", Tone::Good, Verdict::Pass),
         };
         document.set_verdict(word, tone);
+        if !self.is_worse && !self.undecided.is_empty() {
+            let metrics = distinct(self.undecided.iter().cloned()).join(", ");
+            let text = format!("Compare more seeds or allow more. These may be worse than allowed: {metrics}.");
+            document.add(Block::caveat(text));
+        }
         gate.exit_code()
     }
 }
@@ -86,8 +95,8 @@ pub fn allowed(arguments: &CompareArguments, kind: &Kind) -> Option<f64> {
     of(Some(&kind.key)).or(of(Some(&kind.metric.name()))).or(of(Some(&kind.family))).or(of(None))
 }
 
-/// The lines of a scenario, each with the heading of its table.
-fn lines_with_tables(plan: &str) -> SortedSet<(&str, &str)> {
+/// The lines of a scenario, each with the heading of its table. Each Kafka property counts as a line.
+fn lines_with_tables(plan: &str) -> SortedSet<(&str, String)> {
     let mut placed = SortedSet::new();
     let mut table = "";
     for line in plan.lines() {
@@ -95,8 +104,10 @@ fn lines_with_tables(plan: &str) -> SortedSet<(&str, &str)> {
             table = line;
         }
         let line = line.trim();
-        if line != table && !line.is_empty() {
-            placed.insert((table, line));
+        if let Some((key, properties)) = line.strip_suffix(" }").and_then(|line| line.split_once(" = { \"")) {
+            placed.extend(properties.split(", \"").map(|property| (table, format!("{key}.\"{property}"))));
+        } else if line != table && !line.is_empty() {
+            placed.insert((table, line.to_owned()));
         }
     }
     placed

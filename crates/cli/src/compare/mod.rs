@@ -50,8 +50,10 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
         unpaired::compare([&a, &b], arguments, &mut document)?
     };
     let out = batch::claim_folder(&arguments.out, "compare")?;
-    document
-        .add_all(a.plan.as_deref().zip(b.plan.as_deref()).and_then(|(a, b)| changed_lines([a, b])).map(Block::table));
+    if let Some(table) = a.plan.as_deref().zip(b.plan.as_deref()).and_then(|(a, b)| changed_lines([a, b])) {
+        document.add(Block::names("differs", "in the scenarios", table.below.clone()));
+        document.add(Block::table(table));
+    }
     if !arguments.no_event
         && let Some(pair) = pairs.iter().find(|[a, b]| a.trace != b.trace)
     {
@@ -105,6 +107,9 @@ fn compare_pairs(
         };
         let open = compared.differences.iter().filter(|it| it.call == MetricVerdict::Unknown && differ(&it.kind.key));
         gaps.extend(describe_undecided(&compared.name, open.map(|it| &it.kind), arguments));
+
+        let is_undecided = |it: &&Difference| it.is_undecided(allowed(arguments, &it.kind).unwrap_or(ALLOWED));
+        outcome.undecided.extend(compared.differences.iter().filter(is_undecided).map(|it| it.kind.key.clone()));
     }
     outcome.is_worse = overview::has_verdict(&all, MetricVerdict::Worse) || !failing.is_empty();
     outcome.is_incomplete = !gaps.is_empty();
@@ -115,7 +120,7 @@ fn compare_pairs(
     if outcome.is_unchanged() && outcome.has_equal_traces {
         document.add(Block::sentence("Each pair of runs has the same trace hash: the difference is exactly 0."));
     } else if outcome.is_unchanged() {
-        document.add(Block::sentence("The runs differ, but every metric is within its tolerance or within noise."));
+        document.add(Block::sentence("The runs differ, but no metric is worse than allowed."));
     }
     collect_changes(&all, &mut outcome, document);
     outcome
@@ -133,10 +138,6 @@ fn collect_changes(all: &[ComparedCase], outcome: &mut Outcome, document: &mut D
                 outcome.next.clone_from(worst);
             }
         }
-    }
-    if overview::has_verdict(all, MetricVerdict::Inconclusive) {
-        let text = "An inconclusive change may be noise; compare sweeps with more seeds.";
-        document.add(Block::caveat(text).only_on_screen());
     }
 }
 

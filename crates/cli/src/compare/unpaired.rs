@@ -11,7 +11,7 @@ use super::comparing::{
 use super::screen::Change;
 use super::welch;
 use crate::shared::answers::overview;
-use crate::shared::answers::pairs::MetricVerdict;
+use crate::shared::answers::pairs::{self, MetricVerdict};
 use crate::shared::error::CommandError;
 use crate::shared::side::{Run, Side};
 
@@ -52,8 +52,11 @@ impl Difference {
         let mut interval = welch::interval([&values[0], &values[1]]);
         let call = interval.map(|[from, to]| {
             let begins_to_lose = LOSSES.contains(&kind.metric) && a == 0.0;
-            if allowed.is_infinite() || (b - a).abs() <= (allowed + 1e-9) * a {
-                MetricVerdict::Same
+            if pairs::is_new_loss(&kind, means) {
+                MetricVerdict::Worse
+            } else if allowed.is_infinite() || (b - a).abs() <= (allowed + 1e-9) * a {
+                let is_open = pairs::may_exceed(&kind, means, interval, allowed);
+                if is_open { MetricVerdict::Inconclusive } else { MetricVerdict::Same }
             } else if (from..=to).contains(&0.0) && !begins_to_lose {
                 MetricVerdict::Inconclusive
             } else if (b > a) == kind.is_more_better() {
@@ -93,7 +96,7 @@ struct Findings {
     /// The runs that did not recover, in sentences.
     not_recovered: Vec<String>,
     has_single_runs: bool,
-    is_inconclusive: bool,
+    undecided: Vec<String>,
 }
 
 impl Findings {
@@ -131,7 +134,12 @@ impl Findings {
 
         let is_single = runs.iter().any(|runs| runs.len() == 1);
         self.has_single_runs |= is_single || differences.iter().any(|it| it.call.is_none());
-        self.is_inconclusive |= differences.iter().any(|it| it.call == Some(MetricVerdict::Inconclusive));
+        for Difference { kind, means, interval, call, .. } in &differences {
+            let allowed = allowed(arguments, kind).unwrap_or(ALLOWED);
+            if *call == Some(MetricVerdict::Inconclusive) && pairs::may_exceed(kind, *means, *interval, allowed) {
+                self.undecided.push(kind.key.clone());
+            }
+        }
 
         let [a, b] = runs.map(|runs| (runs.iter().any(|run| run.has_failed), runs.iter().any(|run| !run.has_passed)));
         let called = |call| differences.iter().filter(move |it| it.call == Some(call)).map(|it| it.kind.key.as_str());
@@ -147,10 +155,11 @@ impl Findings {
             is_worse: !self.worse.is_empty(),
             is_incomplete: self.has_single_runs || !self.gaps.is_empty(),
             is_better: !self.better.is_empty(),
+            undecided: self.undecided,
             ..Outcome::default()
         };
         if outcome.is_unchanged() {
-            document.add(Block::sentence("Every metric is within its tolerance or within noise.").only_in_report());
+            document.add(Block::sentence("No metric is worse than allowed.").only_in_report());
         }
         document.add_caveats(self.not_recovered);
         document.add_report_sentences(overview::join_lists("Worse", &self.worse));
@@ -161,9 +170,6 @@ impl Findings {
                 "Single runs cannot show a regression, because real runs vary. Give each side a folder with several \
                  runs of each scenario.",
             ));
-        }
-        if self.is_inconclusive {
-            document.add(Block::caveat("An inconclusive change may be noise; compare more runs."));
         }
         document.add_caveats(self.gaps);
         outcome

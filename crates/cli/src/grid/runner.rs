@@ -78,7 +78,9 @@ pub(crate) fn run_jobs(
         for run in runs.iter().filter(|run| run.status == Status::Violated) {
             terminal.print_result(&format!("FAIL   {}: {}", run.why, run.command));
         }
-        return Err(report_interruption(runs.len(), jobs.len(), terminal));
+        let name = |child: &ChildRun| format!("{}, seed {}", child.sets.join(" "), child.seed);
+        let finished = jobs.iter().zip(runs).map(|((_, child), run)| (name(child), run.metrics));
+        return Err(report_interruption(finished.collect(), jobs.len(), terminal));
     }
     Ok(runs)
 }

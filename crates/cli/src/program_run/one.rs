@@ -133,6 +133,7 @@ impl Test<'_> {
         let run_folder = RunFolder::new(out, &self.scenario.name, &name, one_of_many);
         let unfinished = (!no_report).then(|| run_folder.unfinished());
         if let Some(unfinished) = &unfinished {
+            run_folder.remove_earlier_verdict();
             std::fs::create_dir_all(unfinished)?;
         }
 
@@ -164,6 +165,9 @@ impl Test<'_> {
 
         let mut errors = Vec::new();
         let mut played = self.play(&mut gateway, is_simulated, unfinished.as_deref(), &mut errors, terminal)?;
+        if played.result.verdict() != Verdict::Pass {
+            user_files::temporary::require_room(&std::env::temp_dir())?;
+        }
         played.result.notes.clock = gateway.clock.leaks().map(ProgramClock::simulated);
         played.result = played.result.revised(|mut parts| {
             if let Some(places) = &mut parts.identity.command_places {

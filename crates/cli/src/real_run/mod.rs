@@ -331,6 +331,7 @@ fn record(
     let name =
         if real.shard.is_some() { order.name.clone() } else { folder::run_name(seed, None, &arguments.sets, None) };
     let folder = folder::RunFolder::new(&arguments.out, &order.plan.name, &format!("{name}-{target_word}"), false);
+    folder.remove_earlier_verdict();
     let warm = real.warm.unwrap_or(0);
     let how = PlayOptions { seed, is_checked: true, warm, start_at: real.start_at, out: &arguments.out, watch };
     let Outcome { finished, cleaned } = runtime::os::run(".", None, async |env| play(&env, &order, &how).await);

@@ -165,6 +165,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> Result<u8, 
     let evidence = sim::Evidence { milestones, ..Default::default() };
     let name = format!("{}-kafka", head.run);
     let folder = folder::RunFolder::new(&arguments.out, &result.identity.scenario, &name, false);
+    folder.remove_earlier_verdict();
     let shown = OutputOptions { folder, is_quiet: false, is_verbose: arguments.verbose };
     let code = shown.report(RecordedRun::of_real(plan, result, evidence), &meter, Vec::new(), terminal)?;
     for why in &failed_clean_ups {

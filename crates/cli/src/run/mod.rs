@@ -120,6 +120,9 @@ fn run_single(
 
     let name = folder::run_name(seed, None, &arguments.sets, injected_bugs::chosen());
     let run_folder = RunFolder::new(&arguments.out, &scenario.name, &name, arguments.one_of_many);
+    if !arguments.no_report {
+        run_folder.remove_earlier_verdict();
+    }
     let history_file = arguments.history.as_deref().map(create_file).transpose();
     let history_file = history_file.map_err(|error| CommandError::unwritable(format!("--history: {error}"), &error))?;
     let options = simulation_options(&file.display().to_string(), &arguments.sets, seed);

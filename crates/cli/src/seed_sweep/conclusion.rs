@@ -47,14 +47,16 @@ pub struct Conclusion<'a> {
     pub night: Option<&'a NightlyFiles>,
 }
 
-/// Creates the folders of a sweep, and locks its tables and its page against other commands. Each shard has its own
-/// files.
+/// Creates the folders of a sweep, locks its tables and its page against other commands, and removes the earlier
+/// verdict. Each shard has its own files.
 pub(crate) fn claim_files(out: &Path, parts: &[Part]) -> io::Result<()> {
     for part in parts {
         folder::prepare(out, &part.head.scenario, None)?;
         lock::claim(&part.path(out, "sweep.jsonl"))?;
     }
-    lock::claim(&page_path(out, parts, "report.html"))
+    lock::claim(&page_path(out, parts, "report.html"))?;
+    folder::remove_verdict(|name| page_path(out, parts, name));
+    Ok(())
 }
 
 /// The path of a file about the whole sweep, such as `report.html`. It is in the scenario's folder if there is one

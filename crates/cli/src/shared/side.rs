@@ -69,7 +69,7 @@ pub struct Side {
     pub hardware: String,
     /// Invariant: not empty, and sorted by scenario and seed.
     pub runs: Vec<Run>,
-    /// The resolved scenario, if the side was read from run folders that all have the same one.
+    /// The resolved scenarios of a sweep, or the one that all run folders have.
     pub plan: Option<String>,
     /// A sentence for each thing that is missing from a sweep.
     pub gaps: Vec<String>,
@@ -155,7 +155,8 @@ impl Side {
         let hardware = head.hardware_name().to_owned();
         let about = describe_simulation(&head.build, &head.order.options(), &hardware, trust, mode.as_deref());
         let gaps = parts.iter().flat_map(|part| part.gaps()).chain(absent).collect();
-        Ok(Self { target: SIMULATED.to_owned(), about, hardware, runs, gaps, ..Self::default() })
+        let plan = parts.iter().map(|part| part.head.resolved.as_deref()).collect();
+        Ok(Self { target: SIMULATED.to_owned(), about, hardware, runs, plan, gaps, ..Self::default() })
     }
 
     /// Combines the runs of these folders, of which there must be at least one.

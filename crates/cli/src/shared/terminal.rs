@@ -28,6 +28,8 @@ pub struct Terminal {
     progress_width: usize,
     /// Whether a result was printed successfully.
     has_printed: bool,
+    /// Whether standard output has refused a result, although its reader has not closed it.
+    pub has_lost_result: bool,
     /// Whether standard output is reserved for JSON events. Text results then go to standard error.
     json_lines: bool,
     /// Whether `WAVETANK_VERBOSE` asks for the full tables.
@@ -54,6 +56,7 @@ impl Terminal {
             is_live: io::stderr().is_terminal() && !is_dumb,
             progress_width: 0,
             has_printed: false,
+            has_lost_result: false,
             json_lines: false,
             wants_full_output: std::env::var_os("WAVETANK_VERBOSE").is_some_and(|it| !it.is_empty() && it != "0"),
             printed_lines: 0,
@@ -159,6 +162,7 @@ impl Terminal {
             Ok(()) => self.has_printed = true,
             Err(error) if self.has_printed && error.kind() == io::ErrorKind::BrokenPipe => {}
             Err(error) => {
+                self.has_lost_result |= error.kind() != io::ErrorKind::BrokenPipe;
                 self.error(&format!("error: {error}"));
                 self.error(text);
             }

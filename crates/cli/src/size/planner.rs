@@ -17,6 +17,7 @@ use super::surge::Surge;
 use super::trial::{Outcome, SurgeRun};
 use crate::shared::answers::batch;
 use crate::shared::answers::cluster;
+use crate::shared::answers::racks;
 use crate::shared::answers::stored::StoredRuns;
 use crate::shared::error::CommandError;
 use crate::shared::load::load;
@@ -48,7 +49,10 @@ impl Planner<'_> {
     /// The runs of a size: one for each seed, and then those with a broker down.
     pub fn plan(&self, size: Size) -> Result<Vec<PlannedRun>, CommandError> {
         let SizeArguments { file, batch, broker_down, .. } = self.arguments;
-        let sets = [self.arguments.sets.clone(), self.subject.sets(size)].concat();
+        let mut sets = [self.arguments.sets.clone(), self.subject.sets(size)].concat();
+        if matches!(self.subject, Subject::Brokers) {
+            sets.extend(racks::spread_brokers(&self.scenario.cluster, size.count));
+        }
         let scenario = load(file, &sets)?.scenario;
         let seeds = self.arguments.seeds();
         let count = seeds.len();

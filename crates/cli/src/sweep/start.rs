@@ -8,6 +8,7 @@ use seed_search::sweep::canary::Canary;
 use seed_search::sweep::journal;
 use seed_search::sweep::part::Part;
 use seed_search::sweep::table::Appender;
+use seed_search::sweep::verdict::SweepVerdict;
 
 use crate::shared::error::CommandError;
 use crate::shared::terminal::Terminal;
@@ -55,7 +56,9 @@ fn add_earlier_runs(part: &mut Part, journal: &Path) -> Result<(), CommandError>
     if part.head.situations.is_empty() {
         part.head.situations = earlier.head.situations;
     }
+    // A run without a result may have met a full disk or a pause of this machine, so it is made again.
     part.records = earlier.records;
+    part.records.retain(|record| !matches!(record.verdict, SweepVerdict::Hung | SweepVerdict::Bug));
     part.sort();
     Ok(())
 }

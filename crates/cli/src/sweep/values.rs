@@ -1,7 +1,11 @@
 //! `simctl sweep --set KEY=A,B,C`: finds the lists among the options, and runs their grid.
 
-use local_machine::folder::marked;
+use local_machine::folder::{self, marked};
 use seed_search::child::{ChildRun, Report};
+use seed_search::run_summary::RunSummary;
+use seed_search::sweep::export;
+use seed_search::sweep::record::Record;
+use seed_search::sweep::verdict::SweepVerdict;
 
 use super::arguments::{MessageFormat, SweepArguments};
 use crate::arguments::nightly::{NightlyOptions, SweepNightlyOptions};
@@ -9,6 +13,7 @@ use crate::arguments::target::RealArguments;
 use crate::arguments::values::{keys_of_sets, split_list};
 use crate::grid::answer::Answer;
 use crate::grid::model::List;
+use crate::grid::model::{Grid, Run, Status};
 use crate::grid::plan::{Plan, Setup, check_size};
 use crate::grid::{output, runner, stored};
 use crate::shared::answers::batch;
@@ -150,5 +155,26 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     document.add_report_sentences(risks.sentences());
     publish(document, &out, verbose, terminal)?;
     stored::save(&plan.grid, &out)?;
+    folder::save(&out.join("junit.xml"), &junit(&plan.grid, &fixed))?;
     Ok(code)
+}
+
+/// A test case for each run. `fixed` has the options that all runs share.
+fn junit(grid: &Grid, fixed: &str) -> Vec<u8> {
+    let mut cases = Vec::new();
+    for point in &grid.points {
+        for Run { seed, status, why, command, .. } in &point.runs {
+            let verdict = match status {
+                Status::Passed => SweepVerdict::Pass,
+                Status::Violated | Status::NotPassed => SweepVerdict::Fail,
+                Status::MissedSlo => SweepVerdict::Slo,
+                Status::Inconclusive => SweepVerdict::Inconclusive,
+                Status::Invalid | Status::NoResult => SweepVerdict::Bug,
+            };
+            let line = RunSummary { seed: *seed, why: why.clone(), command: command.clone(), ..RunSummary::default() };
+            cases.push((format!("{}, seed {seed}", grid.name(point)), Record::of(line, verdict, None, 0.0)));
+        }
+    }
+    let cases = cases.iter().map(|(name, record)| (name.clone(), record));
+    export::junit(&format!("{}{fixed}", grid.scenario), cases, &[], "")
 }

@@ -10,6 +10,7 @@ use history::Keep;
 use local_machine::folder::marked;
 use local_machine::pool;
 use pages::plot::Axis;
+use report::Verdict;
 use report::document::{Block, Cell, Document, Tone};
 use report::metrics::{self, Amounts, Kind};
 use scenario::metric::View;
@@ -50,6 +51,9 @@ pub struct WhatifArguments {
     /// Use the scenario's phases and faults instead of the built-in cases
     #[arg(long, requires = "file")]
     pub own_faults: bool,
+    /// Exit with 3 if anything is worse, or 4 if an outage or a loss is undecided
+    #[arg(long)]
+    pub gate: bool,
     /// A seed count or range; by default 6 to 20, until a case is decided
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many)]
     pub seeds: Option<Seeds>,
@@ -254,6 +258,10 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
         batch::accept_scenario(cluster.read(&[&before[..], sets].concat(), DefaultTopics::Replicated)?, terminal),
     ];
     if sides[0].resolved() == sides[1].resolved() {
+        if arguments.gate {
+            terminal.print_result("EQUAL   the change has no effect on the simulated cluster");
+            return Ok(0);
+        }
         return Err(CommandError::usage(
             "this changes nothing: the value is set already, or the property has no effect here",
         ));
@@ -428,7 +436,26 @@ fn report(
         document.blocks.retain(|block| !block.is_chart(&kind.file_stem()));
         add_plot(&mut document, &all, &kind.key, &format!("Mean {}", kind.label()));
     }
-    batch.publish(document, &runs, out, terminal)
+    let gate = if arguments.gate { decide_gate(&mut document, &all) } else { Verdict::Pass };
+    batch.publish(document, &runs, out, terminal).map(|code| if code == 0 { gate.exit_code() } else { code })
+}
+
+/// Tail latencies under faults vary too much to be shown equal, so only outages and losses can be undecided.
+fn decide_gate(document: &mut Document, cases: &[ComparedCase]) -> Verdict {
+    if overview::has_verdict(cases, MetricVerdict::Worse) {
+        return Verdict::Slo;
+    }
+
+    let is_open = |it: &Difference| {
+        let is_harm = it.kind.is(Metric::Unavailable) || it.kind.is(Metric::Lost);
+        is_harm && (it.is_undecided(TOLERANCE) || it.call == MetricVerdict::Unknown && it.is_mean_worse())
+    };
+    let open = Vec::from_iter(cases.iter().filter(|case| case.differences.iter().any(is_open)).map(|case| &*case.name));
+    if open.is_empty() {
+        return Verdict::Pass;
+    }
+    document.add(Block::caveat(format!("The gate needs more --seeds to decide: {}.", open.join(", "))));
+    Verdict::Inconclusive
 }
 
 /// Refuses a cluster that acknowledges no record even without a fault, before or after the change. Its latencies would

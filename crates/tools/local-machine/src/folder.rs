@@ -1,8 +1,8 @@
 //! The folder of a run: `OUT/SCENARIO/SEED`, or `OUT/SCENARIO/SEED-MARK` if options change the run. A repeated run
-//! replaces the folder when its own is complete. `OUT/latest` leads to the last run.
+//! first removes the earlier verdict, and replaces the folder when its own is complete. `OUT/latest` leads to the last
+//! run.
 
-use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -14,6 +14,8 @@ use crate::machine::random_seed;
 
 /// Ends the names of temporary files. The process id alone is not unique among containers that share a folder.
 static UNIQUE: LazyLock<String> = LazyLock::new(|| format!("{}-{}", std::process::id(), random_seed()));
+
+const VERDICT_FILES: [&str; 5] = ["result.json", "report.json", "report.html", "summary.txt", "junit.xml"];
 
 /// Checks before the run that reports can be written.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
@@ -53,29 +55,22 @@ pub fn claim(out: &Path, name: &str) -> io::Result<PathBuf> {
     loop {
         let name = alternative(name, number);
         match lock::claim(&out.join(&name)) {
-            Ok(()) => return prepare(out, &name, None).map(|()| out.join(name)),
+            Ok(()) => {
+                remove_verdict(|file| out.join(&name).join(file));
+                return prepare(out, &name, None).map(|()| out.join(name));
+            }
             Err(error) if error.kind() == io::ErrorKind::ResourceBusy => number += 1,
             Err(error) => return Err(error),
         }
     }
 }
 
-/// Tells the folders apart that have had one path.
-#[derive(PartialEq, Eq)]
-struct Version {
-    inode: u64,
-    modified_s: i64,
-    modified_ns: i64,
-}
-
-impl Version {
-    /// `None` if there is no run folder, or only a link to one.
-    fn of(folder: &Path) -> Option<Self> {
-        if folder.is_symlink() {
-            return None;
-        }
-        let result = folder.join("result.json").metadata().ok()?;
-        Some(Self { inode: result.ino(), modified_s: result.mtime(), modified_ns: result.mtime_nsec() })
+/// Removes the files that state the verdict of an earlier command, so that it does not outlast a command that is killed.
+/// `path_of` gives the path of each.
+pub fn remove_verdict(path_of: impl Fn(&str) -> PathBuf) {
+    for name in VERDICT_FILES {
+        // Most of them do not exist.
+        drop(std::fs::remove_file(path_of(name)));
     }
 }
 
@@ -84,17 +79,25 @@ pub struct RunFolder {
     out: PathBuf,
     scenario: String,
     name: String,
-    /// The folder of this name when the run began.
-    earlier: Option<Version>,
     /// Whether the folder must get exactly this name, because a parent process refers to it.
     is_name_fixed: bool,
 }
 
 impl RunFolder {
-    /// Must be called before the run begins.
     pub fn new(out: &Path, scenario: &str, name: &str, is_name_fixed: bool) -> Self {
-        let earlier = Version::of(&out.join(scenario).join(name));
-        Self { out: out.to_owned(), scenario: scenario.to_owned(), name: name.to_owned(), earlier, is_name_fixed }
+        Self { out: out.to_owned(), scenario: scenario.to_owned(), name: name.to_owned(), is_name_fixed }
+    }
+
+    /// Must be called before a run begins that may write its folder.
+    pub fn remove_earlier_verdict(&self) {
+        let folder = self.path(&self.name);
+        if !folder.is_symlink() {
+            remove_verdict(|name| folder.join(name));
+        }
+        // In a sweep, the link leads to the last run that has failed.
+        if !self.is_name_fixed {
+            drop(std::fs::remove_file(self.out.join("latest")));
+        }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -131,9 +134,9 @@ impl RunFolder {
         let _lock = Lock::wait(&self.path("runs"))?;
         let unfinished = self.unfinished();
         let mut name = self.name.clone();
-        let present = Version::of(&self.path(&name));
 
-        if present.is_none() || present == self.earlier {
+        // A result in that place is from a simultaneous command.
+        if self.path(&name).is_symlink() || !self.path(&name).join("result.json").exists() {
             replace(&unfinished, &self.path(&name))?;
         } else if !are_equal_runs(&unfinished, &self.path(&name)) {
             // Both results are kept, and one of them gets an alternative name.
@@ -168,10 +171,22 @@ fn are_equal_runs(one: &Path, other: &Path) -> bool {
 }
 
 /// Writes a file under another name and then renames it, so that an interruption leaves the old or the new one.
-#[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
 pub fn save(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    save_with(path, &|file| file.write_all(bytes))
+}
+
+/// Writes the content of a file.
+pub type Writing<'a> = &'a dyn Fn(&mut dyn Write) -> io::Result<()>;
+
+/// Like [`save`], for a content that is too large to be kept in memory.
+#[expect(clippy::disallowed_types, reason = "the command line writes its own files")]
+pub fn save_with(path: &Path, write: Writing<'_>) -> io::Result<()> {
     let beside = path.with_extension(format!("new-{}", *UNIQUE));
-    std::fs::write(&beside, bytes).and_then(|()| std::fs::rename(&beside, path)).map_err(|error| {
+    let written = std::fs::File::create(&beside).map(BufWriter::new).and_then(|mut file| {
+        write(&mut file)?;
+        file.flush()
+    });
+    written.and_then(|()| std::fs::rename(&beside, path)).map_err(|error| {
         drop(std::fs::remove_file(&beside));
         at(path, &error)
     })
@@ -179,7 +194,12 @@ pub fn save(path: &Path, bytes: &[u8]) -> io::Result<()> {
 
 /// Like [`save`]. If options have given the file another name than `plain`, a link of that name leads to it.
 pub fn save_as(path: &Path, plain: &str, bytes: &[u8]) -> io::Result<()> {
-    save(path, bytes)?;
+    save_with_as(path, plain, &|file| file.write_all(bytes))
+}
+
+/// Like [`save_as`], for a content that is too large to be kept in memory.
+pub fn save_with_as(path: &Path, plain: &str, write: Writing<'_>) -> io::Result<()> {
+    save_with(path, write)?;
     if let Some(name) = path.file_name().filter(|name| *name != plain) {
         point(&path.with_file_name(plain), &name.to_string_lossy());
     }

@@ -1,5 +1,6 @@
-//! Ctrl-C. After the first one, runs stop and the command reports what has run; the second one ends the program at
-//! once. In both cases it exits with [`INTERRUPTED`]. A command listens before it creates its first file.
+//! Ctrl-C, SIGTERM and SIGHUP. After the first signal, runs stop and the command reports what has run; the second one
+//! ends the program at once. In both cases it exits with [`INTERRUPTED`]. A command listens before it creates its first
+//! file.
 
 use std::io::Write as _;
 use std::sync::Once;
@@ -15,9 +16,9 @@ static WATCH_ENDED: AtomicBool = AtomicBool::new(false);
 /// Only the first way to listen counts.
 static LISTENING: Once = Once::new();
 
-/// Handles Ctrl-C from now on. If that is not possible, Ctrl-C ends the program as usual.
+/// Handles the signals from now on. If that is not possible, they end the program as usual.
 pub fn listen() {
-    LISTENING.call_once(|| drop(ctrlc::set_handler(on_ctrl_c)));
+    on_signals(|_| on_ctrl_c());
 }
 
 fn on_ctrl_c() {
@@ -44,7 +45,7 @@ pub fn listen_for_sweep() {
     });
 }
 
-/// In place of [`listen`], for a command that has to clean up: takes SIGTERM and SIGHUP for Ctrl-C, too.
+/// In place of [`listen`], for a command that has to clean up a real cluster.
 pub fn listen_for_signals() {
     on_signals(interrupt_real_run);
 }

@@ -13,6 +13,7 @@ mod checked_items;
 pub mod child;
 pub mod divergence;
 pub mod nightly;
+mod packed;
 pub mod plan;
 pub mod program_findings;
 pub mod run_details;

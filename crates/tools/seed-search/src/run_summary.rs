@@ -19,6 +19,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
 
 use crate::checked_items::CheckedItems;
+use crate::packed::Packed;
 use crate::program_findings::ProgramFindings;
 use crate::run_details::RunDetails;
 use crate::situations::SituationSet;
@@ -162,12 +163,12 @@ pub struct RunSummary {
     /// Why the run was stuck at its end, if it was.
     pub stuck: Option<String>,
     #[serde(default)]
-    pub figures: MetricValues,
+    pub figures: Packed<MetricValues>,
     /// The keys of the `figures` that are only lower bounds. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub lower_bounds: SortedSet<String>,
     #[serde(default)]
-    pub checks: CheckedItems,
+    pub checks: Packed<CheckedItems>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub objectives: Vec<SloResult>,
     /// The partitions that served no writes when the loads ended.
@@ -291,9 +292,9 @@ impl RunSummary {
             situations: SituationSet::default(),
             is_plant_unreached: result.findings.is_plant_unreached,
             stuck: result.findings.stuck.first().map(|row| row.class.clone()),
-            figures: MetricValues::new(),
+            figures: Packed::default(),
             lower_bounds: SortedSet::new(),
-            checks: CheckedItems::of(result),
+            checks: Packed::new(&CheckedItems::of(result)),
             objectives: result.evaluation.slo.iter().map(|row| SloResult::of(row, &amounts)).collect(),
             unserved: measured.unserved.clone(),
             kafka_risks: result.findings.kafka_risks.iter().filter(|risk| risk.is_in_headline).cloned().collect(),
@@ -314,13 +315,14 @@ impl RunSummary {
     }
 
     pub(crate) fn with_amounts(mut self, amounts: Amounts) -> Self {
+        let mut figures = MetricValues::new();
         for (key, amount) in amounts {
             if amount.is_lower_bound {
                 self.lower_bounds.insert(key.clone());
             }
-            self.figures.insert(key, amount.value);
+            figures.insert(key, amount.value);
         }
-        self
+        Self { figures: Packed::new(&figures), ..self }
     }
 
     /// Whether it is a run with programs that its seed repeats.
@@ -330,12 +332,16 @@ impl RunSummary {
 
     /// One of the `figures`, if the run has it.
     pub fn amount(&self, key: &str) -> Option<Amount> {
-        Some(Amount { value: *self.figures.get(key)?, is_lower_bound: self.lower_bounds.contains(key) })
+        self.amounts().remove(key)
     }
 
     /// All `figures`.
     pub fn amounts(&self) -> Amounts {
-        self.figures.keys().filter_map(|key| Some((key.clone(), self.amount(key)?))).collect()
+        let with_bound = |(key, value)| {
+            let is_lower_bound = self.lower_bounds.contains(&key);
+            (key, Amount { value, is_lower_bound })
+        };
+        self.figures.unpack().into_iter().map(with_bound).collect()
     }
 
     /// Adds what is needed to find the first difference between two runs.

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use clap::Args;
 use local_machine::{folder, interrupt, pool};
+use report::columns;
 use report::document::Document;
+use report::metrics::{Amounts, Kind};
 use report::{KafkaRiskTally, SimulationMode, Usage, Verdict};
 use scenario::{Conduct, Reading, Scenario};
 use seed_search::child::ChildRun;
@@ -77,9 +79,22 @@ fn kafka_risks(runs: &[FinishedRun]) -> io::Result<Vec<String>> {
     Ok(tally.sentences())
 }
 
-/// Prints that Ctrl-C ended the command after `done` of its `planned` runs, and returns the error to end with.
-pub(crate) fn report_interruption(done: usize, planned: usize, terminal: &mut Terminal) -> CommandError {
-    terminal.print_result(&format!("INTERRUPTED   after {done} of {planned} runs, so there is no answer"));
+/// Prints the `finished` ones of the `planned` runs, each by its name and metrics, and returns the error to end with.
+pub(crate) fn report_interruption(
+    finished: Vec<(String, Amounts)>,
+    planned: usize,
+    terminal: &mut Terminal,
+) -> CommandError {
+    let kinds = ["throughput", "p99", "outage", "lost"].map(|key| Kind::parse(key).expect("a metric"));
+    let mut rows = Vec::new();
+    for (name, amounts) in &finished {
+        let show = |kind: &Kind| Some(format!("{} {}", kind.key, kind.unit.show_amount(*amounts.get(&kind.key)?)));
+        rows.push([name.clone()].into_iter().chain(kinds.iter().map(|kind| show(kind).unwrap_or_default())).collect());
+    }
+
+    let mut lines = vec![format!("INTERRUPTED   after {} of {planned} runs, so there is no answer", finished.len())];
+    lines.extend(columns::align(&rows, "  ", 0..0));
+    terminal.print_result(&lines.join("\n"));
     CommandError::Failed(io::ErrorKind::Interrupted.into())
 }
 
@@ -217,7 +232,10 @@ impl BatchArguments {
             for run in runs.iter().filter(|run| run.is_unsafe()) {
                 terminal.print_result(&format!("FAIL   {}: {}", run.line.why, run.save_for_rerun()?));
             }
-            return Err(report_interruption(runs.len(), children.len(), terminal));
+            let name = |run: &FinishedRun| run.child.file.file_stem().unwrap_or_default().display().to_string();
+            let finished =
+                runs.iter().map(|run| (format!("{}, seed {}", name(run), run.line.seed), run.line.amounts()));
+            return Err(report_interruption(finished.collect(), children.len(), terminal));
         }
         let command = FinishedRun { line: RunSummary::default(), code: 0, child }.save_for_rerun()?;
         Err(io::Error::other(format!("a run has no result: {why}\n  {command}")).into())

@@ -3,9 +3,9 @@
 //!
 //! Each run is deterministic. However, any change shifts all later events of a run, so a metric also differs by chance,
 //! in a direction that varies from seed to seed. A difference therefore counts only if all seeds show it, or if its
-//! mean is statistically significant. There are two special cases:
+//! mean or its direction is statistically significant. There are two special cases:
 //!
-//! - A loss of records that rises from zero is never attributed to chance.
+//! - A loss of records that rises from zero is never attributed to chance, and no tolerance covers lost records.
 //! - A value that is only a lower bound decides a comparison only if every larger value would decide it the same way.
 
 use pages::odds;
@@ -13,7 +13,11 @@ use report::document::{Cell, Table, Tone};
 use report::metrics::{Amount, Amounts, Kind, LOSSES};
 use scenario::Statistic::Quantile;
 use scenario::metric::{Metric, View};
-use statrs::distribution::StudentsT;
+use statrs::distribution::{Binomial, DiscreteCDF, StudentsT};
+
+const SIGN_TEST_LEVEL: f64 = 0.01;
+/// Often only a few seeds have a fault that causes an outage, which is too few for a sign test at that level.
+const MIN_LONGER_OUTAGES: usize = 4;
 
 /// The metrics of a seed before and after a change.
 pub type Pair<'a> = [&'a Amounts; 2];
@@ -116,6 +120,29 @@ pub fn resolution(kind: &Kind) -> f64 {
     }
 }
 
+pub(crate) fn is_new_loss(kind: &Kind, [before, after]: [Amount; 2]) -> bool {
+    kind.is(Metric::Lost) && before.value == 0.0 && after.value > 0.0
+}
+
+fn is_much_longer_outage(kind: &Kind, [before, after]: [Amount; 2]) -> bool {
+    const HALF_SECOND_US: f64 = 500_000.0;
+    kind.is(Metric::Unavailable) && after.value > 1.5 * before.value + HALF_SECOND_US
+}
+
+/// A sign test: whether chance moves so many seeds one way, and so few the other, in less than 1 % of all cases.
+fn is_significant_majority(majority: usize, minority: usize) -> bool {
+    let coins = Binomial::new(0.5, (majority + minority) as u64).expect("a probability");
+    majority > minority && coins.cdf(minority as u64) < SIGN_TEST_LEVEL
+}
+
+/// Whether the interval of a change reaches beyond the tolerance, on its worse side. Without an interval, the change of
+/// the means counts.
+pub(crate) fn may_exceed(kind: &Kind, means: [Amount; 2], interval: Option<[f64; 2]>, allowed: f64) -> bool {
+    let [from, to] = interval.unwrap_or([means[1].value - means[0].value; 2]);
+    let worst = if kind.is_more_better() { -from } else { to };
+    allowed.is_finite() && worst > resolution(kind).max((allowed + 1e-9) * means[0].value)
+}
+
 impl Difference {
     /// Compares a metric across pairs of runs. Returns `None` if no pair has the metric.
     ///
@@ -131,6 +158,7 @@ impl Difference {
         let regression =
             |[a, b]: [Amount; 2]| if kind.is_more_better() { a.value - b.value } else { b.value - a.value };
         let call = |pair: [Amount; 2]| match regression(pair) {
+            _ if is_new_loss(&kind, pair) => MetricVerdict::Worse,
             regression if allowed.is_infinite() || regression.abs() <= (allowed + 1e-9) * pair[0].value => {
                 MetricVerdict::Same
             }
@@ -155,7 +183,17 @@ impl Difference {
             |pair: [Amount; 2]| regression(pair).abs() > resolution(&kind).max(chance * pair[0].value);
         let do_seeds_agree = better.max(worse) == seeds && values.iter().all(|(_, pair)| is_beyond_chance(*pair));
         let margin = critical_t(seeds) * (variance / count).sqrt();
-        let is_clear = do_seeds_agree || regression(means).abs() > margin;
+        // Seeds with random faults differ too much for a t-test: some do not meet the changed behaviour at all.
+        let [clearly_better, clearly_worse] = [MetricVerdict::Better, MetricVerdict::Worse]
+            .map(|wanted| with(wanted).filter(|(_, pair)| is_beyond_chance(*pair)).count());
+        let is_one_sided = if regression(means) > 0.0 {
+            is_significant_majority(clearly_worse, clearly_better)
+        } else {
+            is_significant_majority(clearly_better, clearly_worse)
+        };
+        let longer_outages = values.iter().filter(|(_, pair)| is_much_longer_outage(&kind, *pair)).count();
+        let has_longer_outages = longer_outages >= MIN_LONGER_OUTAGES && clearly_better == 0;
+        let is_clear = do_seeds_agree || is_one_sided || has_longer_outages || regression(means).abs() > margin;
 
         let interval = if margin.is_finite() {
             [-margin, margin].map(|margin| means[1].value - means[0].value + margin)
@@ -175,6 +213,11 @@ impl Difference {
         };
         let call = call.allow_for_lower_bounds(&kind, means);
         Some(Self { kind, means, interval, seeds, better, worse, worst, call })
+    }
+
+    /// Whether the runs show neither a regression beyond the tolerance, nor that there is none.
+    pub(crate) fn is_undecided(&self, allowed: f64) -> bool {
+        self.call == MetricVerdict::Inconclusive && may_exceed(&self.kind, self.means, self.interval, allowed)
     }
 
     /// The size of the mean change in standard errors. `None` without a confidence interval.
@@ -286,6 +329,16 @@ pub mod tests {
     }
 
     #[test]
+    fn a_change_that_only_some_seeds_meet_is_worse_or_undecided() {
+        let outage = |after: &[f64]| difference("outage", &[100.0], after, 0.05);
+        let after = [100.0, 100.0, 100.0, 130.0, 140.0, 150.0, 160.0, 200.0, 500.0, 900.0];
+        assert_eq!(outage(&after).call, MetricVerdict::Worse);
+        assert!(outage(&after[..8]).is_undecided(0.05));
+        assert_eq!(outage(&[100.0, 100.0, 100.0, 100.0, 1e6, 1e6, 1e6, 9e6]).call, MetricVerdict::Worse);
+        assert!(!outage(&[[94.0, 95.0, 99.0, 100.0, 101.0]; 4].concat()).is_undecided(0.05));
+    }
+
+    #[test]
     fn critical_t_matches_published_tables() {
         let table = [(4, 8.610), (5, 6.869), (9, 4.781), (19, 3.883), (30, 3.646), (120, 3.373), (1_000, 3.300)];
         for (freedom, quantile) in table.into_iter().chain([(100_000, 3.291), (10_000_000, 3.291)]) {
@@ -309,7 +362,8 @@ pub mod tests {
         let once = [0.0, 0.0, 3.0, 0.0, 0.0, 0.0];
         assert_eq!(call_from("lost", &[0.0], &once, 0.5), (MetricVerdict::Worse, Some(2)));
         assert_eq!(call_from("errors", &[0.0], &once, 0.01), (MetricVerdict::Worse, Some(2)));
-        assert_eq!(call_from("lost", &[0.0], &once, f64::INFINITY), (MetricVerdict::Same, None));
+        assert_eq!(call_from("lost", &[0.0], &once, f64::INFINITY), (MetricVerdict::Worse, Some(2)));
+        assert_eq!(call_from("errors", &[0.0], &once, f64::INFINITY), (MetricVerdict::Same, None));
         assert_eq!(call_from("elections", &[0.0], &once, 0.01), (MetricVerdict::Inconclusive, Some(2)));
         assert_eq!(
             call_from("lost", &[4.0, 0.0, 0.0, 0.0, 0.0, 0.0], &once, 0.01),

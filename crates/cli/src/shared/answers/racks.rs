@@ -1,5 +1,7 @@
-//! Builds the `--set` options that make a rack fail, which commands suggest to the user as a next step.
+//! Builds the `--set` options that make a rack fail, or that spread another number of brokers over the racks.
 
+use collections::SortedMap;
+use history::hosts::{is_broker, node_id};
 use report::shell_word;
 use scenario::{Cluster, Scenario, quoted};
 
@@ -29,6 +31,28 @@ fn lost_rack_values(scenario: &Scenario) -> Option<[String; 2]> {
     Some([format!("timeline.phases.{}.for={LOST_FOR}", scenario::toml_key(phase)), fault])
 }
 
+/// The option that spreads this many brokers evenly over the racks that have brokers. Dedicated controllers stay where
+/// they are. `None` if there are no such racks, or if the cluster has that number already.
+pub(crate) fn spread_brokers(cluster: &Cluster, brokers: u32) -> Option<String> {
+    let mut racks = cluster.racks();
+    let mut first_brokers = SortedMap::new();
+    for (name, hosts) in &mut racks {
+        let removed = Vec::from_iter(hosts.extract_if(.., |host| is_broker(host)));
+        first_brokers.extend(removed.first().map(|host| (node_id(host), name.clone())));
+    }
+    if first_brokers.is_empty() || brokers == cluster.brokers {
+        return None;
+    }
+
+    let names = Vec::from_iter(first_brokers.values());
+    for (number, name) in (1..=brokers).zip(names.into_iter().cycle()) {
+        racks.get_mut(name)?.push(format!("b{number}"));
+    }
+    let used = racks.iter().filter(|(_, hosts)| !hosts.is_empty());
+    let entries = Vec::from_iter(used.map(|(name, hosts)| format!("{}={hosts:?}", scenario::toml_key(name))));
+    Some(format!("cluster.racks={{{}}}", entries.join(", ")))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -50,5 +74,11 @@ expect = {}
 
         let faults = of_text("uneven", text, &values).expect("valid options").scenario.resolved_faults();
         assert!(faults.contains("rack(west)") && faults.contains(r#"lose = "nothing""#), "{faults}");
+
+        for (brokers, east, west) in [(2, &["b1"][..], &["b2"][..]), (5, &["b1", "b3", "b5"], &["b2", "b4"])] {
+            let sets = [format!("cluster.brokers={brokers}"), spread_brokers(&scenario.cluster, brokers).unwrap()];
+            let cluster = of_text("uneven", text, &sets).expect("valid options").scenario.cluster;
+            assert_eq!([cluster.rack("east"), cluster.rack("west")], [east, west]);
+        }
     }
 }

@@ -50,6 +50,19 @@ fn an_interrupted_run_writes_an_inconclusive_report() {
 }
 
 #[test]
+fn a_killed_run_leaves_no_earlier_verdict() {
+    let workdir = Workdir::new();
+    workdir.write("endless.toml", &ENDLESS.replace("40h", "2s"));
+    workdir.run("run endless.toml --seed 1", 0, "PASS");
+
+    workdir.write("endless.toml", ENDLESS);
+    let run = Process::printing_to(&workdir, "run endless.toml --seed 1", Stdio::null());
+    wait_until(|| !workdir.path("results/runs/latest/result.json").exists());
+    run.signal("-KILL");
+    assert!(!workdir.path("results/runs/endless/1/summary.txt").exists());
+}
+
+#[test]
 fn interrupted_child_runs_count_as_not_run() {
     for (command, words) in [
         ("sweep endless.toml --seeds 3", "interrupted after 0 of 3 runs"),

@@ -8,6 +8,7 @@ mod cluster;
 mod control;
 mod engines;
 mod failure_timelines;
+mod gates;
 mod generated;
 mod grids;
 mod incidents;

@@ -88,7 +88,7 @@ proptest! {
             let stored = serde_json::from_str(&serde_json::to_string(record).unwrap()).unwrap();
             shards[runs[record.seed as usize - 1].shard].1.records.push(stored);
         }
-        prop_assert_eq!(report(&join(&shards).unwrap()), report(&[whole]));
+        prop_assert_eq!(report(&join(shards).unwrap()), report(&[whole]));
     }
 
     #[test]

@@ -1,16 +1,17 @@
 //! Writes the results of a sweep for other programs. `sweep.json` has everything in `sweep.csv` and the causes of
 //! failures. `junit.xml` is for continuous integration and has a test case for each seed.
 
+use std::io::{self, Write};
 use std::time::Duration;
 
 use collections::SortedMap;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use report::markup::legal;
 use report::{Build, Fingerprint, Style};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
+use serde_json::Value;
 
 use super::record::Record;
-use super::row::{Columns, Row};
 use super::summary::Summary;
 use super::verdict::SweepVerdict;
 use crate::nightly::past_sweeps::NightlySweep;
@@ -25,6 +26,9 @@ pub(super) struct About {
     pub command: String,
     /// The version of this program.
     pub build: Build,
+    /// The program that the nodes ran, unless that was Wavetank's broker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub broker: Option<String>,
     /// The timeouts: `fast`, `kafka` or `drawn`.
     pub timers: String,
     /// The hardware profile.
@@ -49,8 +53,29 @@ struct Failure<'a> {
     fingerprint: Fingerprint,
 }
 
-/// Makes `sweep.json`. `rows` are those of the records.
-pub(super) fn json(about: &About, records: &[Record], columns: &Columns, rows: &[Row]) -> Vec<u8> {
+/// A list whose items are made while it is written.
+struct Streamed<F>(F);
+
+impl<F: Fn() -> I, I: Iterator<Item = Value>> Serialize for Streamed<F> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0())
+    }
+}
+
+#[derive(Serialize)]
+struct WithRuns<R> {
+    #[serde(flatten)]
+    all: Value,
+    runs: R,
+}
+
+/// Writes `sweep.json`. `rows` are those of the records.
+pub(super) fn write_json<I: Iterator<Item = Value>>(
+    about: &About,
+    records: &[Record],
+    rows: impl Fn() -> I,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     let mut totals: SortedMap<&str, u64> = SortedMap::new();
     let mut failures = Vec::new();
     for record @ Record { seed, verdict, why, command, .. } in records {
@@ -64,10 +89,8 @@ pub(super) fn json(about: &About, records: &[Record], columns: &Columns, rows: &
     all["totals"] = serde_json::to_value(totals).expect("plain data");
     all["failures"] = serde_json::to_value(failures).expect("plain data");
     Summary::of(records, &about.metrics).add_to(&mut all);
-    all["runs"] = rows.iter().map(|row| columns.json(row)).collect();
-    let mut bytes = serde_json::to_vec_pretty(&all).expect("plain data");
-    bytes.push(b'\n');
-    bytes
+    serde_json::to_writer_pretty(&mut *out, &WithRuns { all, runs: Streamed(rows) })?;
+    writeln!(out)
 }
 
 /// The status of a test case that did not pass, with its reason in one line and at length.
@@ -84,18 +107,19 @@ pub fn junit<'a>(
     incomplete: &[String],
     command: &str,
 ) -> Vec<u8> {
-    junit_of_nightly(scenario, runs, incomplete, command, None)
+    to_xml(test_suite(scenario, runs, incomplete, command, None))
 }
 
 /// Like [`junit`]. A known failure or a suspect is skipped, and an entry past its last day is a failure.
-pub(crate) fn junit_of_nightly<'a>(
+pub(crate) fn write_junit<'a>(
     scenario: &str,
     runs: impl IntoIterator<Item = (String, &'a Record)>,
     incomplete: &[String],
     command: &str,
     nightly: Option<&NightlySweep<'_>>,
-) -> Vec<u8> {
-    to_xml(test_suite(scenario, runs, incomplete, command, nightly))
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    write_xml(test_suite(scenario, runs, incomplete, command, nightly), out)
 }
 
 /// Like [`junit`], with a skipped test case for each name and reason in `skipped`.
@@ -175,9 +199,15 @@ fn test_suite<'a>(
 }
 
 fn to_xml(suite: TestSuite) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    write_xml(suite, &mut bytes).expect("plain data");
+    bytes
+}
+
+fn write_xml(suite: TestSuite, out: &mut dyn Write) -> io::Result<()> {
     let mut report = Report::new("simctl");
     report.set_time(suite.time.unwrap_or_default()).add_test_suite(suite);
-    report.to_string().expect("plain data").into_bytes()
+    report.serialize(out).map_err(io::Error::other)
 }
 
 #[cfg(test)]
@@ -187,6 +217,7 @@ mod tests {
     use super::*;
     use crate::sweep::part::tests::part;
     use crate::sweep::record::title;
+    use crate::sweep::row::Columns;
 
     fn about() -> About {
         let build = Build { version: "1".into(), commit: "c".into(), profile: "release".into() };
@@ -198,6 +229,7 @@ mod tests {
             scenario: "echo".into(),
             command: "simctl sweep".into(),
             build,
+            broker: None,
             timers,
             hardware,
             incomplete: Vec::new(),
@@ -221,8 +253,9 @@ mod tests {
     fn json_has_the_totals_the_failures_and_each_run() {
         let runs = runs();
         let columns = Columns::of(&runs);
-        let rows: Vec<Row> = runs.iter().map(|run| columns.row(run, "")).collect();
-        let json: Value = serde_json::from_slice(&json(&about(), &runs, &columns, &rows)).unwrap();
+        let mut bytes = Vec::new();
+        write_json(&about(), &runs, || runs.iter().map(|run| columns.json(&columns.row(run, ""))), &mut bytes).unwrap();
+        let json: Value = serde_json::from_slice(&bytes).unwrap();
         assert_eq!(json["totals"], serde_json::json!({ "fail": 1, "hung": 1, "pass": 1 }));
         assert_eq!(json["runs"][0]["wall_ms"], 1_500);
         assert_eq!(json["failures"][0]["seed"], 2);

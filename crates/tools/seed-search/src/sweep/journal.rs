@@ -2,10 +2,12 @@
 //!
 //! It grows as runs end, so a sweep that was killed can be resumed or merged.
 
+use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
-use local_machine::folder;
+use local_machine::folder::ReadError;
 use serde::{Deserialize, Serialize};
+use user_files::input;
 
 use super::part::{Head, Part, SCHEMA_VERSION, probe_names};
 use super::record::Record;
@@ -15,7 +17,7 @@ use super::record::Record;
 pub enum JournalError {
     /// The file cannot be read. `why` names it.
     #[error(transparent)]
-    Unreadable(#[from] folder::ReadError),
+    Unreadable(#[from] ReadError),
     #[error("{}:1: cannot parse this file as sweep results: {cause}", file.display())]
     NoJournal { file: PathBuf, cause: serde_json::Error },
     #[error("{}:1: another version of simctl wrote these sweep results", file.display())]
@@ -29,36 +31,43 @@ pub(super) fn json_line(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("plain data") + "\n"
 }
 
-/// The journal of a part.
-pub(super) fn text(part: &Part) -> String {
-    let mut text = json_line(&part.head);
-    text.extend(part.records.iter().map(json_line));
-    text
+/// Writes the journal of a part.
+pub(super) fn write(part: &Part, out: &mut dyn Write) -> io::Result<()> {
+    out.write_all(json_line(&part.head).as_bytes())?;
+    part.records.iter().try_for_each(|record| out.write_all(json_line(record).as_bytes()))
 }
 
 /// Reads a journal.
 pub fn read(file: &Path) -> Result<Part, JournalError> {
-    let text = folder::read_at_most(file, user_files::input::JOURNAL_MAX)?;
-    parse(file, &text)
+    let opened = input::open(file, input::JOURNAL_MAX).map_err(|error| ReadError { path: file.to_owned(), error })?;
+    parse(file, BufReader::new(opened))
 }
 
 /// A last line that is cut short was being written when the sweep was killed, and is left out.
-fn parse(file: &Path, text: &str) -> Result<Part, JournalError> {
-    let mut lines = text.trim_start_matches('\u{feff}').split_inclusive('\n');
-    let mut head = parse_head(file, lines.next().unwrap_or(""))?;
+fn parse(file: &Path, mut input: impl BufRead) -> Result<Part, JournalError> {
+    let mut read_line = || {
+        let mut line = Vec::new();
+        input.read_until(b'\n', &mut line).map_err(|error| ReadError { path: file.to_owned(), error })?;
+        Ok::<_, ReadError>(line)
+    };
+    let mut head = parse_head(file, String::from_utf8_lossy(&read_line()?).trim_start_matches('\u{feff}'))?;
     // Another build may have other branches. For each of the journal's, this has its index in this build.
     let stored_probes = std::mem::replace(&mut head.probes, probe_names());
     let own_indexes: Vec<Option<usize>> =
         stored_probes.iter().map(|name| head.probes.iter().position(|own| own == name)).collect();
     let mut records = Vec::new();
-    for (number, text) in (2..).zip(lines) {
-        if text.trim().is_empty() {
+    for number in 2.. {
+        let text = read_line()?;
+        if text.is_empty() {
+            break;
+        }
+        if text.trim_ascii().is_empty() {
             continue;
         }
         let damaged = |column| JournalError::Damaged { file: file.to_owned(), line: number, column };
-        let mut record: Record = match serde_json::from_str(text) {
+        let mut record: Record = match serde_json::from_slice(&text) {
             Ok(record) => record,
-            Err(_) if !text.ends_with('\n') => break,
+            Err(_) if !text.ends_with(b"\n") => break,
             Err(error) => return Err(damaged(error.column())),
         };
         if let Some(line) = &mut record.line {
@@ -98,7 +107,13 @@ mod tests {
     use crate::sweep::part::tests::part;
 
     fn parsed(text: &str) -> Result<Part, JournalError> {
-        parse(Path::new("file"), text)
+        parse(Path::new("file"), text.as_bytes())
+    }
+
+    fn text(part: &Part) -> String {
+        let mut bytes = Vec::new();
+        write(part, &mut bytes).unwrap();
+        String::from_utf8(bytes).unwrap()
     }
 
     /// The journal of a build with two branches, whose second run has reached these.

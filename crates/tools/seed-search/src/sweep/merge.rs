@@ -40,7 +40,8 @@ pub fn journals(path: &Path) -> Result<(Vec<Part>, Vec<String>), MergeError> {
     }
     let sources = read_all(&[path.to_owned()])?;
     let is_of_one_scenario = sources.iter().all(|(journal, _)| journal.parent() == Some(path));
-    Ok((join(&sources)?, if is_of_one_scenario { Vec::new() } else { absent_scenarios(&sources) }))
+    let absent = if is_of_one_scenario { Vec::new() } else { absent_scenarios(&sources) };
+    Ok((join(sources)?, absent))
 }
 
 /// Whether [`journals`] has anything to read in this folder.
@@ -88,19 +89,19 @@ fn find(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) -> io::Result<()>
 }
 
 /// One sorted part for each scenario and its options.
-pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, MergeError> {
-    let mut parts: Vec<(&Path, Part)> = Vec::new();
+pub fn join(sources: Vec<(PathBuf, Part)>) -> Result<Vec<Part>, MergeError> {
+    let mut parts: Vec<(PathBuf, Part)> = Vec::new();
     for (path, part) in sources {
         let head = &part.head;
         for (known_path, known) in &parts {
             if let Some(difference) = known.head.difference(head) {
-                return Err(MergeError::Different { one: known_path.to_path_buf(), other: path.clone(), difference });
+                return Err(MergeError::Different { one: known_path.clone(), other: path, difference });
             }
         }
         let is_same =
             |known: &Part| known.head.scenario == head.scenario && known.head.order.options() == head.order.options();
         let Some((_, known)) = parts.iter_mut().find(|(_, known)| is_same(known)) else {
-            parts.push((path, part.clone()));
+            parts.push((path, part));
             continue;
         };
         known.head.order.seeds = known.head.order.seeds.union(&head.order.seeds)?;
@@ -110,7 +111,7 @@ pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, MergeError> {
         if known.head.situations.is_empty() {
             known.head.situations.clone_from(&head.situations);
         }
-        known.records.extend(part.records.iter().cloned());
+        known.records.extend(part.records);
     }
     let mut parts: Vec<Part> = parts.into_iter().map(|(_, part)| part).collect();
     for part in &mut parts {
@@ -181,7 +182,7 @@ mod tests {
                 part.head.order.command_places = commands.map(str::to_owned);
                 (PathBuf::new(), part)
             });
-            assert_eq!(join(&sources).unwrap()[0].records[0].verdict, verdict);
+            assert_eq!(join(sources.into()).unwrap()[0].records[0].verdict, verdict);
         }
     }
 }

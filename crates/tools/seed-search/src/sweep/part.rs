@@ -17,6 +17,8 @@ use crate::token::{build_name, digest};
 
 /// The version of a journal's format. A new key does not change it.
 pub(super) const SCHEMA_VERSION: u32 = 1;
+/// A longer scenario has records or rates from a file.
+const MAX_RESOLVED_BYTES: usize = 256 << 10;
 
 /// What a sweep was asked to run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -158,6 +160,8 @@ pub enum Difference {
     Build { one: String, two: String },
     #[error("the scenario {name} differs")]
     Scenario { name: String },
+    #[error("the broker differs ({one} and {two})")]
+    Broker { one: String, two: String },
 }
 
 /// The first line of a journal.
@@ -169,6 +173,12 @@ pub struct Head {
     pub index: usize,
     /// The digest of the scenario with all its defaults.
     pub digest: String,
+    /// That text, unless it is very long. Earlier releases did not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resolved: Option<String>,
+    /// Identifies the program that the nodes ran. `None` for Wavetank's broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broker: Option<String>,
     /// The timeouts: `fast`, `kafka` or `drawn`; empty without a cluster.
     pub timers: String,
     /// `None` for ideal hardware.
@@ -211,10 +221,14 @@ impl Head {
         if one != two {
             return Some(Difference::Build { one: one.to_owned(), two: two.to_owned() });
         }
-        if self.scenario == other.scenario && self.order.sets == other.order.sets && self.digest != other.digest {
+        if self.scenario != other.scenario || self.order.sets != other.order.sets {
+            return None;
+        }
+        if self.digest != other.digest {
             return Some(Difference::Scenario { name: self.scenario.clone() });
         }
-        None
+        let [one, two] = [self, other].map(|head| head.broker.clone().unwrap_or_default());
+        (one != two).then_some(Difference::Broker { one, two })
     }
 }
 
@@ -237,11 +251,14 @@ impl Part {
             _ if scenario.swarm.iter().any(|line| line.place() == "cluster.timers") => "drawn",
             timers => timers.word(),
         };
+        let resolved = scenario.resolved();
         let head = Head {
             schema_version: SCHEMA_VERSION,
             scenario: scenario.name.clone(),
             index,
-            digest: digest(&scenario.resolved()),
+            digest: digest(&resolved),
+            resolved: Some(resolved).filter(|text| text.len() <= MAX_RESOLVED_BYTES),
+            broker: sim::identify_brokers(scenario),
             timers: timers.to_owned(),
             hardware: HardwareProfile::of(scenario),
             whose: SimulationMode::of(scenario),
@@ -258,7 +275,10 @@ impl Part {
 
     /// Whose behaviour and CPU prices the runs of these parts have, if any has a cluster.
     pub fn whose(parts: &[Self]) -> Option<String> {
-        let all: SortedSet<&str> = parts.iter().filter_map(|part| Some(&*part.head.whose.as_ref()?.sentence)).collect();
+        let heads = parts.iter().map(|part| &part.head);
+        let all = SortedSet::from_iter(
+            heads.filter_map(|it| it.broker.as_deref().or_else(|| Some(&it.whose.as_ref()?.sentence))),
+        );
         (!all.is_empty()).then(|| Vec::from_iter(all).join(" | "))
     }
 

@@ -159,8 +159,8 @@ impl Columns {
         cells.push(Cell::count(line.map(|line| line.reached.len() as u64)));
         cells.push(Cell::text(group));
         cells.push(Cell::Count(u64::from(record.mutated)));
-        let metric =
-            |key: &str| line.and_then(|line| line.figures.get(key)).map_or(Cell::Empty, |it| Cell::number(*it));
+        let figures = line.map(|line| line.figures.unpack()).unwrap_or_default();
+        let metric = |key: &str| figures.get(key).map_or(Cell::Empty, |it| Cell::number(*it));
         cells.extend(METRICS.map(|(_, key)| metric(key)));
         cells.push(Cell::decimal(recover_after));
         let mut bounds = Vec::new();

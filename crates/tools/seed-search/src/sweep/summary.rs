@@ -1,7 +1,8 @@
 //! The spread of each metric over the runs of one scenario. The terminal, `sweep.json` and the page all show this.
 
+use collections::SortedMap;
 use report::metrics::{self, Amount, Amounts, Kind, NotRecovered};
-use scenario::metric::View;
+use scenario::metric::{Metric, View};
 use serde_json::{Value, json};
 
 use super::metrics::{MetricSamples, Spread};
@@ -47,10 +48,20 @@ impl Summary {
     /// `requested` has the names of further metrics to show.
     pub fn of(records: &[Record], requested: &[String]) -> Self {
         let requested = Vec::from_iter(requested.iter().filter_map(|name| Kind::parse(name)));
+        // A run has many more metrics than a sweep shows, and a sweep may have very many runs.
+        let mut is_kept: SortedMap<String, bool> = SortedMap::new();
+        let may_be_shown = |kind: Kind| {
+            kind.is_shown(View::Sweep, &requested) || kind.metric.is_in(View::Harm) || kind.is(Metric::NotRecovered)
+        };
         let mut runs = Vec::new();
         for record in records {
-            runs.extend(record.line.as_ref().map(|line| (record.seed, amounts_of(line))));
+            let Some(line) = &record.line else { continue };
+            let kept = amounts_of(line).into_iter().filter(|(key, _)| {
+                *is_kept.entry(key.clone()).or_insert_with(|| Kind::parse(key).is_none_or(may_be_shown))
+            });
+            runs.push((record.seed, Amounts::from_iter(kept)));
         }
+
         let all: Vec<&Amounts> = runs.iter().map(|(_, amounts)| amounts).collect();
         let mut rows = Vec::new();
         for kind in metrics::distinct_or_requested(&all, &requested) {

@@ -11,7 +11,7 @@ use super::groups::Group;
 use super::journal::{self, json_line};
 use super::part::Part;
 use super::record::{Record, title};
-use super::row::{Columns, Row};
+use super::row::Columns;
 use crate::nightly::past_sweeps::NightlySweep;
 
 /// Appends the runs of a sweep to its files as they end.
@@ -55,23 +55,33 @@ pub fn finish(
         }
     }
     let columns = Columns::of(&part.records);
-    let rows: Vec<Row> = part.records.iter().zip(ids).map(|(record, group)| columns.row(record, group)).collect();
-    let mut table = columns.csv_head();
-    table.extend(rows.iter().map(Row::csv));
+    let rows = || part.records.iter().zip(&ids).map(|(record, group)| columns.row(record, group));
     let about = About {
         metrics: part.head.order.metrics.clone(),
         schema_version: 1,
         scenario: part.head.scenario.clone(),
         command: part.head.order.command(),
         build: part.head.build.clone(),
+        broker: part.head.broker.clone(),
         timers: part.head.timers.clone(),
         hardware: part.head.hardware_name().to_owned(),
         incomplete: [&part.gaps(), gaps].concat(),
     };
-    let save = |plain: &str, bytes: &[u8]| folder::save_as(&part.path(out, plain), plain, bytes);
-    folder::save(&part.path(out, "sweep.jsonl"), journal::text(part).as_bytes())?;
-    save("sweep.csv", table.as_bytes())?;
-    save("sweep.json", &export::json(&about, &part.records, &columns, &rows))?;
-    let cases = part.records.iter().map(|record| (title(record.key()), record));
-    save("junit.xml", &export::junit_of_nightly(&about.scenario, cases, &about.incomplete, &about.command, nightly))
+    folder::save_with(&part.path(out, "sweep.jsonl"), &|file| journal::write(part, file))?;
+
+    let save = |plain: &str, write: folder::Writing<'_>| folder::save_with_as(&part.path(out, plain), plain, write);
+    save("sweep.csv", &|file| {
+        file.write_all(columns.csv_head().as_bytes())?;
+        rows().try_for_each(|row| file.write_all(row.csv().as_bytes()))
+    })?;
+    save("sweep.json", &|file| {
+        export::write_json(&about, &part.records, || rows().map(|row| columns.json(&row)), file)
+    })?;
+
+    // CI systems keep only one of the tests that have the same names.
+    let suite = format!("{}{}", about.scenario, part.head.order.options());
+    save("junit.xml", &|file| {
+        let cases = part.records.iter().map(|record| (title(record.key()), record));
+        export::write_junit(&suite, cases, &about.incomplete, &about.command, nightly, file)
+    })
 }

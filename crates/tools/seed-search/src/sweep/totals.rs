@@ -153,7 +153,7 @@ impl Totals {
         for index in &line.reached {
             self.reached[*index] = true;
         }
-        self.checks.add(&line.checks);
+        self.checks.add(&line.checks.unpack());
         if let Some(class) = &line.stuck {
             *self.stuck.entry(class.clone()).or_insert(0) += 1;
         }

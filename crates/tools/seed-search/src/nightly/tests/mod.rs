@@ -15,7 +15,7 @@ use super::trend::Trend;
 use crate::run_summary::RunSummary;
 use crate::seeds::Seeds;
 use crate::sweep::canary::Canary;
-use crate::sweep::export::junit_of_nightly;
+use crate::sweep::export::write_junit;
 use crate::sweep::groups::Member;
 use crate::sweep::part::Part;
 use crate::sweep::part::tests::part;
@@ -71,6 +71,13 @@ fn tolerated_while_running(policy: &Policy, parts: &[Part]) -> Vec<bool> {
     let mut allowance = Allowance::new(policy, &[Part { head: part.head.clone(), records: Vec::new() }]);
     let failed = part.records.iter().filter(|record| record.verdict != SweepVerdict::Pass);
     failed.map(|record| allowance.take(Member { part, record })).collect()
+}
+
+fn junit_of(part: &Part, nightly: &NightlySweep<'_>) -> String {
+    let cases = part.records.iter().map(|record| (String::new(), record));
+    let mut xml = Vec::new();
+    write_junit("a", cases, &[], "", Some(nightly), &mut xml).unwrap();
+    String::from_utf8(xml).unwrap()
 }
 
 #[test]
@@ -148,8 +155,7 @@ fn junit_skips_a_known_run_until_its_last_day() {
         let known = policy(&entry(LATE), today);
         let nightly = NightlySweep::of(&known, &parts, false, Trend::default());
         assert_eq!(nightly.worst(), worst);
-        let cases = parts[0].records.iter().map(|record| (String::new(), record));
-        let xml = String::from_utf8(junit_of_nightly("a", cases, &[], "", Some(&nightly))).unwrap();
+        let xml = junit_of(&parts[0], &nightly);
         assert!(xml.contains(counts), "{xml}");
         assert_eq!(NightlySweep::of(&known, &sweep(9, &[]), false, Trend::default()).worst(), worst);
     }

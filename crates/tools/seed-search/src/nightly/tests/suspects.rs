@@ -9,7 +9,6 @@ use crate::nightly::policy::Policy;
 use crate::nightly::show::nightly_verdict_line;
 use crate::nightly::trend::Trend;
 use crate::seeds::Shard;
-use crate::sweep::export::junit_of_nightly;
 use crate::sweep::part::Part;
 use crate::sweep::verdict::SweepVerdict;
 
@@ -32,8 +31,7 @@ fn a_rare_failure_is_listed_and_the_sweep_does_not_claim_to_pass() {
     assert_eq!(nightly_verdict_line(0, Some(&nightly)), "SUSPECTS");
     assert!(nightly.alarms.iter().all(|suspect| suspect.to_shrink().is_some()));
 
-    let cases = parts[0].records.iter().map(|record| (String::new(), record));
-    let xml = String::from_utf8(junit_of_nightly("a", cases, &[], "", Some(&nightly))).unwrap();
+    let xml = super::junit_of(&parts[0], &nightly);
     assert!(xml.contains("skipped=\"2\" failures=\"0\""), "{xml}");
 }
 
