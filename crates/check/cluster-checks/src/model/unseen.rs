@@ -15,8 +15,8 @@ history_checks::reasons! {
     /// failed record in the log, and goes on from the state before it.
     WRITE_MAY_HAVE_FAILED: Unchecked = "write-may-have-failed",
         "the coordinator's previous write may have timed out or lacked in-sync replicas";
-    /// Covers a fatal error for the producer of an ongoing transaction, if the ISR of its coordinator has been too small
-    /// since the last record. Kafka keeps the new epoch of a fence in memory, even if it could not write the record.
+    /// Covers a fatal error for the producer of an ongoing transaction, if the ISR of its coordinator has been too
+    /// small since the last record. Kafka keeps the new epoch of a fence in memory, even if it could not write it.
     FENCE_MAY_BE_UNWRITTEN: Unchecked = "fence-may-be-unwritten",
         "the coordinator may have fenced the producer while it lacked in-sync replicas";
     /// Covers an epoch or a sequence number that is wrong unless a replica of another broker had expired the producer.

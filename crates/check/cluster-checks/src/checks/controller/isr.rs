@@ -44,6 +44,7 @@ history_checks::rules! {
     MEMBER_NOT_COUNTED = "isr-sound/member-not-counted",
         "a leader's maximal ISR omits a replica that is in the controller's ISR";
     COMMITTED_ISR = "isr-sound/committed-isr", "the controller committed an invalid ISR";
+    REMOVED_REPLICA = "isr-sound/removed-replica", "the controller keeps a removed replica eligible to lead";
     FORMER_PROCESS = "isr-sound/former-process",
         "a restarted broker was added to the ISR by a request sent before its restart";
     UNCOMMITTED_STATE = "isr-sound/uncommitted-state",
@@ -381,11 +382,14 @@ impl IsrChecker {
                 self.leaderless_since_before_elr.retain(|known| *known != partition_key);
                 self.leaderless_since_before_elr.extend((keeps_last_member && !has_elr).then_some(partition_key));
 
-                if let Some(why) = describe_invalid_state(state, topic, partition, has_elr, self.is_outside)
+                let invalid = describe_invalid_state(state, topic, partition, has_elr, self.is_outside)
                     .or_else(|| self.describe_unclean_elr_member(state, partition))
-                {
+                    .map(|why| (COMMITTED_ISR, why));
+                let removed = partition.elr.iter().find(|member| !partition.replicas.contains(member));
+                let removed = removed.map(|member| (REMOVED_REPLICA, format!("broker {member} is not a replica")));
+                if let Some((rule, why)) = invalid.or(removed) {
                     self.tally.record_violation(|| {
-                        let mut violation = Violation::of(COMMITTED_ISR)
+                        let mut violation = Violation::of(rule)
                             .about_offsets([offset])
                             .with("partition", format!("{}/{index} at offset {}", topic.name, offset.0))
                             .with(
@@ -559,7 +563,7 @@ fn describe_invalid_state(
 ) -> Option<String> {
     let members = partition.isr_members();
     let isr_and_elr: Vec<i32> = members.iter().chain(&partition.elr).copied().collect();
-    if let Some(non_replica) = isr_and_elr.iter().find(|member| !partition.replicas.contains(member)) {
+    if let Some(non_replica) = members.iter().find(|member| !partition.replicas.contains(member)) {
         return Some(format!("{non_replica} is not a replica"));
     }
     if (1..isr_and_elr.len()).any(|at| isr_and_elr[..at].contains(&isr_and_elr[at])) {

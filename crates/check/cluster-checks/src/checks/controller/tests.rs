@@ -6,6 +6,8 @@ use history::{NodeInfo, Setup, TopicInfo};
 use history_checks::Judgement;
 use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::broker_registration_change_record::BrokerRegistrationChangeRecord;
+use protocol::messages::config_record::ConfigRecord;
+use protocol::messages::feature_level_record::FeatureLevelRecord;
 use protocol::messages::partition_change_record::PartitionChangeRecord;
 use protocol::messages::partition_record::PartitionRecord;
 use protocol::messages::register_broker_record::RegisterBrokerRecord;
@@ -300,6 +302,36 @@ fn a_topic_with_missing_partitions_is_a_violation() {
         fixture().commit_batch(&[create_topic()]).metadata_violation().as_deref(),
         Some("metadata-same/contradiction")
     );
+}
+
+#[test]
+fn an_elr_member_that_is_no_replica_is_a_violation() {
+    let violation_with = |eligible: i32| {
+        let elr = FeatureLevelRecord {
+            name: "eligible.leader.replicas.version".into(),
+            feature_level: 1,
+            ..Default::default()
+        };
+        let minimum = ConfigRecord {
+            resource_type: 2,
+            resource_name: "orders".into(),
+            name: "min.insync.replicas".into(),
+            value: Some("2".into()),
+            ..Default::default()
+        };
+        let change = PartitionChangeRecord {
+            partition_id: 0,
+            topic_id: TOPIC,
+            isr: Some(vec![1]),
+            eligible_leader_replicas: Some(vec![eligible]),
+            ..Default::default()
+        };
+        let mut fixture = MetadataFixture::new();
+        fixture.commit_batch(&[elr.into(), minimum.into(), change.into()]);
+        fixture.isr_violation()
+    };
+    assert_eq!(violation_with(2), None);
+    assert_eq!(violation_with(4).as_deref(), Some("isr-sound/removed-replica"));
 }
 
 #[test]
