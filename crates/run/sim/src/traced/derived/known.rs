@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use collections::SortedMap;
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use protocol::topics::TRANSACTIONS_TOPIC;
 use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, Uuid};
@@ -60,6 +60,9 @@ pub(super) struct Known {
     pub names: SortedMap<Uuid, Str>,
     /// The present id of each name.
     pub ids: SortedMap<Str, Uuid>,
+
+    /// The brokers whose present process has responded to a client or to another broker.
+    pub serving: SortedSet<NodeId>,
 
     pub voters: Vec<NodeId>,
     /// The end of what the leader of each epoch of the quorum has written, with that leader.

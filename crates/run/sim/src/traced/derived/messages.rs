@@ -34,6 +34,9 @@ impl Process {
         if is_of_quorum && matches!(api, ApiKey::Fetch | ApiKey::Vote) {
             self.voter.open(known);
         }
+        if !is_of_quorum && message.frame.is_answer {
+            known.serving.insert(self.node);
+        }
 
         match (api, message.request.as_deref()) {
             (_, None) if message.frame.is_answer => None,

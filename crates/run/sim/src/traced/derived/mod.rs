@@ -48,6 +48,7 @@ impl Derivation {
         match what {
             Observation::ProcessStarted if !node.is_none() => {
                 self.known.durable_ends.remove(&node);
+                self.known.serving.remove(&node);
                 self.processes.insert(node, Process::start(node, &read_disk()));
             }
             Observation::ProcessEnded { .. } => _ = self.processes.remove(&node),

@@ -226,7 +226,11 @@ impl Replica {
     }
 
     /// A new leader writes its epoch to the checkpoint at once. Nothing else shows it while the partition is idle.
+    ///
+    /// A starting broker also does that if the controller has elected its previous process. That has no effect, because
+    /// it opens its port only after its own registration.
     fn read_epochs(&mut self, known: &mut Known) -> Option<()> {
+        known.serving.get(&self.node)?;
         let (epoch, start) = self.files.text(EPOCHS_FILE)?.lines().next_back()?.split_once(' ')?;
         let epoch = LeaderEpoch(epoch.parse().ok()?);
         let start = Offset(start.parse().ok()?);

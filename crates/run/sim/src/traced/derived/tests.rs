@@ -165,9 +165,20 @@ fn an_idle_leader_shows_by_its_checkpoint_and_a_follower_does_not() {
     let mut cluster = Cluster::new();
     cluster.elect(2, 1);
     for node in [1, 2] {
+        cluster.0.known.serving.insert(NodeId(node));
         cluster.replace(node, "orders-0/leader-epoch-checkpoint", "0\n1\n1 0\n");
     }
     assert_eq!(cluster.take(), ["2: leads orders/0 epoch 1, log end 0"]);
+}
+
+#[test]
+fn a_broker_that_does_not_serve_yet_does_not_lead() {
+    let mut cluster = Cluster::new();
+    cluster.0.known.serving.insert(NodeId(2));
+    cluster.start(2, &[(segment(ORDERS, 0), Bytes::new())]);
+    cluster.elect(2, 1);
+    cluster.replace(2, "orders-0/leader-epoch-checkpoint", "0\n1\n1 0\n");
+    assert!(cluster.take().is_empty());
 }
 
 #[test]
