@@ -22,13 +22,6 @@ const UNNAMED_TYPES: &[Exception] = &[
     item("world/src/hardware/placement.rs", "task_accounts"),
     item("metadata/src/delta.rs", "removed_topics"),
     item("history-checks/src/judge.rs", "Findings"),
-    // The trait `Files`, and its implementations.
-    item("deployment/src/tests.rs", "read"),
-    item("scenario/src/parse/include/files.rs", "read"),
-    item("scenario/src/parse/include/tests.rs", "read"),
-    item("sim/tests/all/loads/properties.rs", "read"),
-    item("sim/tests/all/manual/scenarios.rs", "read"),
-    item("wavetank/src/beside.rs", "read"),
 ];
 
 /// An iterator, a stream or a slot that is not filled yet: `None` is "no value", and the value can be an error.

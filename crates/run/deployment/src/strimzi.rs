@@ -134,6 +134,9 @@ pub(super) fn read(documents: &[Node], problems: &mut Problems) -> Option<Deploy
         version: if zookeeper.is_some() { Some(LAST_WITH_ZOOKEEPER) } else { version },
         ..Deployment::default()
     };
+    if deployment.version.is_none() && kafka.get(&["version"]).is_some() {
+        deployment.remarks.assume("the Kafka version", "the newest Kafka, as `version` names no release".to_owned());
+    }
     let settings = settings_of(kafka, deployment.version, &mut deployment.remarks);
     let has_rack = kafka.get(&["rack"]).is_some();
     spread_over_zones(&mut pools, has_rack, &mut deployment);

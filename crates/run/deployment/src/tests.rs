@@ -194,6 +194,11 @@ fn a_call_of_a_tool_is_applied_or_harmless_or_a_condition() {
     let config = &altered.topic("audit").unwrap().config;
     assert_eq!((&*config["cleanup.policy"], &*config["flush.ms"]), ("compact,delete", "5"));
 
+    let looped = with_call("for t in a b; do kafka-topics --create --topic $$t.dlt --partitions 2; done; echo done");
+    assert!(looped.topic("a.dlt").is_some() && looped.topic("b.dlt").is_some());
+    let unknown = with_call("for t in $$(cat names); do kafka-topics --create --topic $$t; done");
+    assert!(depends_on(&unknown, "a topic whose name is a variable"));
+
     for (call, is_condition) in [
         ("kafka-configs.sh --alter --entity-type topics --entity-name audit --add-config flush.ms=5", false),
         ("kafka-configs.sh --alter --entity-type topics --entity-name other --add-config flush.ms=5", true),

@@ -59,7 +59,7 @@ impl Command {
                 }
             }
         }
-        Self { statements }
+        Self { statements: unroll_loops(statements, budget) }
     }
 
     pub fn words(&self) -> impl Iterator<Item = &str> {
@@ -118,6 +118,33 @@ impl Command {
         }
         calls
     }
+}
+
+/// Repeats the body of each `for NAME in WORDS; do …; done`, with each word in place of the variable.
+fn unroll_loops(statements: Vec<Vec<String>>, budget: &mut Budget) -> Vec<Vec<String>> {
+    let mut unrolled = Vec::new();
+    let mut rest = statements.into_iter().peekable();
+    while let Some(words) = rest.next() {
+        unrolled.push(words.clone());
+        let Some([_, name, _in, values @ ..]) = words.iter().position(|word| word == "for").map(|at| &words[at..])
+        else {
+            continue;
+        };
+        if rest.peek().is_none_or(|next| next[0] != "do") {
+            continue;
+        }
+
+        let body = Vec::from_iter(rest.by_ref().take_while(|statement| statement[0] != "done"));
+        let variable = format!("${{{name}}}");
+        for (value, statement) in values.iter().flat_map(|value| body.iter().map(move |it| (value, it))) {
+            let copy = Vec::from_iter(statement.iter().map(|word| word.replace(&variable, value)));
+            if !budget.spend(copy.iter().map(String::len).sum()) {
+                return unrolled;
+            }
+            unrolled.push(copy);
+        }
+    }
+    unrolled
 }
 
 /// Hosts and topics often have names like those of Kafka's tools, but they follow an option or end a statement.

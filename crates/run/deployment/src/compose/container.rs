@@ -345,7 +345,7 @@ impl<'a> Container<'a> {
             remarks.assume("the Kafka version", format!("the newest Kafka, as the tag {} has no value", self.tag));
         }
         if self.command.has_unknown_statement(self.image.scripts) {
-            remarks.assume("`command`", format!("the command of {} changes no other property", service.name));
+            remarks.assume("`command`", "the nodes' commands change no other property".to_owned());
         }
         for (variable, subject) in COMMAND_VARIABLES {
             if self.variables.contains_key(variable) {

@@ -39,8 +39,15 @@ pub struct Loader<'a> {
     pub budget: Budget,
     /// The files that exist, but cannot be read.
     pub unreadable: Vec<String>,
-    /// The files that `extends` has named, with the variables that were substituted in them.
-    bases: Vec<(String, Variables, Rc<[ComposeFile]>)>,
+    bases: Vec<Base>,
+}
+
+/// A file that `extends` has named.
+struct Base {
+    path: String,
+    /// The variables that were substituted in it.
+    variables: Variables,
+    documents: Rc<[ComposeFile]>,
 }
 
 impl<'a> Loader<'a> {
@@ -297,15 +304,15 @@ impl<'a> Loader<'a> {
 
     /// The documents of a file that a service extends, or none if it cannot be read. Many services share such a file.
     fn read_base(&mut self, path: &str, span: &Range<usize>, variables: &Variables) -> Option<Rc<[ComposeFile]>> {
-        if let Some((.., documents)) = self.bases.iter().find(|known| known.0 == path && known.1 == *variables) {
-            return Some(Rc::clone(documents));
+        if let Some(known) = self.bases.iter().find(|known| known.path == path && known.variables == *variables) {
+            return Some(Rc::clone(&known.documents));
         }
 
         let documents: Rc<[ComposeFile]> = match self.read(path) {
             Some(source) => self.parse(&source, span, variables)?.into(),
             None => Rc::default(),
         };
-        self.bases.push((path.to_owned(), variables.clone(), Rc::clone(&documents)));
+        self.bases.push(Base { path: path.to_owned(), variables: variables.clone(), documents: Rc::clone(&documents) });
         Some(documents)
     }
 

@@ -136,6 +136,7 @@ const WORDS: &[&str] = &[
     "any",
     "minority",
     "majority",
+    "nodes",
     "except(b1)",
     "rack(east)",
 ];
