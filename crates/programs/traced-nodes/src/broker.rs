@@ -118,9 +118,12 @@ impl Broker {
             notes.extend(properties::raise_segment_sizes(plan));
             notes.extend(properties::name_ignored(plan));
         }
-        if self.with_next().any(|broker| broker.kafka.as_ref().is_some_and(|kafka| kafka.is_at_least([4, 0]))) {
-            notes.extend(properties::name_removed(plan));
-        }
         notes
+    }
+
+    /// The user's properties that this broker or the next one no longer knows.
+    pub(crate) fn find_removed_properties<'a>(&self, plan: &'a Scenario) -> Vec<&'a str> {
+        let has_kafka_4 = self.with_next().any(|it| it.kafka.as_ref().is_some_and(|kafka| kafka.is_at_least([4, 0])));
+        if has_kafka_4 { properties::find_removed(plan) } else { Vec::new() }
     }
 }

@@ -15,7 +15,7 @@ mod addresses;
 mod broker;
 pub mod broker_file;
 pub mod command_file;
-mod complaints;
+pub mod complaints;
 mod disk;
 mod error;
 mod file_changes;

@@ -45,11 +45,10 @@ pub(crate) fn name_ignored(plan: &mut Scenario) -> Option<String> {
     (!ignored.is_empty()).then(|| format!("Kafka ignores {}", Vec::from_iter(ignored).join(", ")))
 }
 
-/// Names the user's properties that Kafka 4 has removed. Kafka ignores them in silence.
-pub(crate) fn name_removed(plan: &Scenario) -> Option<String> {
-    let is_removed = |name: &&String| matches!(names::of_node(name), Standing::Removed(_));
-    let removed = Vec::from_iter(plan.cluster.broker_config.keys().filter(is_removed).cloned());
-    (!removed.is_empty()).then(|| format!("Kafka 4 no longer knows {}", removed.join(", ")))
+/// The user's properties that Kafka 4 has removed.
+pub(crate) fn find_removed(plan: &Scenario) -> Vec<&str> {
+    let names = plan.cluster.broker_config.keys().map(String::as_str);
+    names.filter(|name| matches!(names::of_node(name), Standing::Removed(_))).collect()
 }
 
 #[cfg(test)]
@@ -76,6 +75,6 @@ mod tests {
         }
         plan.cluster.broker_config.insert("log.message.format.version".to_owned(), "3.0".to_owned());
         assert_eq!(raise_segment_sizes(&mut plan), None);
-        assert_eq!(name_removed(&plan).unwrap(), "Kafka 4 no longer knows log.message.format.version");
+        assert_eq!(find_removed(&plan), ["log.message.format.version"]);
     }
 }

@@ -20,7 +20,7 @@ use world::{ClockSetting, HostId, World};
 use crate::addresses::Addresses;
 use crate::broker::{Broker, WarmJvm};
 use crate::broker_file::{DATA_FOLDER, Step, wipe};
-use crate::complaints;
+use crate::complaints::{self, Complaints};
 use crate::disk::DiskFolder;
 use crate::error::TracedError;
 use crate::launch::{Launch, RunFolder};
@@ -55,7 +55,7 @@ pub struct Outcome {
     pub log: String,
     pub entries: Vec<LogEntry>,
     /// What an operator should know of their warnings and errors.
-    pub complaints: Vec<String>,
+    pub complaints: Complaints,
     /// The last lines of the first node that has failed, or else of the first node.
     pub last_lines: String,
 }
@@ -151,7 +151,7 @@ impl<'a> Runner<'a> {
         Ok(Outcome {
             leaks: leaks.map(Leak::to_string).collect(),
             log: self.output.log(),
-            complaints: complaints::describe(&entries, self.plan),
+            complaints: complaints::describe(&entries, self.plan, &self.broker.find_removed_properties(self.plan)),
             entries,
             last_lines: self.output.last_lines(&host),
         })

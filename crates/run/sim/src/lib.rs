@@ -295,7 +295,8 @@ fn run_world(
             return Err(TracedError::NotFormed { why, last_lines: outcome.last_lines.clone() }.into());
         }
         described.leaks.clone_from(&outcome.leaks);
-        described.omissions.extend_from_slice(&outcome.complaints);
+        described.complaints.clone_from(&outcome.complaints.summary);
+        described.omissions.extend_from_slice(&outcome.complaints.messages);
         if let Some(transcript) = transcript {
             transcript.forget_commits();
             evidence::transcribe_node_logs(transcript, &outcome.entries);

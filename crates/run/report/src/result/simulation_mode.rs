@@ -35,6 +35,9 @@ pub struct TracedBroker {
     pub skipped_faults: Vec<String>,
     /// What else the scenario asks for and the run has not done, and what the nodes have complained of.
     pub omissions: Vec<String>,
+    /// Sums up what the nodes think of the user's properties, and what only the next release has logged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub complaints: Option<String>,
 }
 
 impl TracedBroker {
@@ -66,7 +69,7 @@ impl TracedBroker {
 
     /// What limits the answer.
     pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = self.omissions.clone();
+        let mut warnings = Vec::from_iter(self.complaints.iter().chain(&self.omissions).cloned());
         if !self.leaks.is_empty() {
             warnings.push(format!("the seed may not repeat this run: {}", self.leaks.join("; ")));
         }

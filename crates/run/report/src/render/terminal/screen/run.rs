@@ -317,9 +317,10 @@ fn add_warnings(document: &mut Document, result: &RunResult) {
         let users = result.measurements.counters.users.iter().map(ToString::to_string);
         warnings::warn_of_missing_work(result).into_iter().chain(users).collect()
     };
-    let lower_bounds = warnings::of_lower_bounds(result);
+    let mut decisive = warnings::of_lower_bounds(result);
+    decisive.extend(result.identity.traced().and_then(|traced| traced.complaints.clone()));
     for warning in &important {
-        let priority = if lower_bounds.contains(warning) { Priority::Decisive } else { Priority::Caveat };
+        let priority = if decisive.contains(warning) { Priority::Decisive } else { Priority::Caveat };
         document.add(Block::warning(priority, warning));
     }
 
