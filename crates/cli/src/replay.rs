@@ -135,6 +135,8 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> Result<u8
         let change = if mismatch.is_some() { "has changed" } else { "may have changed" };
         terminal
             .print(&format!("note   logging INFO lines {change} this run; `--trace {LOG}` without a host does not"))?;
+        // No `run` repeats this trace.
+        return Ok(result.verdict().exit_code());
     } else if let Some(why) = mismatch {
         terminal.error(&format!("error: {why}"));
         return Ok(Verdict::Nondeterminism.exit_code());

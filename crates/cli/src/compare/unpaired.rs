@@ -253,7 +253,8 @@ mod tests {
             |key, by: f64, allowed| call(key, &[99.0, 100.0, 101.0], &[99.0, 100.0, 101.0].map(|it| it + by), allowed);
         assert_eq!(moved("p99", 2.3, 0.01), Some(MetricVerdict::Worse));
         assert_eq!(moved("p99", 2.2, 0.01), Some(MetricVerdict::Inconclusive));
-        assert_eq!(moved("p99", 2.3, 0.03), Some(MetricVerdict::Same));
+        assert_eq!(moved("p99", 2.3, 0.03), Some(MetricVerdict::Inconclusive));
+        assert_eq!(moved("p99", 2.3, 0.05), Some(MetricVerdict::Same));
         assert_eq!(moved("p99", -2.3, 0.01), Some(MetricVerdict::Better));
         assert_eq!(moved("throughput", -2.3, 0.01), Some(MetricVerdict::Worse));
     }

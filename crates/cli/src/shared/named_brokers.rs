@@ -40,7 +40,7 @@ pub(crate) fn require_named(mut reading: Reading, typed_sets: &[String]) -> Resu
         if let Some(program) = key.program_of(&reading.scenario)
             && !typed_sets.iter().any(|set| key.is_set_by(set))
         {
-            let span = reading.source.text.rfind(key.name).map_or(0..1, |at| at..at + key.name.len());
+            let span = reading.source.text.rfind(&format!("{} =", key.name)).map_or(0..1, |at| at..at + key.name.len());
             let title = format!("`cluster.{}` names a program, which only the command line may do", key.name);
             let advice = format!("read it first, and then add {} {}", key.option, shell_word(&program));
             reading.problems.error(code::NOT_TOGETHER, span, title).note(advice);

@@ -51,7 +51,7 @@ pub struct WhatifArguments {
     /// Use the scenario's phases and faults instead of the built-in cases
     #[arg(long, requires = "file")]
     pub own_faults: bool,
-    /// Exit with 3 if anything is worse, or 4 if an outage or a loss is undecided
+    /// Exit with 3 if anything is worse, or 4 if that is undecided
     #[arg(long)]
     pub gate: bool,
     /// A seed count or range; by default 6 to 20, until a case is decided

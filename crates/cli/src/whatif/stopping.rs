@@ -3,8 +3,8 @@
 //! Without `--seeds`, a case is tested after 6, 10, 14 and 20 seeds. It stops once every metric is settled:
 //!
 //! - Its 99.9 % confidence interval excludes zero. With four tests, chance causes that in at most 0.4 % of the metrics.
-//! - Or no seed has changed it. Student's t of 20 seeds is significant only if at least 9 of them move in one
-//!   direction, and the first 6 seeds miss all 9 with a probability of 1.2 %.
+//! - Or no seed has changed it. The sign test of 20 seeds is significant only if at least 7 of them move in one
+//!   direction, and the first 6 seeds miss all 7 with a probability of 4.4 %.
 //! - Or its t statistic is too low to reach significance within 20 seeds. The metric is then reported as inconclusive,
 //!   so stopping withholds a conclusion and never adds one.
 //! - Or its whole confidence interval is below the resolution of the measurement.
@@ -89,8 +89,8 @@ mod tests {
     }
 
     #[test]
-    fn nine_of_twenty_seeds_are_needed_for_significance() {
-        assert_eq!(change("p99", 200.0, 8, MAX_SEEDS).call, MetricVerdict::Inconclusive);
-        assert_eq!(change("p99", 200.0, 9, MAX_SEEDS).call, MetricVerdict::Worse);
+    fn seven_of_twenty_seeds_are_needed_for_significance() {
+        assert_eq!(change("p99", 200.0, 6, MAX_SEEDS).call, MetricVerdict::Inconclusive);
+        assert_eq!(change("p99", 200.0, 7, MAX_SEEDS).call, MetricVerdict::Worse);
     }
 }

@@ -65,8 +65,8 @@ pub fn claim(out: &Path, name: &str) -> io::Result<PathBuf> {
     }
 }
 
-/// Removes the files that state the verdict of an earlier command, so that it does not outlast a command that is killed.
-/// `path_of` gives the path of each.
+/// Removes the files that state the verdict of an earlier command, so that it does not outlast a command that is
+/// killed. `path_of` gives the path of each.
 pub fn remove_verdict(path_of: impl Fn(&str) -> PathBuf) {
     for name in VERDICT_FILES {
         // Most of them do not exist.

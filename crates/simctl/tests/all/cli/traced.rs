@@ -98,7 +98,7 @@ fn a_program_that_loses_records_fails_and_its_scenario_shrinks() {
     let workdir = prepare(&scenario, forget);
     let printed = workdir.run(RUN, 1, message("acked-durable/gone"));
     assert!(printed.contains("ERROR forgot"), "{printed}");
-    assert!(printed.contains("simctl shrink results/runs/t/") && printed.contains(" --broker /"), "{printed}");
+    assert!(printed.contains("simctl shrink results/runs/t/") && printed.contains(" --broker ./"), "{printed}");
 
     workdir.run(
         "shrink results/runs/latest --broker broker.toml --budget 3s --jobs 1 -o small.toml",

@@ -127,7 +127,8 @@ fn a_run_has_the_metrics_of_the_benchmark_and_its_command_repeats_the_driver() {
     }
     let again = printed.lines().find_map(|line| line.strip_prefix("again  simctl ")).unwrap();
     assert!(again.contains("--expect trace:"), "{again}");
-    workdir.run(again, 0, "PASS");
+    // A shell would remove the quotes.
+    workdir.run(&again.replace('\'', ""), 0, "PASS");
 }
 
 #[test]
