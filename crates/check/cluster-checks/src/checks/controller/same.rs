@@ -130,7 +130,11 @@ impl SameMetadataChecker {
                         let violation = Violation::of(SNAPSHOT)
                             .with("snapshot", format!("{} on {host}", snapshot.path))
                             .with("but", why.to_string());
-                        match self.snapshot_events.iter().find(|(end, _)| *end == snapshot.end) {
+                        match self
+                            .snapshot_events
+                            .iter()
+                            .find(|(end, event)| *end == snapshot.end && *event.host == *host)
+                        {
                             Some((_, event)) => violation.at(event),
                             None => violation,
                         }

@@ -27,6 +27,10 @@ history_checks::reasons! {
         "Kafka's only voter commits a metadata record while its fsync is still running";
 }
 
+fn syncs_later(model: &Model) -> bool {
+    model.is_outside && model.voters.configured.len() == 1
+}
+
 #[derive(Default)]
 pub struct DurabilityChecker {
     /// The last committed batch, with the event that reported the commit. Checking this batch suffices, because a log
@@ -48,7 +52,7 @@ impl DurabilityChecker {
             self.last_committed = Some((*last, StoryLine::of(event)));
             self.committed_batches.extend(new_batches);
             self.tally.checked += 1;
-            if model.is_outside && model.voters.configured.len() == 1 {
+            if syncs_later(model) {
                 self.tally.exempt(1, ONLY_VOTER_SYNCS_LATER);
             } else {
                 self.check_durable_on_majority(model, event, "when it was committed");
@@ -63,7 +67,8 @@ impl DurabilityChecker {
         // started. Only a different batch counts against the voter.
         let has_flushed_batch = |node: &&NodeId| {
             model.metadata_logs.node(**node).is_some_and(|log| {
-                log.durable_end > batch.last && log.batch_at(batch.last).is_none_or(|known| known == *batch)
+                let end = if syncs_later(model) { log.end } else { log.durable_end };
+                end > batch.last && log.batch_at(batch.last).is_none_or(|known| known == *batch)
             })
         };
         let voters = model.voters.voters_at(batch.epoch, batch.last);

@@ -26,8 +26,12 @@ struct QuorumFixture {
 
 impl QuorumFixture {
     fn new() -> Self {
+        Self::with_voters(3)
+    }
+
+    fn with_voters(voters: i32) -> Self {
         let node = |id| NodeInfo { host: Arc::from(format!("c{id}")), id: NodeId(id), broker: false, controller: true };
-        let setup = Setup { nodes: (1..=3).map(node).collect(), ..Setup::default() };
+        let setup = Setup { nodes: (1..=voters).map(node).collect(), ..Setup::default() };
         let mut auditor = Auditor::new(&setup);
         auditor.retain(|check| check.id.starts_with("C-RAFT-"));
         Self { auditor, run: RunEnd { setup, ..RunEnd::default() }, next: 1 }
@@ -259,6 +263,17 @@ fn a_high_watermark_beyond_the_logs_of_a_majority_is_a_violation() {
     fixture.append(1, 5, 9, 1, 20).flush(1, 10).high_watermark(1, 10);
     let ids: Vec<&str> = fixture.violations().into_iter().map(|(id, _)| id).collect();
     assert_eq!(ids, ["C-RAFT-HW", "C-RAFT-DUR"]);
+}
+
+#[test]
+fn kafkas_only_voter_must_keep_what_it_committed_before_its_fsync() {
+    for (kept_end, is_violation) in [(5, false), (0, true)] {
+        let mut fixture = QuorumFixture::with_voters(1);
+        fixture.auditor.look_from_outside(std::time::Duration::ZERO);
+        fixture.report_state(1, QuorumRole::Leader, 1, 1, 1).append(1, 0, 4, 1, 10).high_watermark(1, 5);
+        fixture.emit(1, Observation::QuorumOpened { start: Offset::ZERO, end: Offset(kept_end) });
+        assert_eq!(fixture.violations().iter().any(|(id, _)| *id == "C-RAFT-DUR"), is_violation, "{kept_end}");
+    }
 }
 
 #[test]
