@@ -81,6 +81,10 @@ public class Client {
         callAdmin(admin -> admin.createTopics(List.of(new NewTopic(name, assignment).configs(properties))).all());
     }
 
+    public void deleteTopic(String name) throws Exception {
+        callAdmin(admin -> admin.deleteTopics(List.of(name)).all());
+    }
+
     public Object describe(String topic) throws Exception {
         var topics = callAdmin(admin -> admin.describeTopics(List.of(topic)).allTopicNames());
         var partition = topics.get(topic).partitions().get(0);
