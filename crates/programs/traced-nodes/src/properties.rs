@@ -17,15 +17,21 @@ fn all_configs(plan: &mut Scenario) -> impl Iterator<Item = &mut BTreeMap<String
 /// Scenarios use tiny segments to make logs roll often. Kafka refuses to start with them. The sizes in a user's file
 /// stay, because the user must learn of that refusal.
 pub(crate) fn raise_segment_sizes(plan: &mut Scenario) -> Option<String> {
+    let deployed_topics = plan.deployed_topics();
+    let mut of_user = plan.cluster.broker_config.clone().into_iter().collect::<Vec<_>>();
     for topic in &mut plan.topics {
         // Only Kafka 4.1 and later know this name.
         if let Some(bytes) = topic.config.remove("internal.segment.bytes") {
             topic.config.insert("segment.bytes".to_owned(), bytes);
         }
+        if deployed_topics.contains(&topic.name.value) {
+            of_user.extend(topic.config.clone());
+        }
     }
 
-    let of_user = plan.cluster.broker_config.clone();
-    let is_ours = |name: &String, value: &String| name.ends_with("segment.bytes") && of_user.get(name) != Some(value);
+    let is_ours = |name: &String, value: &String| {
+        name.ends_with("segment.bytes") && !of_user.contains(&(name.clone(), value.clone()))
+    };
     let mut raised = SortedSet::new();
     for (name, value) in all_configs(plan).flatten().filter(|(name, value)| is_ours(name, value)) {
         let least = if name.starts_with("metadata.") { MIN_METADATA_SEGMENT_BYTES } else { MIN_SEGMENT_BYTES };

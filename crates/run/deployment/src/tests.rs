@@ -215,6 +215,19 @@ fn a_call_of_a_tool_is_applied_or_harmless_or_a_condition() {
 }
 
 #[test]
+fn only_another_broker_gets_the_small_segments_of_a_topic() {
+    let command = "kafka-topics --create --topic audit --config segment.bytes=9000";
+    let set_up = format!("  setup: {{ image: apache/kafka, command: '{command}' }}\n");
+    let yaml = nodes("apache/kafka", &["broker,controller"]) + &set_up;
+    assert!(depends_on(&read_yaml(&yaml), "segment.bytes"));
+
+    let sets = ["cluster.properties=f".to_owned(), "cluster.broker=apache-kafka".to_owned()];
+    let on_kafka =
+        scenario::read_with("base.toml", SCENARIO.as_bytes(), &sets, Some(&Folder(&[("f", &yaml)]))).unwrap();
+    assert_eq!(on_kafka.scenario.topic("audit").unwrap().config["internal.segment.bytes"], "9000");
+}
+
+#[test]
 fn the_controller_decides_the_defaults_of_topics() {
     let yaml = nodes("apache/kafka", &["controller", "broker", "broker"]);
     let with_two_replicas = |role: &str| {

@@ -4,7 +4,7 @@ use collections::{SortedSet, StableSort};
 
 use super::model::DeployedTopic;
 use crate::derived::omissions::Remarks;
-use crate::parse::property::{self, PropertyOf};
+use crate::parse::property::{self, PropertyOf, SMALL_SEGMENTS};
 use crate::parse::reader::cluster::is_topic_name;
 use crate::parse::relevance::ignored_property;
 use crate::syntax::document::{Entry, TomlValue};
@@ -29,7 +29,7 @@ pub fn table(topics: &[DeployedTopic], root: &[Entry], brokers: i64, remarks: &m
 
     let mut entries = Vec::new();
     for (_, topic) in ranked.into_iter().take(MAX_TOPICS) {
-        if let Some(keys) = keys_of(topic, brokers, remarks) {
+        if let Some(keys) = keys_of(topic, root, brokers, remarks) {
             record_overridden(&topic.name, &keys, root, remarks);
             remarks.topics.push(topic.name.clone());
             entries.push(entry(&topic.name, TomlValue::Table(keys)));
@@ -39,7 +39,7 @@ pub fn table(topics: &[DeployedTopic], root: &[Entry], brokers: i64, remarks: &m
 }
 
 /// `None` if the topic is left out.
-fn keys_of(topic: &DeployedTopic, brokers: i64, remarks: &mut Remarks) -> Option<Vec<Entry>> {
+fn keys_of(topic: &DeployedTopic, root: &[Entry], brokers: i64, remarks: &mut Remarks) -> Option<Vec<Entry>> {
     let name = &topic.name;
     if !is_topic_name(name) {
         remarks.ignored.push("a topic whose name is a variable or invalid".to_owned());
@@ -68,10 +68,16 @@ fn keys_of(topic: &DeployedTopic, brokers: i64, remarks: &mut Remarks) -> Option
         remarks.ignored.push(format!("the replica assignment of topic {name}"));
     }
 
+    // Kafka 3 accepts small segments, so another broker decides for itself.
+    let has_other_broker = tree::find(root, &["cluster", "broker"]).is_some();
+    let is_small_size = |value| property::check(PropertyOf::Topic, SMALL_SEGMENTS, value).is_ok();
     let mut config = Vec::new();
     for (property, value) in topic.config.iter() {
         match property::check(PropertyOf::Topic, property, value) {
             Ok(()) => config.push(entry(property, TomlValue::Text(value.clone()))),
+            Err(_) if has_other_broker && property == "segment.bytes" && is_small_size(value) => {
+                config.push(entry(SMALL_SEGMENTS, TomlValue::Text(value.clone())));
+            }
             Err(_) => remarks.ignored.extend(ignored_property(property, value)),
         }
     }
