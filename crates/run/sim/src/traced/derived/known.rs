@@ -5,7 +5,7 @@ use std::time::Duration;
 use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use protocol::topics::TRANSACTIONS_TOPIC;
-use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, Uuid};
+use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, TopicPartition, Uuid};
 use runtime::{Fact, Observation};
 use scenario::{Effective, Scenario, timers};
 
@@ -61,6 +61,9 @@ pub(super) struct Known {
     /// The present id of each name.
     pub ids: SortedMap<Str, Uuid>,
 
+    /// The logs that a process has found after a crash, until one shows that it has opened them. That may be a later
+    /// process, which has found them clean.
+    pub unseen_recoveries: SortedSet<(NodeId, TopicPartition)>,
     /// The brokers whose present process has responded to a client or to another broker.
     pub serving: SortedSet<NodeId>,
 

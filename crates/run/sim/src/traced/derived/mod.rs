@@ -49,7 +49,10 @@ impl Derivation {
             Observation::ProcessStarted if !node.is_none() => {
                 self.known.durable_ends.remove(&node);
                 self.known.serving.remove(&node);
-                self.processes.insert(node, Process::start(node, &read_disk()));
+                let process = Process::start(node, &read_disk());
+                let crashed = process.replicas.values().filter(|it| it.found.is_some_and(|found| !found.is_clean));
+                self.known.unseen_recoveries.extend(crashed.map(|replica| (node, replica.partition.clone())));
+                self.processes.insert(node, process);
             }
             Observation::ProcessEnded { .. } => _ = self.processes.remove(&node),
             _ => self.known.observe(what),

@@ -80,7 +80,8 @@ impl Replica {
 
             let Self { start, end, .. } = *self;
             let partition = self.partition.clone();
-            let clean = self.found.is_some_and(|found| found.is_clean);
+            let was_recovered = known.unseen_recoveries.remove(&(self.node, partition.clone()));
+            let clean = self.found.is_some() && !was_recovered;
             known.report(self.node, Observation::ReplicaAssigned { partition: partition.clone(), topic_id });
             known.report(self.node, Observation::LogOpened { partition, start, end, clean, producers: None });
         }

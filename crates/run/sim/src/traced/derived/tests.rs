@@ -172,6 +172,21 @@ fn an_idle_leader_shows_by_its_checkpoint_and_a_follower_does_not() {
 }
 
 #[test]
+fn a_clean_stop_does_not_hide_a_crash_whose_recovery_was_not_seen() {
+    let mut cluster = Cluster::new();
+    let files = [(segment(ORDERS, 0), Bytes::new()), (".kafka_cleanshutdown".to_owned(), Bytes::new())];
+    for expected in [false, true] {
+        cluster.start(1, &files);
+        cluster.append(1, ORDERS, 0, 0);
+        let opened_clean = cluster.0.take_reports().into_iter().find_map(|(_, report)| match report {
+            Report::Event(Observation::LogOpened { clean, .. }) => Some(clean),
+            _ => None,
+        });
+        assert_eq!(opened_clean, Some(expected));
+    }
+}
+
+#[test]
 fn a_broker_that_does_not_serve_yet_does_not_lead() {
     let mut cluster = Cluster::new();
     cluster.0.known.serving.insert(NodeId(2));
