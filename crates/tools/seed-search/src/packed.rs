@@ -17,7 +17,7 @@ pub struct Packed<T> {
 impl<T: Serialize + DeserializeOwned> Packed<T> {
     pub fn new(value: &T) -> Self {
         let json = serde_json::to_vec(value).expect("plain data");
-        Self { bytes: read_all(DeflateEncoder::new(&json[..], Compression::fast())).into(), of: PhantomData }
+        Self { bytes: read_all(DeflateEncoder::new(&json[..], Compression::default())).into(), of: PhantomData }
     }
 
     pub fn unpack(&self) -> T {

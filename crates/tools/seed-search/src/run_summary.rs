@@ -5,7 +5,7 @@
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use collections::{SortedMap, SortedSet};
+use collections::SortedMap;
 use explain::diagnosis::Diagnosis;
 use protocol::run_time::Time;
 use report::measure::{FaultSpan, Totals};
@@ -165,8 +165,8 @@ pub struct RunSummary {
     #[serde(default)]
     pub figures: Packed<MetricValues>,
     /// The keys of the `figures` that are only lower bounds. Earlier releases did not record them.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub lower_bounds: SortedSet<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lower_bounds: Vec<String>,
     #[serde(default)]
     pub checks: Packed<CheckedItems>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -293,7 +293,7 @@ impl RunSummary {
             is_plant_unreached: result.findings.is_plant_unreached,
             stuck: result.findings.stuck.first().map(|row| row.class.clone()),
             figures: Packed::default(),
-            lower_bounds: SortedSet::new(),
+            lower_bounds: Vec::new(),
             checks: Packed::new(&CheckedItems::of(result)),
             objectives: result.evaluation.slo.iter().map(|row| SloResult::of(row, &amounts)).collect(),
             unserved: measured.unserved.clone(),
@@ -318,7 +318,7 @@ impl RunSummary {
         let mut figures = MetricValues::new();
         for (key, amount) in amounts {
             if amount.is_lower_bound {
-                self.lower_bounds.insert(key.clone());
+                self.lower_bounds.push(key.clone());
             }
             figures.insert(key, amount.value);
         }

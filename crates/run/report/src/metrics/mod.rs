@@ -84,10 +84,16 @@ pub struct NotRecovered {
 impl NotRecovered {
     pub fn count<'a>(runs: impl IntoIterator<Item = &'a Amounts>) -> Self {
         let mut count = Self::default();
-        for amount in runs.into_iter().filter_map(|run| run.get(&Metric::NotRecovered.name())) {
-            count.of += 1;
-            count.runs += usize::from(*amount != Amount::exact(0.0));
+        for run in runs {
+            count.add(run);
         }
         count
+    }
+
+    pub fn add(&mut self, run: &Amounts) {
+        if let Some(amount) = run.get(&Metric::NotRecovered.name()) {
+            self.of += 1;
+            self.runs += usize::from(*amount != Amount::exact(0.0));
+        }
     }
 }

@@ -206,7 +206,7 @@ fn scenario_json(part: &Part) -> Value {
         let mut metric = MetricSamples::default();
         for record in &part.records {
             let Some(line) = &record.line else { continue };
-            let is_lower_bound = line.lower_bounds.contains(key);
+            let is_lower_bound = line.lower_bounds.iter().any(|it| it == key);
             metric.add(of(line).map(|value| Amount { value, is_lower_bound }), record.seed);
         }
         metric.spread(less_is_worse).map(|spread| spread.json_with_percentiles())

@@ -131,7 +131,7 @@ impl Columns {
         let line = record.line.as_ref();
         let cost = if record.has_cost() { line } else { None };
         let latency = line.and_then(|line| line.latency);
-        let is_bound = |key: &str| line.is_some_and(|line| line.lower_bounds.contains(key));
+        let is_bound = |key: &str| line.is_some_and(|line| line.lower_bounds.iter().any(|it| it == key));
         let mut recover = line.and_then(|line| line.recover_ns).map(seconds);
         let recover_after = if is_bound("recovered") { recover.take() } else { None };
         let mut cells = vec![
@@ -215,7 +215,7 @@ mod tests {
             ["recover_s", "recover_after_s"].map(|column| json[column].as_f64())
         };
         assert_eq!(cells(&line), [Some(25.0), None]);
-        line.lower_bounds.insert("recovered".to_owned());
+        line.lower_bounds.push("recovered".to_owned());
         assert_eq!(cells(&line), [None, Some(25.0)]);
     }
 

@@ -2,7 +2,7 @@
 
 use collections::SortedMap;
 use report::metrics::{self, Amount, Amounts, Kind, NotRecovered};
-use scenario::metric::{Metric, View};
+use scenario::metric::View;
 use serde_json::{Value, json};
 
 use super::metrics::{MetricSamples, Spread};
@@ -44,42 +44,73 @@ fn amounts_of(line: &RunSummary) -> Amounts {
     amounts
 }
 
+/// The values of one metric in all runs.
+struct Column {
+    kind: Kind,
+    /// Whether a sweep can show the metric. Otherwise its values are not kept.
+    may_be_shown: bool,
+    samples: MetricSamples,
+    has_harm: bool,
+    /// Whether it has differed from the same metric of all loads together. `None` before the first run.
+    has_differed: Option<bool>,
+}
+
+impl Column {
+    fn of(key: &str, requested: &[Kind]) -> Option<Self> {
+        let kind = Kind::parse(key)?;
+        let may_be_shown = kind.is_shown(View::Sweep, requested) || kind.metric.is_in(View::Harm);
+        Some(Self { kind, may_be_shown, samples: MetricSamples::default(), has_harm: false, has_differed: None })
+    }
+
+    /// Returns whether this run is the first to have the metric, or the first in which it differs.
+    fn add(&mut self, run: &Amounts, seed: u64) -> bool {
+        let amount = run.get(&self.kind.key);
+        if self.may_be_shown {
+            self.samples.add(amount.copied(), seed);
+            self.has_harm |= self.kind.metric.is_in(View::Harm) && amount.is_some_and(|it| it.value > 0.0);
+        }
+
+        let differs = self.kind.is_of_load() && run.get(&self.kind.family) != amount;
+        let before = self.has_differed;
+        self.has_differed = before.max(Some(differs));
+        self.has_differed != before
+    }
+}
+
 impl Summary {
     /// `requested` has the names of further metrics to show.
     pub fn of(records: &[Record], requested: &[String]) -> Self {
         let requested = Vec::from_iter(requested.iter().filter_map(|name| Kind::parse(name)));
-        // A run has many more metrics than a sweep shows, and a sweep may have very many runs.
-        let mut is_kept: SortedMap<String, bool> = SortedMap::new();
-        let may_be_shown = |kind: Kind| {
-            kind.is_shown(View::Sweep, &requested) || kind.metric.is_in(View::Harm) || kind.is(Metric::NotRecovered)
-        };
-        let mut runs = Vec::new();
-        for record in records {
-            let Some(line) = &record.line else { continue };
-            let kept = amounts_of(line).into_iter().filter(|(key, _)| {
-                *is_kept.entry(key.clone()).or_insert_with(|| Kind::parse(key).is_none_or(may_be_shown))
-            });
-            runs.push((record.seed, Amounts::from_iter(kept)));
+        let mut columns: SortedMap<String, Option<Column>> = SortedMap::new();
+        let mut not_recovered = NotRecovered::default();
+        // A sweep may have very many runs. Those that are the first to show something suffice to choose the metrics.
+        let mut examples = Vec::new();
+        for (seed, line) in records.iter().filter_map(|record| Some((record.seed, record.line.as_ref()?))) {
+            let amounts = amounts_of(line);
+            not_recovered.add(&amounts);
+
+            let mut is_example = false;
+            for key in amounts.keys() {
+                if let Some(column) = columns.entry(key.clone()).or_insert_with(|| Column::of(key, &requested)) {
+                    is_example |= column.add(&amounts, seed);
+                }
+            }
+            if is_example {
+                examples.push(amounts);
+            }
         }
 
-        let all: Vec<&Amounts> = runs.iter().map(|(_, amounts)| amounts).collect();
+        let examples = Vec::from_iter(&examples);
         let mut rows = Vec::new();
-        for kind in metrics::distinct_or_requested(&all, &requested) {
-            let mut amounts = all.iter().filter_map(|run| run.get(&kind.key));
-            let has_harm = kind.metric.is_in(View::Harm) && amounts.any(|amount| amount.value > 0.0);
-            if !has_harm && !kind.is_shown(View::Sweep, &requested) {
-                continue;
-            }
-
-            let mut metric = MetricSamples::default();
-            for (seed, amounts) in &runs {
-                metric.add(amounts.get(&kind.key).copied(), *seed);
-            }
-            if let Some(spread) = metric.spread(kind.is_more_better()) {
+        for kind in metrics::distinct_or_requested(&examples, &requested) {
+            if let Some(Some(column)) = columns.get(&kind.key)
+                && (column.has_harm || kind.is_shown(View::Sweep, &requested))
+                && let Some(spread) = column.samples.spread(kind.is_more_better())
+            {
                 rows.push(SummaryRow { kind, spread });
             }
         }
-        Self { rows, missing: metrics::explain_missing(&requested, &all), not_recovered: NotRecovered::count(all) }
+        Self { rows, missing: metrics::explain_missing(&requested, &examples), not_recovered }
     }
 
     pub fn spread(&self, key: &str) -> Option<&Spread> {
