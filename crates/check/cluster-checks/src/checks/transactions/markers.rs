@@ -202,8 +202,13 @@ fn check_sent_marker(context: &RuleContext<'_>, transactions: &Transactions, mar
         .or_unchecked(Guarantee::CommittedFirst, Unknown::LogContents)?
         .map(|(_, state)| state);
     let outcome = Phase::Prepare(marker.transaction_result);
+    let is_decision = |state: &Transaction| state.has_producer_epoch(producer) && state.phase == outcome;
+
+    // Kafka's coordinator keeps its epoch until it has reloaded its log, although its broker already leads a later one.
+    let mut later_states =
+        view.later_views_of_leader().filter_map(|view| id.states.state_below(view, view.epoch.high_watermark)?);
     context.require(
-        state.is_some_and(|state| state.has_producer_epoch(producer) && state.phase == outcome),
+        state.is_some_and(is_decision) || later_states.any(|(_, state)| is_decision(state)),
         MARKER_SENT,
         format_args!(
             "sent {outcome} for {}; the committed state is {}",

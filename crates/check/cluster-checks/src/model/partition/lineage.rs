@@ -189,6 +189,13 @@ pub struct LogView<'a> {
 }
 
 impl LogView<'_> {
+    /// The logs of the later epochs that have the same leader.
+    pub(crate) fn later_views_of_leader(self) -> impl Iterator<Item = Self> {
+        let later = self.lineage.epochs.range(self.last_epoch..).skip(1);
+        let of_leader = later.filter(move |(_, epoch)| epoch.leader == self.epoch.leader);
+        of_leader.map(move |(last_epoch, epoch)| Self { last_epoch: *last_epoch, epoch, ..self })
+    }
+
     /// The epochs in this log with their start offsets, newest first.
     fn epochs(self) -> impl Iterator<Item = (LeaderEpoch, Offset)> {
         let views = std::iter::successors(Some(self), |view| view.lineage.view_of_epoch(view.epoch.parent?));

@@ -343,6 +343,16 @@ fn a_marker_may_be_sent_only_when_the_prepare_record_is_committed() {
         prepare_commit(lab, !violate);
         lab.send_request(&write_txn_markers(CoordinatorEpoch(1), ErrorCode::None).0);
     });
+
+    // The commit counts in a later epoch of the same broker too.
+    assert_rule("committed-first/marker-sent", |lab, violate| {
+        prepare_commit(lab, !RECORD_COMMITTED);
+        lab.become_leader(TRANSACTIONS_TOPIC, LeaderEpoch(2));
+        if !violate {
+            lab.commit_log(TRANSACTIONS_TOPIC);
+        }
+        lab.send_request(&write_txn_markers(CoordinatorEpoch(1), ErrorCode::None).0);
+    });
 }
 
 #[test]
