@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use history_checks::Reason;
 use protocol::run_time::Time;
-use protocol::{Offset, TopicPartition};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::model::Model;
 use crate::model::partition::Partition;
@@ -27,12 +27,12 @@ history_checks::reasons! {
 }
 
 impl Model {
-    /// A reason to doubt that a coordinator has applied its record at `offset`. It wrote that record at `written_at`,
-    /// and acted on the same key again at `next_at`.
+    /// A reason to doubt that a coordinator has applied its record at `offset`. It wrote that record in `epoch` at
+    /// `written_at`, and acted on the same key again at `next_at`.
     pub(crate) fn why_write_may_have_failed(
         &self,
         partition: &TopicPartition,
-        offset: Offset,
+        (offset, epoch): (Offset, LeaderEpoch),
         [written_at, next_at]: [Time; 2],
         timeout: Duration,
     ) -> Option<Reason> {
@@ -40,7 +40,10 @@ impl Model {
             return None;
         }
         let partition = self.partitions.get(partition)?;
-        let pending_until = partition.commit_time(offset, written_at).min(next_at);
+        let committed_at = partition.commit_time(offset, written_at);
+        // What a later leader commits at that offset may be another record.
+        let is_deposed = partition.committed.states.iter().any(|it| it.leader_epoch > epoch && it.at <= committed_at);
+        let pending_until = if is_deposed { next_at } else { committed_at.min(next_at) };
 
         // Its timers may run fast.
         let has_timed_out = written_at + timeout / 2 <= pending_until;
@@ -91,8 +94,10 @@ fn has_lacked_replicas(partition: &Partition, from: Time, until: Time) -> bool {
 #[cfg(test)]
 mod tests {
     use history::Setup;
+    use protocol::{NodeId, PartitionEpoch};
 
     use super::*;
+    use crate::model::partition::committed::CommittedState;
 
     const SECOND: Duration = Duration::from_secs(1);
 
@@ -112,10 +117,21 @@ mod tests {
     fn a_write_that_was_committed_in_time_has_not_failed() {
         let (mut model, name) = outside_model();
         model.partitions.ensure(&name).commits = vec![(at(2), Offset(5)), (at(20), Offset(6))];
-        let why_failed = |offset| model.why_write_may_have_failed(&name, Offset(offset), [at(1), at(30)], SECOND * 10);
+        model.partitions.ensure(&name).committed.states.push(CommittedState {
+            at: at(0),
+            leader: NodeId(2),
+            leader_epoch: LeaderEpoch(1),
+            partition_epoch: PartitionEpoch(1),
+            isr: vec![NodeId(2)],
+            replicas: Vec::new(),
+        });
+        let why_failed = |offset, epoch| {
+            model.why_write_may_have_failed(&name, (Offset(offset), LeaderEpoch(epoch)), [at(1), at(30)], SECOND * 10)
+        };
 
-        assert_eq!(why_failed(4), None);
-        assert_eq!(why_failed(5), Some(WRITE_MAY_HAVE_FAILED));
+        assert_eq!(why_failed(4, 1), None);
+        assert_eq!(why_failed(5, 1), Some(WRITE_MAY_HAVE_FAILED));
+        assert_eq!(why_failed(4, 0), Some(WRITE_MAY_HAVE_FAILED), "the next leader has committed its own record");
     }
 
     #[test]

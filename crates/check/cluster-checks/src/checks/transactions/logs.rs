@@ -303,7 +303,7 @@ impl LogOnDisk<'_> {
         let timeout = Duration::from_millis(written.state.transaction_timeout_ms.unsigned_abs().into());
         self.model.why_write_may_have_failed(
             &self.log.partition,
-            Offset(written.offset),
+            (Offset(written.offset), epoch),
             [time_of(Offset(written.offset))?, time_of(next)?],
             timeout,
         )

@@ -90,7 +90,7 @@ impl Transactions {
                     let why_failed = if stamp.epoch == write.stamp.epoch {
                         context.model.why_write_may_have_failed(
                             write.partition,
-                            stamp.offset,
+                            (stamp.offset, stamp.epoch),
                             [stamp.at, write.stamp.at],
                             old.timeout,
                         )

@@ -78,7 +78,7 @@ impl Outcome<'_> {
             if stamp.epoch != self.coordinator_epoch {
                 return None;
             }
-            exchange.model.why_write_may_have_failed(partition, stamp.offset, times, state.timeout)
+            exchange.model.why_write_may_have_failed(partition, (stamp.offset, stamp.epoch), times, state.timeout)
         });
         if FATAL_ERRORS.contains(error) {
             exchange.require_unless(!states.all(is_valid), why_failed, CURRENT_PRODUCER_REJECTED, detail);
