@@ -12,7 +12,8 @@ use crate::model::partition::Partition;
 history_checks::reasons! {
     /// Covers the record that follows such a write in `__transaction_state`, in the same leader epoch. The write must
     /// have stayed uncommitted for half of the transaction timeout, or until the ISR was too small. Kafka leaves the
-    /// failed record in the log, and goes on from the state before it.
+    /// failed record in the log, and goes on from the state before it. Kafka 3 does the same with an offset commit, so
+    /// this also covers an older offset in OffsetFetch, if the newer commit was pending for 200 ms.
     WRITE_MAY_HAVE_FAILED: Unchecked = "write-may-have-failed",
         "the coordinator's previous write may have timed out or lacked in-sync replicas";
     /// Covers a fatal error for the producer of an ongoing transaction, if the ISR of its coordinator has been too

@@ -1,5 +1,7 @@
 //! Checks the responses to OffsetCommit, TxnOffsetCommit and OffsetFetch against `__consumer_offsets`.
 
+use std::time::Duration;
+
 use history_checks::Reason;
 use protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, TxnOffsetCommitRequest};
 use protocol::{ErrorCode, Offset, Str, TopicPartition, Uuid};
@@ -9,6 +11,7 @@ use crate::checks::groups::state::{Assignment, Commit, Group, GroupExchange, Gro
 use crate::disk::coordinator_log::NO_PRODUCER;
 use crate::display::{BracedList, ValueOr};
 use crate::model::node::client_topic;
+use crate::model::partition::lineage::WriteStamp;
 use crate::model::partition::versions::Versions;
 use crate::model::partition::written::TransactionEnd;
 use crate::protocol_rule::context::{Guarantee, rules};
@@ -17,6 +20,9 @@ use crate::protocol_rule::name::Name;
 use crate::protocol_rule::partitions::PartitionKey;
 use crate::protocol_rule::skip::{OrSkip, RuleResult, Skip, Unknown};
 use crate::reasons::{COMPACTED_AND_LOST, TOPIC_DELETED};
+
+/// `offsets.commit.timeout.ms` with fast timers.
+const SHORTEST_COMMIT_TIMEOUT: Duration = Duration::from_millis(400);
 
 rules! {
     /// Applies to OffsetCommit, TxnOffsetCommit. The offset's record must be committed first.
@@ -304,7 +310,8 @@ fn check_fetched_group(
         ) else {
             continue;
         };
-        let Some(possible) = exchange.count_if_unchecked(PossibleOffsets::from_log(&leader_log, group, &partition))
+        let Some(possible) =
+            exchange.count_if_unchecked(PossibleOffsets::from_log(&exchange, &leader_log, group, &partition))
         else {
             continue;
         };
@@ -336,7 +343,7 @@ struct PossibleOffsets {
     is_pending_commit_in_log: bool,
     /// The ids of the topics for which the offsets were committed.
     topic_ids: Vec<Uuid>,
-    /// Why the leader's log may have lost the records of all `offsets`.
+    /// Why the leader's log may have lost the records of all `offsets`, or the coordinator may not have applied them.
     loss_reason: Option<Reason>,
     /// The older offsets that the coordinator may return after such a loss.
     offsets_after_loss: Vec<i64>,
@@ -344,7 +351,12 @@ struct PossibleOffsets {
 
 impl PossibleOffsets {
     /// Walks through the partition's offset records in the coordinator's log, from the newest to the oldest.
-    fn from_log(leader_log: &LeaderLog<'_>, group: &Group, partition: &TopicPartition) -> RuleResult<Self> {
+    fn from_log(
+        exchange: &Exchange<'_>,
+        leader_log: &LeaderLog<'_>,
+        group: &Group,
+        partition: &TopicPartition,
+    ) -> RuleResult<Self> {
         let no_versions = Versions::default();
         let versions = group.offsets.get(partition).unwrap_or(&no_versions);
         let loss_reason = versions.compaction_loss_reason(leader_log.view, |commit| commit.producer == NO_PRODUCER);
@@ -354,8 +366,17 @@ impl PossibleOffsets {
         let mut has_newer_tombstone = false;
         // Whether a newer record had taken effect before the request was read, and so hides all older records.
         let mut is_replaced = false;
-        // Whether compaction may have removed every newer record that hides the older ones.
-        let mut may_reappear = loss_reason.is_some();
+        // Whether every newer record that hides the older ones may have been removed by compaction, or have failed.
+        let mut may_reappear = true;
+        let why_failed = |stamp: &WriteStamp| {
+            // A new coordinator loads the failed record like any other.
+            if stamp.epoch != leader_log.view.last_epoch {
+                return None;
+            }
+            let log = &leader_log.replica.partition;
+            let times = [stamp.at, exchange.read_at];
+            exchange.model.why_write_may_have_failed(log, (stamp.offset, stamp.epoch), times, SHORTEST_COMMIT_TIMEOUT)
+        };
 
         for version in versions.in_log(leader_log.view) {
             // The outer `None` means unknown, and the inner `None` means that the transaction is still open.
@@ -418,7 +439,9 @@ impl PossibleOffsets {
             }
             if may_reappear && is_replaced {
                 possible.offsets_after_loss.push(offset);
-                may_reappear = versions.may_lack_by_compaction(leader_log.view, *stamp);
+                let why_failed = why_failed(stamp);
+                possible.loss_reason = possible.loss_reason.or(why_failed);
+                may_reappear = why_failed.is_some() || versions.may_lack_by_compaction(leader_log.view, *stamp);
             }
         }
 

@@ -229,7 +229,12 @@ fn a_consumer_that_does_not_revoke_must_be_evicted_within_50_ms_of_its_rebalance
 }
 
 /// Writes and commits the record of a committed offset for partition 0.
-fn write_offset(lab: &mut Lab, Offset(offset): Offset, in_transaction: bool) {
+fn write_offset(lab: &mut Lab, offset: Offset, in_transaction: bool) {
+    append_offset(lab, offset, in_transaction);
+    lab.commit_log(OFFSETS_TOPIC);
+}
+
+fn append_offset(lab: &mut Lab, Offset(offset): Offset, in_transaction: bool) {
     let mut builder = BatchBuilder::new(Codec::None);
     if in_transaction {
         lab.confirm_transaction(OFFSETS_TOPIC, ProducerEpoch(0));
@@ -240,7 +245,6 @@ fn write_offset(lab: &mut Lab, Offset(offset): Offset, in_transaction: bool) {
         OFFSETS_TOPIC,
         one_record(builder, Some(key.into()), Some(record_value(&m!(OffsetCommitValue { offset })))),
     );
-    lab.commit_log(OFFSETS_TOPIC);
 }
 
 /// Member `a` commits offset 10 for partition 0, and gets `error`.
@@ -500,6 +504,19 @@ fn serve_offset_fetch(
     });
     let request = m!(OffsetFetchRequest { groups: vec![group], require_stable: true });
     lab.serve_at_once((request, m!(OffsetFetchResponse { groups: vec![result] })));
+}
+
+#[test]
+fn kafka_may_ignore_an_offset_only_if_its_commit_may_have_timed_out() {
+    assert_group_rule("responses-match-state/fetched-offset", |lab, violate| {
+        lab.dispatcher.model.is_outside = true;
+        write_offset(lab, Offset(10), NOT_IN_TRANSACTION);
+        append_offset(lab, Offset(20), NOT_IN_TRANSACTION);
+        lab.wait_ms(if violate { 10 } else { 400 });
+        lab.commit_log(OFFSETS_TOPIC);
+        lab.wait_ms(1_000);
+        serve_offset_fetch(lab, MemberEpoch(5), Offset(10), [ErrorCode::None; 2]);
+    });
 }
 
 #[test]
