@@ -16,8 +16,9 @@ history_checks::reasons! {
     /// this also covers an older offset in OffsetFetch, if the newer commit was pending for 200 ms.
     WRITE_MAY_HAVE_FAILED: Unchecked = "write-may-have-failed",
         "the coordinator's previous write may have timed out or lacked in-sync replicas";
-    /// Covers a fatal error for the producer of an ongoing transaction, if the ISR of its coordinator has been too
-    /// small since the last record. Kafka keeps the new epoch of a fence in memory, even if it could not write it.
+    /// Covers PRODUCER_FENCED and INVALID_PRODUCER_EPOCH for an ongoing transaction, if the ISR has been too small in
+    /// the coordinator's present epoch, and since the last record. Kafka keeps the new epoch of a fence in memory, even
+    /// if it could not write it.
     FENCE_MAY_BE_UNWRITTEN: Unchecked = "fence-may-be-unwritten",
         "the coordinator may have fenced the producer while it lacked in-sync replicas";
     /// Covers an epoch or a sequence number that is wrong unless a replica of another broker had expired the producer.
@@ -51,13 +52,17 @@ impl Model {
         (has_timed_out || has_lacked_replicas(partition, written_at, pending_until)).then_some(WRITE_MAY_HAVE_FAILED)
     }
 
-    /// A reason to think that a coordinator has fenced the producer of a record that it wrote at `written_at`.
+    /// A reason to think that the coordinator of `epoch` has fenced the producer of a record from `written_at`.
     pub(crate) fn why_fence_may_be_unwritten(
         &self,
         name: &TopicPartition,
+        epoch: LeaderEpoch,
         [written_at, now]: [Time; 2],
     ) -> Option<Reason> {
-        let may_have_failed = self.is_outside && has_lacked_replicas(self.partitions.get(name)?, written_at, now);
+        let partition = self.partitions.get(name)?;
+        // Such a fence ends with the coordinator that has it in memory.
+        let elected_at = partition.committed.states.iter().find(|state| state.leader_epoch == epoch)?.at;
+        let may_have_failed = self.is_outside && has_lacked_replicas(partition, written_at.max(elected_at), now);
         may_have_failed.then_some(FENCE_MAY_BE_UNWRITTEN)
     }
 
@@ -133,6 +138,25 @@ mod tests {
         assert_eq!(why_failed(4, 1), None);
         assert_eq!(why_failed(5, 1), Some(WRITE_MAY_HAVE_FAILED));
         assert_eq!(why_failed(4, 0), Some(WRITE_MAY_HAVE_FAILED), "the next leader has committed its own record");
+    }
+
+    #[test]
+    fn an_unwritten_fence_ends_with_its_coordinator() {
+        let (mut model, name) = outside_model();
+        for (seconds, epoch, isr) in [(2, 0, vec![]), (4, 1, vec![NodeId(2)])] {
+            model.partitions.ensure(&name).committed.states.push(CommittedState {
+                at: at(seconds),
+                leader: NodeId(epoch + 1),
+                leader_epoch: LeaderEpoch(epoch),
+                partition_epoch: PartitionEpoch(epoch),
+                isr,
+                replicas: Vec::new(),
+            });
+        }
+        let why_fenced = |epoch, now| model.why_fence_may_be_unwritten(&name, LeaderEpoch(epoch), [at(1), at(now)]);
+
+        assert_eq!(why_fenced(0, 3), Some(FENCE_MAY_BE_UNWRITTEN));
+        assert_eq!(why_fenced(1, 5), None);
     }
 
     #[test]

@@ -71,8 +71,9 @@ impl Outcome<'_> {
         // After a failed write, Kafka's coordinator has another state than its log.
         let why_failed = states.newest_version().zip(exchange.partition).and_then(|((stamp, state), partition)| {
             let times = [stamp.at, exchange.now];
-            let why_fenced = exchange.model.why_fence_may_be_unwritten(partition, times);
-            if state.phase == Phase::Ongoing && why_fenced.is_some() {
+            let why_fenced = exchange.model.why_fence_may_be_unwritten(partition, self.coordinator_epoch, times);
+            let is_fenced = matches!(error, ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch);
+            if is_fenced && state.phase == Phase::Ongoing && why_fenced.is_some() {
                 return why_fenced;
             }
             if stamp.epoch != self.coordinator_epoch {
