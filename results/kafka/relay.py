@@ -1,11 +1,12 @@
-"""A loopback proxy for one Kafka listener that can drop selected responses. It never changes a message."""
+"""A loopback proxy for one Kafka listener that can drop responses and delay a request. It never changes a message."""
 import socket
 import struct
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-PRODUCE, FETCH = 0, 1
+PRODUCE, FETCH, BROKER_HEARTBEAT = 0, 1, 63
 
 
 def read_frames(connection: socket.socket) -> Iterator[bytes]:
@@ -25,6 +26,9 @@ class Relay:
         # Decides by the request's API key and client id.
         self.should_drop: Callable[[int, str], bool] = lambda api, client_id: False
         self.dropped = 0
+        # The API key and the client id of the next request to hold back.
+        self.to_hold: tuple[int, str] | None = None
+        self.release = threading.Event()
         self.affected: set[socket.socket] = set()
         self.target_port = target_port
         self.listener = socket.create_server(("127.0.0.1", port))
@@ -48,7 +52,14 @@ class Relay:
             for frame in read_frames(client):
                 api, _, correlation_id, length = struct.unpack_from(">hh4sh", frame, 4)
                 requests[correlation_id] = api, frame[14:14 + length].decode()
+                is_held = requests[correlation_id] == self.to_hold
+                if is_held:
+                    self.to_hold = None
+                    self.release.wait()
                 server.sendall(frame)
+                if is_held:
+                    # The client has given up by now, but the server must not learn that first.
+                    time.sleep(2)
             shut_down(server)
 
     def forward_responses(
