@@ -125,7 +125,7 @@ pub fn file_name(stem: &str, index: usize, fault: &str) -> String {
 }
 
 /// Adds the verdict, the sentences and the tables of these cases, which are in the order of their kinds.
-pub fn add(document: &mut Document, scenario: &Scenario, cases: &[Case<'_>]) -> io::Result<()> {
+pub fn add(document: &mut Document, scenario: &Scenario, cases: &[Case<'_>], has_only_racks: bool) -> io::Result<()> {
     let kinds: Vec<&[Case<'_>]> = cases.chunk_by(|one, other| one.kind == other.kind).collect();
     for index in 0..cases[0].attempts.len() {
         for of_kind in &kinds {
@@ -143,25 +143,26 @@ pub fn add(document: &mut Document, scenario: &Scenario, cases: &[Case<'_>]) -> 
         document.add(Block::sentence("Rack failures were not tested: set racks in [cluster] to define them."));
     }
 
-    let only_coordinators =
-        format!("ONE HOST CAN STOP {}", describe_coordinator_loss(scenario, kinds[0]).to_uppercase());
+    let unit = if has_only_racks { "RACK" } else { "HOST" };
+    let stops = |what: &str| (format!("ONE {unit} CAN STOP {}", what.to_uppercase()), Tone::Bad);
+    let survives = |what: &str, tone| (format!("SURVIVES THE LOSS OF ANY {what}"), tone);
     // `survived` has one entry each for single hosts, pairs of hosts and racks, as far as they were tested.
     let (verdict, tone) = match survived[..] {
-        [true, _, false] => ("SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK", Tone::Warn),
-        [true, true, ..] => ("SURVIVES THE LOSS OF ANY TWO HOSTS", Tone::Good),
-        [true, ..] => ("SURVIVES THE LOSS OF ANY ONE HOST", Tone::Good),
-        _ if kinds[0].iter().all(Case::writes_and_quorum_go_on) => (only_coordinators.as_str(), Tone::Bad),
-        _ if kinds[0].iter().all(|case| case.harm() < Harm::Writes) => {
-            ("ONE HOST CAN STOP THE CONTROLLER QUORUM", Tone::Bad)
+        [true, _, false] => survives("ONE HOST, BUT NOT OF EVERY RACK", Tone::Warn),
+        [true, true, ..] => survives("TWO HOSTS", Tone::Good),
+        [true, ..] => survives(&format!("ONE {unit}"), Tone::Good),
+        _ if kinds[0].iter().all(Case::writes_and_quorum_go_on) => {
+            stops(&describe_coordinator_loss(scenario, kinds[0]))
         }
-        _ => ("ONE HOST CAN STOP IT", Tone::Bad),
+        _ if kinds[0].iter().all(|case| case.harm() < Harm::Writes) => stops("the controller quorum"),
+        _ => stops("it"),
     };
     let mut conditions = scenario.availability_conditions();
     let mut risks = cases.iter().flat_map(Case::runs).flat_map(|run| &run.line.kafka_risks);
     if risks.any(|risk| risk.hides_loss()) {
         conditions.push("a guard against data loss that Kafka lacks".to_owned());
     }
-    set_verdict(document, verdict, tone, &conditions);
+    set_verdict(document, &verdict, tone, &conditions);
     add_screen_table(document, scenario, cases)
 }
 

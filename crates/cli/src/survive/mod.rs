@@ -28,6 +28,7 @@ use answer::{Attempt, Case};
   simctl survive mine.toml                                every host, pair of hosts and rack
   simctl survive --config server.properties --brokers 5   one topic with the file's defaults
   simctl survive --config compose.yaml                    the nodes and topics that the file deploys
+  simctl survive mine.toml --zones                        only the loss of each zone
   simctl survive mine.toml --fault isolate                test only network isolation
 
 The exit code is 1 if an invariant was violated. An outage alone is not a violation.")]
@@ -40,6 +41,9 @@ pub struct SurviveArguments {
     /// How hosts fail: kill and power_off by default, or stop or isolate
     #[arg(long, value_name = "WORD", value_parser = ["kill", "stop", "power_off", "isolate"], hide_possible_values = true)]
     pub fault: Option<String>,
+    /// Test only the loss of whole zones (racks)
+    #[arg(long, alias = "racks")]
+    pub zones: bool,
     /// The seeds of each case; the worst one counts
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "1")]
     pub seeds: Seeds,
@@ -95,7 +99,7 @@ fn failures(scenario: &Scenario) -> Vec<Failure> {
 }
 
 /// The scenario that tests one failure. The user's workloads are replaced by probes: light producers that write to
-/// every partition. The hosts stay down for longer than any failover takes.
+/// every partition. The hosts stay down until the cluster has settled, or else for longer than any failover takes.
 fn plan(scenario: &Scenario, failure: &Failure, kind: FaultKind) -> Result<Scenario, CommandError> {
     let effective = Effective::of(scenario);
     let probe_names = Vec::from_iter((1..=scenario.topics.len()).map(|number| format!("probe{number}")));
@@ -128,6 +132,9 @@ fn plan(scenario: &Scenario, failure: &Failure, kind: FaultKind) -> Result<Scena
     let length_ms = timers::bound(scenario, true).total_ns / MILLISECOND * failovers + PROBING_MS;
     let mut plan =
         with_timeline(&plain, length_ms, &faults, &Vec::from_iter(probes.chain(coordinator_sets(scenario))))?;
+
+    plan.early_end = true;
+    plan.phases.last_mut().expect("the phase of the failure").pacing.until_settled = true;
 
     for probe in &mut plan.loads {
         if probe_names.contains(&probe.name.value) {
@@ -217,20 +224,26 @@ fn check_healthy_cluster(
 }
 
 pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
-    let SurviveArguments { cluster, sets, fault, seeds, batch } = arguments;
+    let SurviveArguments { cluster, sets, fault, zones, seeds, batch } = arguments;
     refuse_replaced_keys(sets, is_replaced)?;
     let faults = fault.as_deref().map_or(FAULTS.to_vec(), |fault| vec![fault]);
     let scenario = batch::accept_scenario(cluster.read(sets, DefaultTopics::OfFile)?, terminal);
-    if scenario.cluster.hosts().len() > HOSTS_MAX {
+    if !zones && scenario.cluster.hosts().len() > HOSTS_MAX {
         return Err(CommandError::Usage(format!(
-            "`survive` supports at most {HOSTS_MAX} hosts; use a smaller cluster with the same racks"
+            "`survive` supports at most {HOSTS_MAX} hosts; use --zones, or a smaller cluster with the same racks"
         )));
     }
 
-    let failures = failures(&scenario);
+    let mut failures = failures(&scenario);
+    failures.retain(|failure| !zones || failure.kind == KINDS[2]);
+    if failures.is_empty() {
+        return Err(CommandError::usage("--zones needs hosts in zones: set `racks` in [cluster], or `broker.rack`"));
+    }
+
     let each = seeds.iter().count();
     batch::check_run_count(failures.len() * faults.len() * each)?;
-    let name = marked(&format!("survive-{}-{}", scenario.name, faults.join("-")), &[scenario.resolved()], None);
+    let only = if *zones { "-zones" } else { "" };
+    let name = marked(&format!("survive-{}{only}-{}", scenario.name, faults.join("-")), &[scenario.resolved()], None);
     let out = batch::claim_folder(&batch.out, &name)?;
 
     let mut seconds = 0.0;
@@ -272,7 +285,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
             format!("a lost rack also takes its clients; `simctl run FILE {options}` shows their lag and errors");
         document.add(Block::note(note));
     }
-    answer::add(&mut document, &scenario, &cases)?;
+    answer::add(&mut document, &scenario, &cases, *zones)?;
 
     let limit = "tested with light traffic to every partition; failed hosts stay down, and clients stay up";
     document.add(Block::labelled("setup", &describe_briefly(&scenario)));

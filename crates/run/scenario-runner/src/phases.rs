@@ -74,10 +74,11 @@ async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: Time) -> Re
         let end = if follows_program { Time::NEVER } else { end };
         // At least once a second, so that the progress is visible.
         let longest = if phase.has_condition() || target.is_busy() { TICK } else { Duration::from_secs(1) };
+        let has_settled = phase.pacing.until_settled && target.has_settled();
         let timeline = target.timeline();
         let has_rolled = phase.pacing.until_rolled && timeline.has_rolled(phase);
         let has_reassigned = phase.pacing.until_reassigned && timeline.has_reassigned(phase);
-        if now >= end || has_rolled || has_reassigned || timeline.pacer.is_over(phase) {
+        if now >= end || has_rolled || has_reassigned || has_settled || timeline.pacer.is_over(phase) {
             if phase.pacing.until_rolled && !has_rolled {
                 let why = format!("phase {} ended before its rolling restart (`roll`) finished", phase.name.value);
                 timeline.inconclusive_reasons.push(why);

@@ -87,6 +87,11 @@ pub trait Target<'a> {
         true
     }
 
+    /// Whether a phase with `until = "settled"` can end. A target that cannot tell lets it last its full length.
+    fn has_settled(&mut self) -> bool {
+        false
+    }
+
     /// The pacer has begun a phase.
     fn phase_begins(&mut self) {}
 

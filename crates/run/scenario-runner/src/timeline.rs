@@ -140,6 +140,11 @@ impl<'a> Timeline<'a> {
         self.missed_faults.push(MissedFault { label: self.faults[index].span.label.clone(), why });
     }
 
+    /// Whether a fault is yet to begin or to end at a known time.
+    pub fn has_planned_steps(&self) -> bool {
+        !self.todo.is_empty()
+    }
+
     /// Whether each `roll` of a phase has ended.
     pub(crate) fn has_rolled(&self, phase: &Phase) -> bool {
         let has_ended = |line: &FaultLine| self.faults.iter().any(|it| it.ended && it.span.label == line.label);

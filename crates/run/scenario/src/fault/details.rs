@@ -27,6 +27,7 @@ pub(crate) enum Detail {
     RepeatAfter,
     Back,
     To,
+    InSync,
     Interrupt,
 }
 
@@ -55,6 +56,8 @@ pub struct Details {
     pub back: bool,
     /// `to`: the broker with which a `roll` starts its nodes.
     pub to: Option<Implementation>,
+    /// `in_sync`: a `roll` goes on only while no partition is under-replicated.
+    pub in_sync: bool,
     /// `interrupt_after` and `interrupt`: the first process of a `bad_start` is ended, and another one is started.
     pub interrupt: Option<Interruption>,
 }
@@ -135,6 +138,7 @@ impl Details {
                 Detail::RepeatAfter => details.repeat_after = keys.optional("repeat_after", units::duration),
                 Detail::Back => details.back = keys.flag("back"),
                 Detail::To => details.to = keys.choice("to", Implementation::WORDS),
+                Detail::InSync => details.in_sync = keys.flag("in_sync"),
                 Detail::Interrupt => details.interrupt = Interruption::parse(keys),
             }
         }
@@ -171,6 +175,7 @@ impl Details {
         out.optional_plain("unclean", self.unclean.then_some(true));
         out.optional_plain("for_good", self.for_good.then_some(true));
         out.optional_plain("back", self.back.then_some(true));
+        out.optional_plain("in_sync", self.in_sync.then_some(true));
         out.optional_text("repeat_after", self.repeat_after.map(show_duration));
         if let Some(Interruption { after, by }) = self.interrupt {
             out.text("interrupt", by.word());

@@ -89,6 +89,7 @@ impl Lint<'_> {
             && (phase.pacing.until_working
                 || phase.pacing.until_rolled
                 || phase.pacing.until_reassigned
+                || phase.pacing.until_settled
                 || phase.until_no_lag)
         {
             self.problems

@@ -25,7 +25,8 @@ pub struct Phase {
 impl Phase {
     /// Whether `until` or `cases` decides when the phase ends.
     pub const fn has_condition(&self) -> bool {
-        self.until_no_lag || self.pacing.until_rolled || self.pacing.until_reassigned || self.pacing.follows_program()
+        let shape::Pacing { until_rolled, until_reassigned, until_settled, .. } = self.pacing;
+        self.until_no_lag || until_rolled || until_reassigned || until_settled || self.pacing.follows_program()
     }
 
     /// Whether a fault is a planned reassignment whose `at` names this phase.

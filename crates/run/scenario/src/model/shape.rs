@@ -171,6 +171,8 @@ pub struct Pacing {
     pub until_rolled: bool,
     /// `until = "reassigned"`: the phase ends when no planned reassignment is left to run.
     pub until_reassigned: bool,
+    /// `until = "settled"`.
+    pub until_settled: bool,
     /// `cases`. The phase ends after the last one.
     pub cases: Option<Cases>,
 }

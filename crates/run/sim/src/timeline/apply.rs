@@ -188,7 +188,7 @@ impl Driver<'_> {
                 vec![ProcessFault::PowerOff { hosts: self.ids(hosts), lose: *lose, torn_write: *torn_write }]
             }
             ProcessAction::Roll { pause, .. } => {
-                self.roll(index, hosts, Duration::from_nanos(*pause), line.details.to);
+                self.roll(index, hosts, Duration::from_nanos(*pause), &line.details);
                 vec![ProcessFault::Roll(self.ids(hosts))]
             }
             ProcessAction::CrashAt { effect, side, nth, .. } => {

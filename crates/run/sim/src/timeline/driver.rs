@@ -33,6 +33,7 @@ pub struct Driver<'a> {
     pub(super) stopping: Vec<(String, usize)>,
     pub(super) processes: state::ProcessFaults,
     pub(super) topics: state::TopicJobs,
+    pub(super) settling: state::Settling,
     /// Hosts that were frozen for the core phase, with the fault that freezes them.
     pub(super) frozen: Vec<(String, Option<FaultId>)>,
     /// What the measured phases have used.
@@ -77,6 +78,7 @@ impl<'a> Driver<'a> {
             stopping: Vec::new(),
             processes: state::ProcessFaults::default(),
             topics: state::TopicJobs::default(),
+            settling: state::Settling::default(),
             frozen: Vec::new(),
             producers: RunningProducers::default(),
             phase_began: None,

@@ -19,6 +19,7 @@ mod properties;
 mod reassignments;
 mod relocation;
 mod security;
+mod settling;
 mod state;
 mod status;
 mod target;

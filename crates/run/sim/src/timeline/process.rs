@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use history::ClientId;
 use history::hosts::{is_broker, node_id, twin_of};
+use report::gauges::PartitionState;
+use scenario::Details;
 use world::{FaultId, Stop};
 
 use crate::timeline::driver::Driver;
@@ -13,15 +15,10 @@ use crate::timeline::state::{ArmedCrash, Roll, RollStep, Twin};
 
 impl Driver<'_> {
     /// Begins a rolling restart.
-    pub(super) fn roll(
-        &mut self,
-        index: usize,
-        hosts: &[String],
-        pause: Duration,
-        to: Option<scenario::Implementation>,
-    ) {
+    pub(super) fn roll(&mut self, index: usize, hosts: &[String], pause: Duration, details: &Details) {
         let step = RollStep::Resting(self.world.now());
-        self.processes.rolls.push(Roll { index, rest: hosts.iter().cloned().collect(), pause, to, step });
+        let Details { to, in_sync, .. } = *details;
+        self.processes.rolls.push(Roll { index, rest: hosts.iter().cloned().collect(), pause, to, in_sync, step });
     }
 
     /// Lets a host crash at an effect.
@@ -103,6 +100,8 @@ impl Driver<'_> {
     /// Continues a rolling restart. Returns `false` if it is over.
     pub(super) fn rolls_on(&mut self, roll: &mut Roll) -> bool {
         let now = self.world.now();
+        let is_out_of_sync =
+            roll.in_sync && !self.with_watch(|watch| watch.cluster.partitions.values().all(PartitionState::is_whole));
         match &roll.step {
             RollStep::Stopping(host) if !self.stopping.iter().any(|(of, index)| of == host && *index == roll.index) => {
                 let host = host.clone();
@@ -128,6 +127,7 @@ impl Driver<'_> {
             RollStep::Starting(host, _) if node_id(host).is_none() => roll.step = RollStep::Resting(now + roll.pause),
             // The process crashed, or another fault stopped it, which is not the concern of this one.
             RollStep::Starting(host, _) if !self.cluster.is_up(host) => roll.step = RollStep::Resting(now),
+            RollStep::Starting(..) | RollStep::Resting(_) if is_out_of_sync => {}
             RollStep::Starting(host, since) => {
                 if self.with_watch(|watch| watch.cluster.serves_since(node_id(host), is_broker(host), *since)) {
                     roll.step = RollStep::Resting(now + roll.pause);

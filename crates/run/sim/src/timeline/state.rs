@@ -71,6 +71,16 @@ pub(super) struct Relocation {
     pub(super) network_fault: Option<FaultId>,
 }
 
+/// What a phase with `until = "settled"` has seen so far.
+#[derive(Default)]
+pub(super) struct Settling {
+    pub(super) next_look: Time,
+    /// When the cluster was last found to be still failing over.
+    pub(super) unsettled_at: Time,
+    /// The number of sends before the first one without an outcome.
+    pub(super) resolved_sends: usize,
+}
+
 /// A rolling restart.
 pub(super) struct Roll {
     /// The index of the fault.
@@ -81,6 +91,8 @@ pub(super) struct Roll {
     pub(super) pause: Duration,
     /// The broker with which traced nodes start again.
     pub(super) to: Option<scenario::Implementation>,
+    /// Whether the roll waits while any partition is under-replicated.
+    pub(super) in_sync: bool,
     pub(super) step: RollStep,
 }
 

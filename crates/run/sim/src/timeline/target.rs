@@ -141,6 +141,10 @@ impl<'a> Target<'a> for Driver<'a> {
         true
     }
 
+    fn has_settled(&mut self) -> bool {
+        self.is_settled()
+    }
+
     fn go_on(&mut self) {
         self.with_watch(|watch| watch.sampler.sample_if_due(&self.world));
         self.reap_stopped();

@@ -52,6 +52,8 @@ pub(super) struct ClusterView {
     pub faulty_hosts: SortedSet<String>,
     /// The brokers that a roll has started again, until they are seen in the ISR of each of their partitions.
     pub catching_up: BTreeSet<NodeId>,
+    /// Whether those brokers also wait for the replicas on all others.
+    pub awaits_all_replicas: bool,
     /// When the last request for metadata was sent that got a response.
     pub asked_at: Time,
     /// By host, in a run whose hooks kill.

@@ -158,7 +158,9 @@ impl Abilities {
             }
             _ if fault.details.to == Some(scenario::Implementation::Next) => return Err(UnsupportedFault::NextBroker),
             _ if fault.details.to.is_some() && !self.has_other_broker => return Err(UnsupportedFault::NoOtherBroker),
-            _ if fault.details.to.is_none() && fault.details != Details::default() => {
+            _ if fault.details.to.is_none()
+                && fault.details != (Details { in_sync: fault.details.in_sync, ..Details::default() }) =>
+            {
                 return Err(UnsupportedFault::ByContent);
             }
             Action::Process(ProcessAction::Kill(_) | ProcessAction::Pause(_)) if is_of_clients(&fault.action) => {
@@ -270,7 +272,7 @@ expect = {{}}"#
     fn a_foreign_cluster_needs_hooks_for_its_nodes_only() {
         let foreign = Abilities::new(vec!["stop".to_owned()], true);
         assert_eq!(means(&foreign, r#"cut = "w-1 | b1", for = "1s""#), Ok(FaultMechanism::Proxy));
-        assert_eq!(means(&foreign, r#"roll = ["b1", "b2"]"#), Ok(FaultMechanism::Machines));
+        assert_eq!(means(&foreign, r#"roll = ["b1", "b2"], in_sync = true"#), Ok(FaultMechanism::Machines));
         assert_eq!(means(&foreign, r#"elect_leaders = "t""#), Ok(FaultMechanism::Administrator));
         let reassign = r#"reassign = "t", to = "b1", replicas = 1"#;
         assert_eq!(means(&foreign, reassign), Ok(FaultMechanism::Administrator));

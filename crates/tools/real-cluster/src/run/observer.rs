@@ -248,10 +248,13 @@ impl Observer {
                     *known = seen;
                 }
 
+                let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+                let is_waiting = lock(&self.view).awaits_all_replicas
+                    && partitions.any(|it| it.isr_nodes.len() < it.replica_nodes.len());
                 for node in awaited {
                     let is_among = |ids: &[i32]| ids.iter().any(|id| self.shown(*id) == node);
                     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-                    if partitions.all(|it| !is_among(&it.replica_nodes) || is_among(&it.isr_nodes)) {
+                    if !is_waiting && partitions.all(|it| !is_among(&it.replica_nodes) || is_among(&it.isr_nodes)) {
                         lock(&self.view).catching_up.remove(&node);
                     }
                 }

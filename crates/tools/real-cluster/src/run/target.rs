@@ -39,6 +39,8 @@ struct Roll {
     /// The stops that are still to come.
     rest: VecDeque<Step>,
     pause: Duration,
+    /// Whether the roll waits while any partition is under-replicated.
+    in_sync: bool,
     state: RollState,
 }
 
@@ -173,7 +175,8 @@ impl RealCluster<'_> {
         if let Action::Process(ProcessAction::Roll { pause, .. }) = fault.line.action {
             let state = RollState::Resting(Time::ZERO);
             let pause = Duration::from_nanos(pause);
-            self.state.rolls.push(Roll { index: fault.index, rest: steps.into(), pause, state });
+            let in_sync = fault.line.details.in_sync;
+            self.state.rolls.push(Roll { index: fault.index, rest: steps.into(), pause, in_sync, state });
             return (Undo::Nothing, 0);
         }
         if !fault.line.action.downs().is_empty() {
@@ -333,6 +336,7 @@ impl RealCluster<'_> {
         match &mut roll.state {
             // A replacement leaves no node out, and takes none down while another one is away.
             RollState::Resting(_) if roll.rest.front().is_some_and(|step| step.to.is_some()) && !self.is_whole() => {}
+            RollState::Resting(_) if roll.in_sync && !self.is_whole() => {}
             RollState::Resting(until) if *until <= now => {
                 let Some(step) = roll.rest.pop_front() else { return false };
                 let host = step.node.host.clone();
@@ -356,6 +360,7 @@ impl RealCluster<'_> {
                 let node = node_id(host);
                 if view.asked_at > *since.get_or_insert(now) && (view.brokers.contains(&node) || !is_broker(host)) {
                     view.catching_up.insert(node);
+                    view.awaits_all_replicas = roll.in_sync;
                     roll.state = RollState::CatchingUp(node);
                 }
             }

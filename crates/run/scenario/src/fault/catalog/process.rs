@@ -42,15 +42,16 @@ const FAULTS: &[FaultSpec] = &[
     FaultSpec {
         kind: FaultKind::Roll,
         help: "A rolling restart: each host in turn is shut down cleanly and restarted, and must be unfenced before \
-               the next host stops. That takes two or three `broker.heartbeat.interval.ms` for each host. The roll \
-               does not wait for replicas to rejoin the ISR, except on [real \
-               brokers](docs/guides/real-clusters.md#on-a-cluster-that-others-use). For consumer group members, \
+               the next host stops. That takes two or three `broker.heartbeat.interval.ms` for each host. With \
+               `in_sync`, the roll also waits until no partition is under-replicated, before each host and before it \
+               ends. Without it, only a roll of [real \
+               brokers](docs/guides/real-clusters.md#on-a-cluster-that-others-use) waits for replicas. For consumer group members, \
                this is a [rolling deployment](docs/guides/consumers.md#a-rolling-deployment)",
-        example: r#"roll = ["b1", "b2", "b3"], pause = "500ms", to = "this""#,
+        example: r#"roll = ["b1", "b2", "b3"], pause = "500ms", in_sync = true, to = "this""#,
         traits: Traits {
             has_duration: false,
             clients: Clients::Rollable,
-            details: &[Detail::To],
+            details: &[Detail::To, Detail::InSync],
             on_real_cluster: Support::HookOf(FaultKind::Stop),
             ..Traits::NODES
         },

@@ -64,7 +64,8 @@ keys! {
     /// [lag](docs/reference/reports.md#lag-and-expired-records). `"rolled"` waits for each `roll` of the phase, and the
     /// run is inconclusive if one does not finish. `"reassigned"` does the same for `add_broker`, `drain`, and
     /// `reassign` with `to` or `throttle`. `"working"` waits until each [program](docs/guides/programs.md) has
-    /// joined, written and committed.
+    /// joined, written and committed. `"settled"` waits until a simulated cluster has worked without its stopped nodes
+    /// for two broker sessions.
     "until": parsed("condition", parse_end, show_end) => UNTIL;
     /// The [cases](docs/reference/program-checks.md) to try on a program: the listed ones, `"all"` that fit, or all in
     /// `"random"` order. The phase ends with the last case that begins within `for`.
@@ -173,18 +174,21 @@ enum PhaseEnd {
     Working,
     Rolled,
     Reassigned,
+    Settled,
 }
 
 const UNTIL: Place<Phase, PhaseEnd> = Place::Computed(
     |phase| match phase.pacing {
         Pacing { until_rolled: true, .. } => Some(PhaseEnd::Rolled),
         Pacing { until_reassigned: true, .. } => Some(PhaseEnd::Reassigned),
+        Pacing { until_settled: true, .. } => Some(PhaseEnd::Settled),
         Pacing { until_working: true, .. } => Some(PhaseEnd::Working),
         Pacing { lag_max, .. } => phase.until_no_lag.then_some(PhaseEnd::Lag(lag_max)),
     },
     |phase, end| match end {
         PhaseEnd::Rolled => phase.pacing.until_rolled = true,
         PhaseEnd::Reassigned => phase.pacing.until_reassigned = true,
+        PhaseEnd::Settled => phase.pacing.until_settled = true,
         PhaseEnd::Working => phase.pacing.until_working = true,
         PhaseEnd::Lag(max) => {
             phase.until_no_lag = true;
@@ -201,9 +205,10 @@ fn parse_end(text: &str) -> Result<PhaseEnd, ParseError> {
         ("working", _) => Ok(PhaseEnd::Working),
         ("rolled", _) => Ok(PhaseEnd::Rolled),
         ("reassigned", _) => Ok(PhaseEnd::Reassigned),
+        ("settled", _) => Ok(PhaseEnd::Settled),
         (_, Some(max)) => Ok(PhaseEnd::Lag(max)),
         _ => Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("invalid `until` condition `{text}`"))
-            .label("`lag == 0`, `lag < 1000`, `rolled`, `reassigned`, or for a program `working`")),
+            .label("`lag == 0`, `lag < 1000`, `rolled`, `reassigned`, `settled`, or for a program `working`")),
     }
 }
 
@@ -212,6 +217,7 @@ fn show_end(end: PhaseEnd) -> String {
         PhaseEnd::Lag(0) => "lag == 0".to_owned(),
         PhaseEnd::Lag(max) => format!("lag <= {max}"),
         PhaseEnd::Working => "working".to_owned(),
+        PhaseEnd::Settled => "settled".to_owned(),
         PhaseEnd::Rolled => "rolled".to_owned(),
         PhaseEnd::Reassigned => "reassigned".to_owned(),
     }

@@ -17,6 +17,32 @@ fn a_rolling_restart_interrupts_producers_only_briefly() {
 }
 
 #[test]
+fn a_roll_can_wait_until_no_partition_is_under_replicated() {
+    let slow = r#"at = "storm", lost_message = "Fetch requests b1 -> {b2, b3}", for = "6s", label = "slow""#;
+    let end_of_roll = |key: &str| {
+        let roll = format!(r#"at = "storm", roll = ["b1", "b2"], label = "roll"{key}"#);
+        let run = with_controllers(&[slow, &roll], &[], 14, 1);
+        let end_of = |label: &str| {
+            run.0
+                .measurements
+                .measured
+                .faults
+                .iter()
+                .find(|row| row.span.label == label)
+                .expect("the fault")
+                .span
+                .end_ns
+        };
+        assert_eq!(run.hits("roll"), 2);
+        (end_of("roll"), end_of("slow"))
+    };
+
+    let (hasty, caught_up) = end_of_roll("");
+    let (careful, _) = end_of_roll(", in_sync = true");
+    assert!(hasty < caught_up && caught_up < careful, "{hasty} {caught_up} {careful}");
+}
+
+#[test]
 fn a_leader_may_crash_right_after_an_append() {
     let line = r#"at = "storm", crash_at = "leader(orders/0)", effect = "partition.append", when = "after", nth = 7, restart_after = "2s", label = "crash""#;
     let run = small(&[line], &["leader_changed(orders/0)", "isr_expanded(orders/0)"], 8, 1);
