@@ -23,7 +23,8 @@ use crate::arguments::values::{instant, set};
   simctl plot RUN1 RUN2 --x percentile                the HdrHistogram percentile plot
 
 The series are throughput, offered, consumed, errors, mb, p50, p99, max, e2e-p50, e2e-p99, lag,
-consumers and under-replicated, and the highest broker's value of a metric such as disk-usage.
+consumers and under-replicated, and metrics of brokers such as cpu-utilization, disk-utilization,
+network-utilization and disk-usage. One run has a curve for each broker, several have the highest.
 The series repeated and moved-keys are running totals.
 Without --load and --group, rates and counts are sums, and latency is that of the worst load.
 A dashed line is a lower bound, because some records never finished.")]

@@ -53,7 +53,8 @@ impl Change<'_> {
         let [before, after] = means.map(|mean| kind.unit.show_amount(mean));
         let verdict = format!("  {}", self.difference.call.cell().text);
         let percent = Cell::change_of(*means).text;
-        vec![verdict, clip(&kind.key, 28), format!("{before} -> {after}"), percent, self.cases()]
+        let cases = self.cases() + &self.difference.describe_highest_loss();
+        vec![verdict, clip(&kind.key, 28), format!("{before} -> {after}"), percent, cases]
     }
 }
 
@@ -119,7 +120,7 @@ pub fn add_caveats(document: &mut Document, cases: &[ComparedCase]) {
     for case in cases {
         if let Some(lost) = case.lost() {
             let [before, after] = lost.means.map(|mean| lost.kind.unit.show_amount(mean));
-            losses.push(format!("{} ({before} -> {after})", case.name));
+            losses.push(format!("{} ({before} -> {after}{})", case.name, lost.describe_highest_loss()));
         }
 
         let [before, after] = case.not_recovered;

@@ -79,7 +79,7 @@ pub use text::command::{command_options, command_places, options_mark, shell_wor
 pub use text::csv::{as_text, csv_line};
 pub use text::format::{bytes, count, duration, percent, rate, words_of, wrap};
 pub use text::style::Style;
-pub use text::{columns, layout, markup, times};
+pub use text::{columns, families, layout, markup, times};
 pub use verdict::failure_timeline::{check_rows, is_wanted};
 pub use verdict::fingerprint::{Fingerprint, Mark};
 pub use verdict::reason::{Verdict, VerdictReason, VerdictReasons};

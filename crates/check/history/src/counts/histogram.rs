@@ -113,6 +113,11 @@ impl<const DIGITS: u8> Histogram<DIGITS> {
         self.max_us
     }
 
+    /// Each time in µs that has samples, with their number.
+    pub fn counts(&self) -> Vec<(u64, u64)> {
+        self.filled().map(|(value, count)| (value.min(self.max_us), count)).collect()
+    }
+
     /// The number of samples above a time.
     pub fn above(&self, micros: u64) -> u64 {
         self.filled().filter(|(value, _)| (*value).min(self.max_us) > micros).map(|(_, count)| count).sum()

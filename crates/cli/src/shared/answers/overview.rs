@@ -103,7 +103,11 @@ fn describe_loss(case: &ComparedCase, words: &Words) -> Option<String> {
         mean => format!("{} {}", Unit::Count.show(mean), words.when[side]),
     });
     let sides = if lost.means.contains(&Amount::exact(0.0)) { "" } else { " on both sides" };
-    let mean = if lost.seeds > 1 { format!(", averaged over {} seeds", lost.seeds) } else { String::new() };
+    let mean = if lost.seeds > 1 {
+        format!(", averaged over {} seeds{}", lost.seeds, lost.describe_highest_loss())
+    } else {
+        String::new()
+    };
     Some(format!("Acknowledged records are lost{sides} in \"{}\": {before} and {after}{mean}.", case.name))
 }
 

@@ -67,6 +67,8 @@ pub struct Difference {
     pub kind: Kind,
     /// The means before and after.
     pub means: [Amount; 2],
+    /// The highest value of any seed after the change.
+    pub highest: f64,
     /// The confidence interval of the mean change, or the range of the changes if there are fewer than five seeds.
     /// `None` for a single seed, and if a mean is only a lower bound.
     pub interval: Option<[f64; 2]>,
@@ -212,7 +214,16 @@ impl Difference {
             _ => MetricVerdict::Inconclusive,
         };
         let call = call.allow_for_lower_bounds(&kind, means);
-        Some(Self { kind, means, interval, seeds, better, worse, worst, call })
+        let highest = values.iter().map(|(_, [_, after])| after.value).fold(0.0, f64::max);
+        Some(Self { kind, means, highest, interval, seeds, better, worse, worst, call })
+    }
+
+    /// A clause with the worst loss of any seed after the change, which a mean would hide. Empty for other metrics.
+    pub fn describe_highest_loss(&self) -> String {
+        if !self.kind.is(Metric::Lost) || self.highest <= self.means[1].value {
+            return String::new();
+        }
+        format!(", up to {} in one seed", self.kind.unit.show(self.highest))
     }
 
     /// Whether the runs show neither a regression beyond the tolerance, nor that there is none.

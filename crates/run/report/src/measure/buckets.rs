@@ -37,7 +37,10 @@ pub(super) fn buckets(records: u64, least_us: u64, above: impl Fn(u64) -> u64) -
 
 /// Returns the non-empty buckets of an HDR histogram.
 pub(super) fn of_counts(histogram: &history::counts::Histogram) -> Vec<Bucket> {
-    buckets(histogram.samples(), histogram.quantile_us(0.0), |micros| histogram.above(micros))
+    // Most entries of an HDR histogram are empty, so it is scanned only once.
+    let counts = histogram.counts();
+    let above = |micros| counts.iter().filter(|(value, _)| *value > micros).map(|(_, count)| count).sum();
+    buckets(histogram.samples(), histogram.quantile_us(0.0), above)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! A bin of 250 ms has so few records that a steady rate looks like a thick band. So the curve is cut into blocks, and
 //! a block is drawn as its mean. A block with a point that noise does not explain is halved, down to single points.
 
-use collections::StableSort;
+use collections::{SortedSet, StableSort};
 
 /// A curve is first divided into this many blocks, unless they would be shorter than [`MIN_POINTS`].
 const BLOCKS: usize = 48;
@@ -14,12 +14,20 @@ const DEVIATIONS: f64 = 4.0;
 const MIN_RECORDS_BESIDE_GAP: f64 = 6.0;
 
 /// Returns a smoothed curve with the same number of points and the same sum. `record` is the rate that a single record
-/// contributes to a point.
-pub fn smooth(rates: &[f64], record: f64) -> Vec<f64> {
+/// contributes to a point. `causes` are the indexes of the points at which a fault begins or ends. No block reaches
+/// across one, so an effect is never drawn before its cause.
+pub fn smooth(rates: &[f64], record: f64, causes: &[usize]) -> Vec<f64> {
     let noise = Noise { record, usual_jump: usual_jump(rates) };
+    let block_length = rates.len().div_ceil(BLOCKS).max(MIN_POINTS);
+    let edges = SortedSet::from_iter(causes.iter().chain([&rates.len()]).map(|index| rates.len().min(*index)));
+
     let mut smoothed = rates.to_vec();
-    for block in smoothed.chunks_mut(rates.len().div_ceil(BLOCKS).max(MIN_POINTS)) {
-        noise.flatten(block);
+    let mut start = 0;
+    for end in edges {
+        for block in smoothed[start..end].chunks_mut(block_length) {
+            noise.flatten(block);
+        }
+        start = end;
     }
     smoothed
 }
@@ -68,9 +76,17 @@ mod tests {
 
     #[test]
     fn a_steady_rate_becomes_a_line() {
-        assert!(smooth(&noisy(), 4.0).iter().all(|rate| (rate - 600.0).abs() < 25.0));
+        assert!(smooth(&noisy(), 4.0, &[]).iter().all(|rate| (rate - 600.0).abs() < 25.0));
         let batches: Vec<f64> = [2_400.0, 0.0, 0.0, 0.0].into_iter().cycle().take(160).collect();
-        assert_eq!(smooth(&batches, 4.0), [600.0; 160]);
+        assert_eq!(smooth(&batches, 4.0, &[]), [600.0; 160]);
+    }
+
+    #[test]
+    fn a_small_drop_does_not_begin_before_its_fault() {
+        let mut rates = [600.0; 240];
+        rates[103..].fill(560.0);
+        assert!(smooth(&rates, 4.0, &[])[102] < 600.0);
+        assert_eq!(smooth(&rates, 4.0, &[103, 999]), rates);
     }
 
     #[test]
@@ -79,13 +95,13 @@ mod tests {
             let mut rates = noisy();
             rates[at] = 0.0;
             rates[at + 1] = 1_200.0;
-            let smoothed = smooth(&rates, 4.0);
+            let smoothed = smooth(&rates, 4.0, &[]);
             assert_eq!(smoothed[at..at + 2], [0.0, 1_200.0]);
             assert!((smoothed.iter().sum::<f64>() - rates.iter().sum::<f64>()).abs() < 1e-6);
         }
         let mut slow = [40.0; 40];
         slow[13] = 0.0;
-        assert_eq!(smooth(&slow, 4.0), slow);
-        assert!(smooth(&[], 4.0).is_empty());
+        assert_eq!(smooth(&slow, 4.0, &[]), slow);
+        assert!(smooth(&[], 4.0, &[]).is_empty());
     }
 }

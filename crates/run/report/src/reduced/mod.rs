@@ -29,10 +29,12 @@ mod reference;
 mod run;
 mod slo;
 mod usage;
+mod utilization;
 
 use collections::SortedMap;
 use scenario::{Metric, Scenario};
 
+use crate::measure::operations::Operations;
 use crate::measure::samples::Path;
 use crate::measure::{Delivery, Measured};
 use crate::result::decided::RunResult;
@@ -89,6 +91,7 @@ fn measure(run: ReducedRun<'_>) -> Measurements {
         (Metric::Consumed, throughput_source),
         (Metric::Capacity, capacity_source),
         (Metric::Busiest, usage_source),
+        (Metric::CpuUtilization, if full_size.windows.is_empty() { Source::Timeline } else { Source::Both }),
     ];
     let mut sources = SortedMap::new();
     sources.extend(latency::sources(run).into_iter().chain(of_metrics).map(|(metric, source)| (metric.name(), source)));
@@ -105,7 +108,7 @@ fn measure(run: ReducedRun<'_>) -> Measurements {
         shortfall: if is_overload_real { timeline.shortfall.clone() } else { None },
         acks: timeline.acks.clone(),
         usage,
-        operations: timeline.operations.clone(),
+        operations: Operations { brokers: utilization::combine(run), ..timeline.operations.clone() },
         reduction: Reduction {
             windows: full_size.windows.iter().map(FullSizeWindow::summary_row).collect(),
             states_without_window: full_size.states_without_window.clone(),

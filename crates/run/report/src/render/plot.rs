@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use history::Seconds;
+use scenario::metric::Quantity;
 
 use crate::measure::operations::sampled_metrics;
 use crate::measure::{BIN_NS, Bin};
@@ -22,7 +23,8 @@ pub(crate) fn throughput(result: &RunResult) -> String {
         curve("consumed", SERIES[2], Series::Consumed),
         curve("acknowledged", SERIES[0], Series::Throughput),
     ];
-    let mut records = Panel::new(Series::Throughput, curves).titled("Records per second");
+    let records = Panel::new(Series::Throughput, curves).titled("Records per second");
+    let mut records = records.with_slos(&run, &[Series::Throughput], Part::All);
 
     // Highlight each time bin in which less than 90 % of the offered rate was acknowledged.
     let half_bin = Seconds(BIN_NS / 2).as_f64();
@@ -67,7 +69,9 @@ pub(crate) fn latency(result: &RunResult) -> String {
         }
     }
 
-    let mut panel = Panel::new(Series::P99, curves).titled("From the scheduled send time");
+    let shown = [Series::P50, Series::P99, Series::Max, Series::E2eP99];
+    let mut panel =
+        Panel::new(Series::P99, curves).titled("From the scheduled send time").with_slos(&run, &shown, Part::All);
     if loads.len() > SERIES.len() {
         panel.title += &format!("; the slowest {} of {} loads", SERIES.len(), loads.len());
     }
@@ -80,7 +84,7 @@ pub(crate) fn lag(result: &RunResult) -> String {
     let slowest = result.measurements.delivery.slowest_readers(SERIES.len()).into_iter().zip(SERIES);
     let curves = slowest.map(|(row, colour)| Curve::new(&row.label(), colour, run.lag_of_consumer(row))).collect();
 
-    let mut panel = Panel::new(Series::Lag, curves).titled("Records");
+    let mut panel = Panel::new(Series::Lag, curves).titled("Records").with_slos(&run, &[Series::Lag], Part::All);
     let consumers = result.measurements.delivery.readers.len();
     if consumers > SERIES.len() {
         panel.title += &format!("; the slowest {} of {consumers} consumers", SERIES.len());
@@ -100,23 +104,16 @@ pub fn cluster(result: &RunResult) -> Option<String> {
     let run = Run::of(result);
     let curve = Curve::new("", TEXT, run.points(Series::UnderReplicated, Part::All));
     let mut panels = vec![Panel::new(Series::UnderReplicated, vec![curve])];
-    for metric in sampled_metrics() {
-        let series = Series::OfBrokers(metric);
-        let mut brokers = usage.names();
-        let mut title = series.title();
-        if brokers.len() > SERIES.len() {
-            brokers.sort_by_cached_key(|broker| Reverse(usage.aggregate(broker, metric, &|_| true)));
-            title += &format!("; the highest {} of {}", SERIES.len(), brokers.len());
-        }
-
-        let mut curves = Vec::new();
-        for (broker, colour) in brokers.into_iter().zip(SERIES) {
-            curves.push(Curve::new(broker, colour, run.broker_usage(Some(broker), metric)));
-        }
-        panels.push(Panel::new(series, curves).titled(&title));
-    }
-
+    let (utilizations, others): (Vec<_>, Vec<_>) =
+        sampled_metrics().into_iter().partition(|metric| metric.spec().quantity == Quantity::Share);
+    panels.extend(utilizations.into_iter().chain(others).map(|metric| Panel::of_brokers(&run, metric)));
     panels.retain(|panel| !panel.curves.is_empty());
+
+    let with_slos = |panel: Panel| {
+        let series = panel.series;
+        panel.with_slos(&run, &[series], Part::All)
+    };
+    let panels = panels.into_iter().map(with_slos).collect();
     let chart = Chart::of_run(result, "Cluster", panels);
     (!chart.panels.is_empty() && !chart.seconds.is_empty()).then(|| chart.svg())
 }

@@ -3,6 +3,7 @@
 pub mod columns;
 pub(crate) mod command;
 pub(crate) mod csv;
+pub mod families;
 pub(crate) mod format;
 pub mod layout;
 pub mod markup;

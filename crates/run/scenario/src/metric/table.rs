@@ -42,6 +42,7 @@ const CPU_TIME: Need = Other("acknowledged records, and hardware with CPU costs 
 const REQUESTS: Need = Other("a load or program that produces or commits, and gets responses");
 const TRAFFIC: Need = Other("a phase of at least 2s in which a topic is both produced to and consumed");
 const READ_BACK: Need = Other("a producing load whose records are tracked one by one and read back");
+const COSTS: Need = Other("simulated hardware with costs");
 const LOGS_SHOWN: Need = Other("a simulation, or brokers that respond to DescribeLogDirs");
 const PRODUCERS_SHOWN: Need = Other("a simulation, or brokers that respond to DescribeProducers");
 const CONNECTIONS_SHOWN: Need = Other("a simulated cluster, because no Kafka API shows connections");
@@ -205,6 +206,13 @@ metrics! {
     Connections = metric("connections", Count, Max, CONNECTIONS_SHOWN).scopes(&[Broker]).per(Phase).shown(&[PerScope]);
     /// The peak of a broker's `ProducerIdCount`, in which an id counts once for each replica, sampled like `disk-usage`
     ProducerIds = metric("producer-ids", Count, Max, PRODUCERS_SHOWN).scopes(&[Broker]).per(Phase).shown(&[PerScope]);
+    /// The peak share of a broker's cores that were busy between two samples of `disk-usage`
+    CpuUtilization = metric("cpu-utilization", Share, Max, COSTS).scopes(&[Broker]).per(Phase).shown(&[PerScope]);
+    /// The peak share of the time between two samples in which a broker's disk was reading or writing
+    DiskUtilization = metric("disk-utilization", Share, Max, COSTS).scopes(&[Broker]).per(Phase).shown(&[PerScope]);
+    /// The peak share of the bandwidth of a broker's NIC that was used between two samples, in the busier direction
+    NetworkUtilization = metric("network-utilization", Share, Max, COSTS).scopes(&[Broker]).per(Phase)
+        .shown(&[PerScope]);
     /// Keys that were written to more than one partition after `add_partitions`, so that their order is lost
     MovedKeys = metric("moved-keys", Count, Sum, Other("an `add_partitions` fault, or keys and an SLO"));
 
@@ -227,7 +235,7 @@ metrics! {
     /// Simulator events per acknowledged record
     Events = metric("events", Decimal, Overall, SIMULATION).shown(&[Compare]);
     /// The utilization of the busiest CPU, disk, NIC or task of any host, in the worst phase
-    Busiest = metric("busiest", Share, Max, Other("simulated hardware with costs")).per(Phase);
+    Busiest = metric("busiest", Share, Max, COSTS).per(Phase);
     /// CPU time of all nodes per acknowledged record
     Cpu = metric("cpu", Time, Overall, CPU_TIME).shown(&[Compare, Cost, Bench]);
     /// CPU time of all clients per acknowledged record

@@ -1,4 +1,5 @@
-//! Samples the log size, the connections and the producer ids of each broker, in the units of the real cluster.
+//! Samples the log size, the connections, the producer ids and the utilization of each broker, in the units of the real
+//! cluster.
 //!
 //! Sampling only reads the world, so it does not change the trace. Indexes and the metadata log are left out of the
 //! size, as in DescribeLogDirs.
@@ -16,6 +17,7 @@ use runtime::Observation;
 use scenario::{Index, Metric, Scenario};
 use world::{HostId, World};
 
+use crate::watch::utilization::UtilizationMeter;
 use crate::watch::volumes::Volumes;
 
 /// Samples are rarer in a cluster with many segments, so that they cost little beside the run.
@@ -32,7 +34,9 @@ struct Weights {
 pub(crate) struct BrokerSampler {
     pub usage: BrokerUsage,
     pub volumes: Volumes,
-    brokers: Vec<String>,
+    /// The host of each broker, and its machine.
+    brokers: Vec<(String, String)>,
+    meter: UtilizationMeter,
     scale: Scale,
     /// Empty at full size. Internal topics are never scaled.
     weights: SortedMap<String, Weights>,
@@ -45,7 +49,8 @@ impl BrokerSampler {
     pub fn new(scenario: &Scenario) -> Self {
         let mut sampler = Self { scale: Scale::of(scenario), ..Self::default() };
         if scenario.needs_cluster() {
-            sampler.brokers = scenario.cluster.broker_hosts();
+            let machine_of = |host: &str| scenario.hardware.costs.machine_of(host).to_owned();
+            sampler.brokers = scenario.cluster.broker_hosts().iter().map(|it| (it.clone(), machine_of(it))).collect();
         }
         let Self { scale, weights, usage, .. } = &mut sampler;
         if scale.is_full() {
@@ -106,10 +111,11 @@ impl BrokerSampler {
         }
 
         let connections = self.count_connections(world);
+        let utilization = self.meter.read(world);
         let mut segments: u32 = 0;
         let mut samples = Vec::new();
         let mut logs: SortedMap<String, u64> = SortedMap::new();
-        for broker in &self.brokers {
+        for (broker, machine) in &self.brokers {
             let Some(host) = world.host(broker) else { continue };
             let mut bytes = 0.0;
             world.visit_files(host, ".log", &mut |path, size| {
@@ -129,8 +135,9 @@ impl BrokerSampler {
                 (Metric::Connections, connections.get(&host).copied().unwrap_or(0.0)),
                 (Metric::ProducerIds, producer_ids.sum()),
             ];
-            let sample =
+            let mut sample =
                 BrokerSample::from_iter(values.map(|(metric, value): (Metric, f64)| (metric, value.round() as u64)));
+            sample.extend(utilization.get(machine).into_iter().flatten());
             samples.push((broker.clone(), sample));
         }
 

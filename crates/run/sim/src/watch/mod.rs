@@ -16,6 +16,7 @@ mod registrations;
 mod surveyor;
 #[cfg(test)]
 mod tests;
+mod utilization;
 pub(crate) mod volumes;
 
 use std::collections::BTreeMap;

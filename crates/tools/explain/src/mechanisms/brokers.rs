@@ -1,9 +1,12 @@
-//! Explains exhausted broker resources: disk space, producer ids and connections.
+//! Explains exhausted broker resources: disk space, producer ids, connections and busy hardware.
+
+use std::cmp::Reverse;
+use std::ops::Range;
 
 use collections::SortedSet;
 use protocol::ApiKey;
 use report::measure::FaultSpan;
-use report::{count, duration};
+use report::{count, duration, story_time};
 use scenario::Metric;
 use scenario::{FaultKind, client_host};
 
@@ -27,6 +30,24 @@ pub(super) fn find_full_disk(run: &Run<'_>, is_wanted: &dyn Fn(&FaultSpan) -> bo
         format!("no space was left on {}, and {effect}; {largest} got the most data", Vec::from_iter(hosts).join(", "));
     let [bytes, time] = ["retention.bytes", "retention.ms"].map(|key| run.topic_setting(largest, key, span.start_ns));
     Some(Mechanism::new(Kind::FullDisk, detail).with_setting(bytes).with_setting(time))
+}
+
+/// Names the broker whose utilization was highest within a time, and says if replicas were catching up then.
+pub(super) fn find_peak(run: &Run<'_>, metric: Metric, broker: Option<&str>, time: &Range<u64>) -> Option<Mechanism> {
+    let operations = &run.result.measurements.operations;
+    let mut samples = Vec::new();
+    for name in operations.brokers.names().into_iter().filter(|name| broker.is_none_or(|broker| broker == *name)) {
+        samples.extend(operations.brokers.series(Some(name), metric).into_iter().map(|sample| (name, sample)));
+    }
+    samples.retain(|(_, (at_ns, _))| time.start < *at_ns && *at_ns <= time.end);
+    let (name, (at_ns, percent)) =
+        samples.into_iter().min_by_key(|(_, (at_ns, percent))| (Reverse(*percent), *at_ns))?;
+
+    let mut periods = operations.out_of_sync.iter().flatten();
+    let is_catching_up = periods.any(|it| (it.end_ns.saturating_sub(it.catch_up_ns)..it.end_ns).contains(&at_ns));
+    let circumstance = if is_catching_up { ", while replicas were catching up" } else { "" };
+    let detail = format!("the {} of {name} reached {percent} % at {}{circumstance}", metric.name(), story_time(at_ns));
+    Some(Mechanism::new(Kind::BusyBroker, detail))
 }
 
 /// Finds a workload of short-lived clients, each of which opens new connections and may leave a producer id behind.

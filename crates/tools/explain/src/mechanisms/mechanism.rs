@@ -47,6 +47,7 @@ kinds! {
     Retries = "retries", "retried errors";
     Batching = "batching", "batching";
     Saturation = "saturation", "saturation";
+    BusyBroker = "busy-broker", "busy broker";
     ReplicationTraffic = "replication-traffic", "replication traffic";
     BacklogRead = "backlog-read", "backlog read";
     OfferedRate = "offered-rate", "offered rate";

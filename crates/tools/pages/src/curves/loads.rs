@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use collections::{SortedMap, SortedSet};
 use report::RunResult;
 use report::chart::{Chart, Curve, Panel, Part, Run, Series};
+use report::families::{Family, fold};
 use report::measure::Bin;
 use report::svg::{BAD, IDLE, SERIES};
 
@@ -20,7 +21,8 @@ pub struct PlotFile {
     pub svg: String,
 }
 
-/// The plots of the busiest loads, and of the groups and other readers with the highest lag.
+/// The plots of the busiest loads, and of the groups and other readers with the highest lag. Of many similar ones, only
+/// the worst have a plot.
 pub fn of_loads(result: &RunResult) -> Vec<PlotFile> {
     let run = Run::of(result);
     let mut names = FileNames::default();
@@ -35,12 +37,15 @@ pub fn of_loads(result: &RunResult) -> Vec<PlotFile> {
 
     let mut loads: Vec<&[Bin]> = run.bins.chunk_by(|one, next| one.load == next.load).collect();
     loads.retain(|bins| bins.iter().any(|bin| bin.offered > 0));
+    let worst_p99 = |bins: &&[Bin]| bins.iter().map(|bin| bin.latency.p99_us).max().unwrap_or(0);
+    let mut loads = Vec::from_iter(fold(loads, |bins| &bins[0].load, &[&worst_p99]).iter().map(Family::worst));
     loads.sort_by_cached_key(|bins| Reverse(bins.iter().map(|bin| bin.offered).sum::<u64>()));
     for bins in loads.iter().take(MAX_FILES) {
         add("load", &bins[0].load, producer_panels(&run, Part::Load(&bins[0].load)));
     }
 
-    let mut groups = Vec::from_iter(run.groups);
+    let groups = fold(Vec::from_iter(run.groups), |row| &row.group, &[&|row| row.lag_max()]);
+    let mut groups = Vec::from_iter(groups.iter().map(Family::worst));
     groups.sort_by_cached_key(|row| Reverse(row.lag_max()));
     for row in groups.iter().take(MAX_FILES) {
         let panels = [Series::Lag, Series::Consumers].map(|series| single_curve(&run, series, Part::Group(&row.group)));
@@ -54,7 +59,7 @@ pub fn of_loads(result: &RunResult) -> Vec<PlotFile> {
 }
 
 fn single_curve(run: &Run<'_>, series: Series, part: Part<'_>) -> Panel {
-    Panel::new(series, vec![Curve::new("", SERIES[0], run.points(series, part))])
+    Panel::new(series, vec![Curve::new("", SERIES[0], run.points(series, part))]).with_slos(run, &[series], part)
 }
 
 fn producer_panels(run: &Run<'_>, load: Part<'_>) -> Vec<Panel> {
@@ -71,7 +76,9 @@ fn producer_panels(run: &Run<'_>, load: Part<'_>) -> Vec<Panel> {
         curve("p50", SERIES[0], Series::P50),
     ];
     let latency = Panel::new(Series::P99, latencies).titled("Latency");
-    vec![Panel::new(Series::Throughput, rates), latency, single_curve(run, Series::Lag, load)]
+    let latency = latency.with_slos(run, &[Series::P50, Series::P99, Series::E2eP99], load);
+    let throughput = Panel::new(Series::Throughput, rates).with_slos(run, &[Series::Throughput], load);
+    vec![throughput, latency, single_curve(run, Series::Lag, load)]
 }
 
 /// For each consumer without a group, its lag in each topic.

@@ -165,6 +165,10 @@ fn select_parts(choice: &Choice, series: Series) -> Vec<Part<'_>> {
 /// Builds the panel of one series. Colours are assigned in a fixed order, so a curve has the same colour in every panel
 /// that shows the same workloads or groups.
 fn build_panel(runs: &[AlignedRun<'_>], choice: &Choice, series: Series) -> Panel {
+    if let ([only], Series::OfBrokers(metric)) = (runs, series) {
+        return Panel::of_brokers(&only.run, metric).with_slos(&only.run, &[series], Part::All);
+    }
+
     let parts = select_parts(choice, series);
     let mut colours = FAMILY.into_iter().cycle();
     let mut curves = Vec::new();
@@ -189,6 +193,9 @@ fn build_panel(runs: &[AlignedRun<'_>], choice: &Choice, series: Series) -> Pane
     }
 
     let mut panel = Panel::new(series, curves);
+    if let [part] = parts[..] {
+        panel = panel.with_slos(&runs[0].run, &[series], part);
+    }
     if let [Part::Load(name) | Part::Group(name)] = parts[..] {
         panel.title += &format!(" of {name}");
     }

@@ -63,7 +63,7 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     data["is_cut"] = (truncate_arrays(&mut data["result"]) | truncate_arrays(&mut data["step_loads"])).into();
     truncate_arrays(&mut data["bounds"]);
     data["timeline"] = timeline.clone();
-    data["smoothed"] = timeline::smoothed(timeline);
+    data["smoothed"] = timeline::smoothed(timeline, &measured.faults);
     data["capacities"] = measured.ramps.iter().map(RampRow::range).collect();
     data["plots"] = plot::of_last_ramp(result).into();
     data["cluster_plots"] = report::cluster_plot(result).into_iter().collect();

@@ -111,7 +111,7 @@ function keyFigures(scenarios) {
   /** @type {Row[]} */
   const figures = scenarios[0].figures;
   return figures.filter((it) => ["throughput", "p99", "e2e-p99", "outage", "recovered"].includes(it.key) || (it.is_harm && it.worst > 0)).map((it) =>
-    ({ name: `median ${it.name}`, is_bad: it.is_harm, value: it.shown.median, note: `worst ${it.shown.worst}, seed ${it.seed}` }));
+    ({ name: `median ${it.name}`, is_bad: it.is_harm && it.worst > 0, value: it.shown.median, note: `worst ${it.shown.worst}, seed ${it.seed}` }));
 }
 
 function sweepPage() {

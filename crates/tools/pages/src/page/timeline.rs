@@ -6,7 +6,7 @@ use explain::diagnosis::Diagnosis;
 use explain::played::RecordedRun;
 use protocol::run_time::Time;
 use report::RunResult;
-use report::measure::{BIN_NS, Bin, GroupRow, GroupSize, Latency};
+use report::measure::{BIN_NS, Bin, FaultRow, GroupRow, GroupSize, Latency};
 use report::smooth::smooth;
 use report::svg::SERIES;
 use serde_json::{Value, json};
@@ -97,12 +97,19 @@ fn slowest_groups(result: &RunResult) -> Vec<&GroupRow> {
 }
 
 /// Smooths the rate curves of a timeline, and returns them under the same keys.
-pub(super) fn smoothed(timeline: &Value) -> Value {
+pub(super) fn smoothed(timeline: &Value, faults: &[FaultRow]) -> Value {
     let series = &timeline["series"];
-    let rate_of_one_record = 1e9 / series["step_ns"].as_f64().unwrap_or(BIN_NS as f64);
+    let step_ns = series["step_ns"].as_u64().unwrap_or(BIN_NS);
+    let rate_of_one_record = 1e9 / step_ns as f64;
+    let edges_ns = faults.iter().flat_map(|row| [row.span.start_ns, row.span.end_ns]);
+    let causes = Vec::from_iter(edges_ns.map(|at_ns| (at_ns / step_ns) as usize));
+
     let numbers = |list: &Value| Vec::from_iter(list.as_array().into_iter().flatten().filter_map(Value::as_f64));
     let curve = |list: &Value, rate_of_one_record: f64| -> Value {
-        smooth(&numbers(list), rate_of_one_record).into_iter().map(|rate| (rate * 100.0).round() / 100.0).collect()
+        smooth(&numbers(list), rate_of_one_record, &causes)
+            .into_iter()
+            .map(|rate| (rate * 100.0).round() / 100.0)
+            .collect()
     };
     let total = |key: &str| numbers(&series[key]).iter().sum::<f64>();
     let record_bytes = total("bytes_per_s") / total("acked_per_s").max(1.0);

@@ -3,6 +3,7 @@
 //! Every metric with the scope `Broker` is sampled. The reports get their tables, CSV columns and charts from
 //! [`sampled_metrics`], so such a metric needs only its row in the metric table and a value in each `BrokerSample`.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use collections::SortedMap;
@@ -34,6 +35,7 @@ pub(crate) fn sample_key(metric: Metric) -> String {
     let unit = match metric.spec().quantity {
         Quantity::Size => "_bytes",
         Quantity::Time => "_us",
+        Quantity::Share => "_percent",
         _ => "",
     };
     metric.name().replace('-', "_") + unit
@@ -91,8 +93,31 @@ impl BrokerUsage {
         self.at_ns.push(at.0);
     }
 
+    /// Lets `change` replace the values of a metric. It gets the broker and the time of a sample.
+    pub(crate) fn restate(&mut self, metric: Metric, change: impl Fn(&str, u64) -> Option<u64>) {
+        for (broker, of_broker) in &mut self.values {
+            for (value, at_ns) in of_broker.get_mut(&sample_key(metric)).into_iter().flatten().zip(&self.at_ns) {
+                *value = value.map(|value| change(broker, *at_ns).unwrap_or(value));
+            }
+        }
+    }
+
+    /// The mean of a broker's samples within a time. Each sample covers the time since the one before it.
+    pub(crate) fn mean(&self, broker: &str, metric: Metric, time: &Range<u64>) -> Option<u64> {
+        let mut sum = 0;
+        let mut covered_to = time.start;
+        for (at_ns, value) in self.series(Some(broker), metric) {
+            if covered_to < at_ns && at_ns <= time.end {
+                sum += value * (at_ns - covered_to);
+                covered_to = at_ns;
+            }
+        }
+        let length_ns = covered_to - time.start;
+        (sum + length_ns / 2).checked_div(length_ns)
+    }
+
     /// The names of the brokers, in numeric order: b2 comes before b10.
-    pub(crate) fn names(&self) -> Vec<&str> {
+    pub fn names(&self) -> Vec<&str> {
         let mut names = Vec::from_iter(self.values.keys().map(String::as_str));
         names.sort_by_cached_key(|name| name.len());
         names
@@ -111,7 +136,7 @@ impl BrokerUsage {
     }
 
     /// The (time, value) pairs of [`Self::column`], without the times that have no value.
-    pub(crate) fn series(&self, broker: Option<&str>, metric: Metric) -> Vec<(u64, u64)> {
+    pub fn series(&self, broker: Option<&str>, metric: Metric) -> Vec<(u64, u64)> {
         self.at_ns.iter().zip(self.column(broker, metric)).filter_map(|(at_ns, value)| Some((*at_ns, value?))).collect()
     }
 

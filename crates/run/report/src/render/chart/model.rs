@@ -1,15 +1,22 @@
 //! The contents of a chart, in seconds and measured values.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use history::Seconds;
 use plotters::style::RGBColor;
+use scenario::{Metric, When};
 
 use super::caption::describe_run;
-use super::run::{Point, Run};
+use super::run::{Part, Point, Run};
 use super::series::Series;
-use crate::render::svg::WARN;
+use crate::measure::FaultSpan;
+use crate::render::svg::{SERIES, WARN};
 use crate::result::decided::RunResult;
+use crate::text::layout::clip;
+
+/// The width of a fault's name, in characters. The fault of a rack lists all its hosts.
+const MAX_FAULT_NAME: usize = 26;
 
 pub struct Chart {
     pub title: String,
@@ -46,6 +53,7 @@ pub struct Panel {
     pub series: Series,
     pub curves: Vec<Curve>,
     pub(crate) highlights: Vec<Highlight>,
+    pub(crate) limits: Vec<Limit>,
     /// The length of the value axis, in pixels.
     pub(crate) height: i32,
 }
@@ -54,12 +62,60 @@ impl Panel {
     /// Curves without points are left out.
     pub fn new(series: Series, mut curves: Vec<Curve>) -> Self {
         curves.retain(|curve| !curve.points.is_empty());
-        Self { title: series.title(), series, curves, highlights: Vec::new(), height: 100 }
+        Self { title: series.title(), series, curves, highlights: Vec::new(), limits: Vec::new(), height: 100 }
     }
 
     pub fn titled(self, title: &str) -> Self {
         Self { title: title.to_owned(), ..self }
     }
+
+    /// A curve for each broker, or for those with the highest values if the colours do not last.
+    pub fn of_brokers(run: &Run<'_>, metric: Metric) -> Self {
+        let series = Series::OfBrokers(metric);
+        let mut brokers = run.brokers.names();
+        let mut title = series.title();
+        if brokers.len() > SERIES.len() {
+            brokers.sort_by_cached_key(|broker| Reverse(run.brokers.aggregate(broker, metric, &|_| true)));
+            title += &format!("; the highest {} of {}", SERIES.len(), brokers.len());
+        }
+
+        let curve = |(broker, colour)| Curve::new(broker, colour, run.broker_usage(Some(broker), metric));
+        Self::new(series, brokers.into_iter().zip(SERIES).map(curve).collect()).titled(&title)
+    }
+
+    /// Adds the limits of the SLOs on these series. A panel of one load or group lacks the SLOs that name something
+    /// else.
+    pub fn with_slos(mut self, run: &Run<'_>, shown: &[Series], part: Part<'_>) -> Self {
+        for row in run.slos {
+            let (Ok(slo), Some(limit)) = (scenario::slo::read(&row.expr), row.limit_raw) else { continue };
+            let Some(series) = shown.iter().find(|series| series.metric() == Some(slo.metric)) else { continue };
+            let is_of_part = match (part, &slo.scope) {
+                (Part::Load(name) | Part::Group(name), Some(scope)) => name == scope.value,
+                // A rate is a sum, so the limit of the whole is not that of a part, and the reverse.
+                (Part::All, Some(_)) | (Part::Load(_), None) => !series.has_bursts(),
+                (Part::All | Part::Group(_), None) => true,
+            };
+
+            let phases = run.windows.iter().filter(|phase| match &slo.when {
+                When::Phase(name) => name.value == phase.name,
+                When::Run => phase.measured,
+                When::After(_) => false,
+            });
+            let periods = Vec::from_iter(phases.map(|it| Seconds(it.start_ns).as_f64()..Seconds(it.end_ns).as_f64()));
+            if is_of_part && !periods.is_empty() {
+                let value = series.unit().convert_slo_value(limit);
+                self.limits.push(Limit { name: row.expr.clone(), value, periods });
+            }
+        }
+        self
+    }
+}
+
+/// The limit of an SLO, and the periods in seconds to which it applies.
+pub(crate) struct Limit {
+    pub name: String,
+    pub value: f64,
+    pub periods: Vec<Range<f64>>,
 }
 
 pub struct Curve {
@@ -97,6 +153,13 @@ pub struct Span {
     pub is_active: bool,
 }
 
+/// The action with its target, after the label if the user has given one.
+fn name_fault(fault: &FaultSpan) -> String {
+    let is_default_label = fault.label.trim_end_matches(|it: char| it.is_ascii_digit() || it == '-') == fault.kind;
+    let name = if is_default_label { fault.action.clone() } else { format!("{}: {}", fault.label, fault.action) };
+    clip(&name, MAX_FAULT_NAME)
+}
+
 impl Span {
     /// The phases of a run, shifted to the right by `shift` seconds.
     pub fn phases(run: &Run<'_>, shift: f64) -> Vec<Self> {
@@ -106,7 +169,7 @@ impl Span {
     /// The faults of a run, shifted to the right by `shift` seconds.
     pub fn faults(run: &Run<'_>, shift: f64) -> Vec<Self> {
         let spans = run.faults.iter().map(|row| &row.span);
-        spans.map(|it| Self::new(&it.label, it.start_ns..it.end_ns, shift, it.hits > 0)).collect()
+        spans.map(|it| Self::new(&name_fault(it), it.start_ns..it.end_ns, shift, it.hits > 0)).collect()
     }
 
     fn new(name: &str, ns: Range<u64>, shift: f64, is_active: bool) -> Self {

@@ -12,6 +12,7 @@ use super::run::Point;
 use super::series::Series;
 use super::stripes::{Line, stripes_of_hidden};
 use super::style::{SHADE_OPACITY, Style};
+use crate::metrics::unit::Unit;
 use crate::render::svg::{BAD, Canvas, DIM, HPos, IDLE, LINE, MARGIN, Pixel, SERIES, TEXT, WARN, abbreviate, width_of};
 use crate::text::format::{megabytes, rate};
 
@@ -24,6 +25,9 @@ const SPACE_BELOW: i32 = 28;
 
 /// A latency curve is interrupted where it has no samples for more than this many seconds.
 const MAX_GAP_SECONDS: f64 = 1.1;
+
+/// The value axis makes room for the limit of an SLO that is at most this many times the usual value.
+const MAX_LIMIT_FACTOR: f64 = 2.0;
 
 /// Overlapping faults are spread over at most this many rows.
 const MAX_FAULT_ROWS: usize = 3;
@@ -130,6 +134,10 @@ impl Timeline {
             usual = usual.max(own.get(own.len() * 95 / 100).copied().unwrap_or(0.0));
             values.extend(own.first().into_iter().chain(own.last()));
         }
+        // A limit far above the curves would flatten them, unless the axis is logarithmic.
+        let is_in_reach = |limit: &f64| panel.series.is_latency() || *limit <= MAX_LIMIT_FACTOR * usual;
+        let limits = panel.limits.iter().map(|limit| limit.value).filter(|limit| *limit > 0.0 && is_in_reach(limit));
+        values.extend(limits);
         values.stable_sort_by(f64::total_cmp);
         let axis = value_axis(panel.series, &values, usual, [panel.height, 0]);
 
@@ -170,6 +178,22 @@ impl Timeline {
         let stripes = stripes_of_hidden(&lines, LEFT..RIGHT);
         for line in lines.iter().chain(&stripes) {
             canvas.line(line.colour, 2, &line.pixels);
+        }
+        self.draw_limits(canvas, panel, axis);
+    }
+
+    fn draw_limits(&self, canvas: &Canvas<'_>, panel: &Panel, axis: &ValueAxis) {
+        for limit in panel.limits.iter().filter(|limit| limit.value <= axis.max()) {
+            let row = axis.pixel(limit.value);
+            let visible = limit.periods.iter().filter(|it| it.start < self.seconds.end && self.seconds.start < it.end);
+            for (index, period) in visible.enumerate() {
+                let [left, right] = [period.start, period.end].map(|seconds| self.column(seconds));
+                canvas.dashed_line(BAD, [(left, row), (right, row)]);
+                if index == 0 {
+                    let name = abbreviate(&format!("SLO {}", limit.name), RIGHT - LEFT);
+                    canvas.label(BAD, &name, (left.min(RIGHT - width_of(&name)) + 3, row - LINE / 2), HPos::Left);
+                }
+            }
         }
     }
 
@@ -274,6 +298,10 @@ fn value_axis(series: Series, values: &[f64], usual: f64, ends: [i32; 2]) -> Val
     let peak = values.last().copied().filter(|peak| *peak > 0.0).unwrap_or(1.0);
     if series.is_latency() {
         return ValueAxis::logarithmic(values.first().copied().unwrap_or(1.0), peak, ends);
+    }
+
+    if series.unit() == Unit::Percent {
+        return ValueAxis::linear(100.0, 1.0, ends);
     }
 
     // Cut off a rare burst, which would make the outage before it too small to see.

@@ -11,6 +11,7 @@ use crate::measure::operations::{BrokerUsage, MovedKeys};
 use crate::measure::smooth::smooth;
 use crate::measure::{BIN_NS, Bin, FaultRow, GroupRow, GroupSize, Latency, ReaderRow, Window};
 use crate::result::decided::RunResult;
+use crate::result::rows::SloRow;
 use crate::stored::result::StoredResult;
 
 /// Multiplying the count in one time bin by this number gives a rate per second.
@@ -71,7 +72,8 @@ pub struct Run<'a> {
     sizes: Vec<GroupSize>,
     readers: &'a [ReaderRow],
     moved_keys: &'a [MovedKeys],
-    brokers: &'a BrokerUsage,
+    pub(super) brokers: &'a BrokerUsage,
+    pub(super) slos: &'a [SloRow],
 }
 
 impl<'a> Run<'a> {
@@ -86,6 +88,7 @@ impl<'a> Run<'a> {
             readers: &result.measurements.delivery.readers,
             moved_keys: &result.measurements.operations.moved_keys,
             brokers: &result.measurements.operations.brokers,
+            slos: &result.evaluation.slo,
         }
     }
 
@@ -106,6 +109,7 @@ impl<'a> Run<'a> {
             readers: delivery.map_or(&[], |delivery| delivery.readers.as_slice()),
             moved_keys: &result.operations.moved_keys,
             brokers: &result.operations.brokers,
+            slos: &result.slo,
         }
     }
 
@@ -123,13 +127,14 @@ impl<'a> Run<'a> {
     /// The points of a series, in order of time. There are none if the run has no data for this series and part.
     pub fn points(&self, series: Series, part: Part<'_>) -> Vec<Point> {
         let bins = Bins::of(self.bins, part);
+        let smoothed = |counter: fn(&Bin) -> u64, factor| bins.smoothed(counter, factor, self.faults);
         match series {
-            Series::Throughput => bins.smoothed(|bin| bin.acked, 1.0),
-            Series::Offered => bins.smoothed(|bin| bin.offered, 1.0),
-            Series::Consumed if bins.total(|bin| bin.consumed) > 0.0 => bins.smoothed(|bin| bin.consumed, 1.0),
+            Series::Throughput => smoothed(|bin| bin.acked, 1.0),
+            Series::Offered => smoothed(|bin| bin.offered, 1.0),
+            Series::Consumed if bins.total(|bin| bin.consumed) > 0.0 => smoothed(|bin| bin.consumed, 1.0),
             Series::Consumed => Vec::new(),
             Series::Errors => bins.rates(|bin| bin.errors, 1.0),
-            Series::Megabytes => bins.smoothed(|bin| bin.bytes, 1e-6),
+            Series::Megabytes => smoothed(|bin| bin.bytes, 1e-6),
             Series::P50 => bins.worst_latency(|bin| &bin.latency, |latency| latency.p50_us),
             Series::P99 => bins.worst_latency(|bin| &bin.latency, |latency| latency.p99_us),
             Series::Max => bins.worst_latency(|bin| &bin.latency, |latency| latency.max_us),
@@ -183,7 +188,7 @@ impl<'a> Run<'a> {
     }
 
     /// The values of one broker, or the highest values of all brokers.
-    pub(crate) fn broker_usage(&self, broker: Option<&str>, metric: Metric) -> Vec<Point> {
+    pub(super) fn broker_usage(&self, broker: Option<&str>, metric: Metric) -> Vec<Point> {
         let series = self.brokers.series(broker, metric);
         series.into_iter().map(|(at_ns, value)| Point::exact(Seconds(at_ns).as_f64(), value as f64)).collect()
     }
@@ -277,11 +282,14 @@ impl<'a> Bins<'a> {
     }
 
     /// The smoothed rate of a counter per second, multiplied by `factor`.
-    fn smoothed(&self, counter: fn(&Bin) -> u64, factor: f64) -> Vec<Point> {
+    fn smoothed(&self, counter: fn(&Bin) -> u64, factor: f64, faults: &[FaultRow]) -> Vec<Point> {
         let mut points = self.rates(counter, factor);
         let count_per_record = (self.total(counter) / self.total(|bin| bin.offered).max(1.0)).max(1.0);
         let rates: Vec<f64> = points.iter().map(|point| point.value).collect();
-        for (point, rate) in points.iter_mut().zip(smooth(&rates, count_per_record * factor * PER_SECOND)) {
+        let index_of = |at_ns: u64| points.partition_point(|it| it.seconds < Seconds(at_ns / BIN_NS * BIN_NS).as_f64());
+        let causes = Vec::from_iter(faults.iter().flat_map(|row| [row.span.start_ns, row.span.end_ns]).map(index_of));
+
+        for (point, rate) in points.iter_mut().zip(smooth(&rates, count_per_record * factor * PER_SECOND, &causes)) {
             point.value = rate;
         }
         points

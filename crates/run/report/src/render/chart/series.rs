@@ -1,6 +1,6 @@
 //! The metrics that can be drawn over time.
 
-use scenario::Metric;
+use scenario::{Metric, Statistic};
 
 use crate::measure::operations::sampled_metrics;
 use crate::metrics::unit::Unit;
@@ -74,6 +74,7 @@ impl Series {
             Self::Lag => "Consumer lag",
             Self::Consumers => "Consumers",
             Self::UnderReplicated => "Under-replicated partitions",
+            Self::OfBrokers(Metric::CpuUtilization) => "CPU utilization per broker",
             Self::OfBrokers(metric) => {
                 let words = metric.name().replace('-', " ");
                 return format!("{}{} per broker", words[..1].to_uppercase(), &words[1..]);
@@ -82,6 +83,25 @@ impl Series {
             Self::MovedKeys => "Total keys that changed partition",
         };
         title.to_owned()
+    }
+
+    /// The metric of the SLOs that limit this series.
+    pub(super) const fn metric(self) -> Option<Metric> {
+        Some(match self {
+            Self::Throughput => Metric::Throughput,
+            Self::Megabytes => Metric::Megabytes,
+            Self::P50 => Metric::Produce(Statistic::Quantile(500)),
+            Self::P99 => Metric::Produce(Statistic::Quantile(990)),
+            Self::Max => Metric::Produce(Statistic::Max),
+            Self::E2eP50 => Metric::EndToEnd(Statistic::Quantile(500)),
+            Self::E2eP99 => Metric::EndToEnd(Statistic::Quantile(990)),
+            Self::Lag => Metric::Lag,
+            Self::UnderReplicated => Metric::UnderReplicated,
+            Self::OfBrokers(metric) => metric,
+            Self::Offered | Self::Consumed | Self::Errors | Self::Consumers | Self::Repeated | Self::MovedKeys => {
+                return None;
+            }
+        })
     }
 
     /// The unit of the labels on the value axis.

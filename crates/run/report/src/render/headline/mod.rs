@@ -25,6 +25,7 @@ use crate::result::decided::RunResult;
 use crate::result::kafka_risks;
 use crate::result::measurements::Measurements;
 use crate::result::parts::RunParts;
+use crate::result::reduction::Source;
 use crate::result::rows::{CheckOutcome, SloVerdict};
 use crate::text::format::{count, duration, megabytes, rate};
 use crate::verdict::reason::Verdict;
@@ -58,9 +59,13 @@ impl Headline {
         figures.extend(operations::key_metrics(&result.measurements.operations));
         figures.extend(from_metric_table(result, |metric| metric.is_in(View::Headline)));
         if result.identity.scale.is_reduced() {
+            // Most figures come from the timeline, so that is said only once.
+            let mut has_named_timeline = false;
             for figure in &mut figures {
-                let source = figure.metric.map(|metric| result.measurements.reduction.source(metric));
-                figure.note += &format!(" [{}]", source.unwrap_or_default());
+                let source = figure.metric.map(|it| result.measurements.reduction.source(it)).unwrap_or_default();
+                if source != Source::Timeline || !std::mem::replace(&mut has_named_timeline, true) {
+                    figure.note += &format!(" [{source}]");
+                }
             }
         }
 

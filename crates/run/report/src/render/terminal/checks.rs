@@ -143,13 +143,18 @@ impl Checks<'_> {
         Some(Block::phrases(label, words.collect(), " · "))
     }
 
-    /// What each check evaluated, exempted and left unchecked.
-    pub(super) fn list(&self, style: Style) -> Vec<Block> {
+    /// What each check that found no violation has evaluated.
+    pub(super) fn held_table(&self) -> Vec<Block> {
         let mut table = TableBuilder::new(self.held());
         table.add("held", |check| check.slug);
         table.add("items", |check| check.unit);
         table.add("judged", |check| count(check.checked_items));
-        let mut blocks = table.into_section(2);
+        table.into_section(2)
+    }
+
+    /// What the checks exempted and left unchecked.
+    pub(super) fn list(&self, style: Style) -> Vec<Block> {
+        let mut blocks = Vec::new();
         for (label, rows) in [("  design   ", self.by_design), ("  exempted ", self.exempted)] {
             for Exemption { slug, items, why } in rows {
                 blocks.push(Block::words(label, &format!("{slug}: {}, because {why}", count(*items))));

@@ -3,7 +3,7 @@
 use crate::document::Block;
 use crate::measure::circumstances::OutageRow;
 use crate::measure::lower_bounds::LowerBounds;
-use crate::render::terminal::page::{and_more, seconds, shown_count};
+use crate::render::terminal::page::seconds;
 use crate::result::decided::RunResult;
 use crate::text::format::{count, duration};
 use crate::text::style::Style;
@@ -61,9 +61,10 @@ pub(super) fn outages(result: &RunResult, bounds: &LowerBounds, style: Style) ->
         outages.iter().zip(&bounds.outages).filter(|(outage, _)| outage.longest_ns >= min_shown_ns)
     {
         blocks.push(Block::lines(format!("  outage   {}", describe_outage(outage, *is_lower_bound))));
-        let shown_causes = shown_count(outage.causes.len(), CAUSES_SHOWN, style);
-        blocks.extend(outage.causes[..shown_causes].iter().map(|cause| Block::words("           ", cause)));
-        blocks.extend(and_more("           ", outage.causes.len() - shown_causes));
+        blocks.extend(outage.causes.iter().take(CAUSES_SHOWN).map(|cause| Block::words("           ", cause)));
+        if let omitted @ 1.. = outage.causes.len().saturating_sub(CAUSES_SHOWN) {
+            blocks.push(Block::lines(format!("           and {omitted} more, in report.html")));
+        }
     }
     let shorter = lengths.iter().filter(|length| **length < min_shown_ns).count();
     if shorter > 0 {

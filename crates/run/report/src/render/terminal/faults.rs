@@ -11,8 +11,10 @@ use crate::text::format::{count, duration};
 use crate::text::layout::clip;
 use crate::text::style::Style;
 
-/// The width of the column that describes a fault. A longer description is repeated in full below the table.
+/// The width of the column that describes a fault. A longer description is repeated below the table.
 const DESCRIPTION_WIDTH: usize = 24;
+/// The fault of a rack may list hundreds of clients.
+const LONG_DESCRIPTION_WIDTH: usize = 160;
 
 /// Without `-v`, the reasons for unknown recovery times are shown only if there are at most this many.
 const MAX_UNKNOWN_RECOVERIES: usize = 3;
@@ -48,7 +50,10 @@ pub(super) fn faults(result: &RunResult, bounds: &LowerBounds, style: Style) -> 
     let legend = format!("  hits = times the fault took effect; dip = worst throughput drop{led}");
     let mut blocks = vec![table.into_block(3), Block::lines(style.dim(&legend))];
     for row in faults.iter().filter(|row| row.span.describe().width() > DESCRIPTION_WIDTH) {
-        blocks.push(Block::words(&format!("  {} = ", row.span.label), &row.span.describe()));
+        blocks.push(Block::words(
+            &format!("  {} = ", row.span.label),
+            &clip(&row.span.describe(), LONG_DESCRIPTION_WIDTH),
+        ));
     }
     let unknown = Vec::from_iter(faults.iter().filter_map(|row| Some((row, row.recover_why_not.as_ref()?))));
     if style.verbose || unknown.len() <= MAX_UNKNOWN_RECOVERIES {

@@ -74,7 +74,7 @@ impl CheckedHistory {
 
         let Self { checks: rows, excused: exempted, by_design, not_judged: not_checked, .. } = self;
         let checks = Checks { rows, exempted, by_design, not_checked };
-        blocks.extend(checks.list(style));
+        blocks.extend([checks.held_table(), checks.list(style)].concat());
         blocks.extend(checks.summary(true));
         blocks.extend(self.unread_warning());
         let word = self.verdict.word();

@@ -108,7 +108,13 @@ pub fn full_report(
         incidents(result, style),
     ];
     if style.verbose {
-        sections.push([checks.list(style), checked::probes(result, lists_unreached)].concat());
+        // These lists help to find a bug. Whoever has asked for the unreached probes wants them after a pass too.
+        let has_details = lists_unreached || result.verdict() != Verdict::Pass || result.identity.is_black_box();
+        if has_details {
+            sections.push([checks.held_table(), checks.list(style), checked::probes(result, lists_unreached)].concat());
+        } else {
+            sections.push(checks.list(style));
+        }
     }
     blocks.extend(sections.join(&Block::gap()));
 

@@ -1,6 +1,7 @@
 //! The tables of reassignments and of the brokers' peak usage.
 
-use scenario::metric::Aggregation;
+use scenario::Metric;
+use scenario::metric::{Aggregation, Quantity};
 
 use crate::document::{Block, TableBuilder};
 use crate::measure::operations::{Operations, sampled_metrics};
@@ -20,9 +21,13 @@ pub(super) fn reassignments(operations: &Operations) -> Vec<Block> {
 pub(super) fn broker_usage(operations: &Operations) -> Vec<Block> {
     let mut table = TableBuilder::new(operations.brokers.names());
     table.add("peak of", |broker| broker);
-    for metric in sampled_metrics() {
+    // Hardware without costs has no utilization.
+    let is_shown = |metric: &Metric| {
+        metric.spec().quantity != Quantity::Share || !operations.brokers.series(None, *metric).is_empty()
+    };
+    for metric in sampled_metrics().into_iter().filter(is_shown) {
         let suffix = if metric.spec().aggregation == Aggregation::Sum { " (total)" } else { "" };
-        table.add(&(metric.name().replace('-', " ") + suffix), |broker| {
+        table.add(&(metric.name().replace("-utilization", "").replace('-', " ") + suffix), |broker| {
             let value = operations.brokers.aggregate(broker, metric, &|_| true);
             value.map_or("not measured".to_owned(), |value| Unit::of(metric).show(value as f64))
         });

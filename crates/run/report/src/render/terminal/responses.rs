@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use collections::StableSort;
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::ApiKey;
 use wording::counted;
 
@@ -10,7 +10,9 @@ use crate::document::{Block, TableBuilder};
 use crate::measure::responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};
 use crate::render::terminal::page::{and_more, micros, seconds, shown_count};
 use crate::result::decided::RunResult;
+use crate::text::families::MAX_UNCOMBINED;
 use crate::text::format::{count, duration};
+use crate::text::layout::first_names;
 use crate::text::style::Style;
 
 /// How many rows of a table are shown without `-v`.
@@ -52,9 +54,31 @@ fn broker_latencies(all: &[BrokerRow], style: Style) -> Vec<Block> {
     table.into_section(2).into_iter().chain(and_more("  ", rows.len() - shown)).collect()
 }
 
+/// With many loads, makes one row of each error of an API. The row names the load that had the error most often.
+fn sum_over_loads(all: &[ErrorRow]) -> Vec<ErrorRow> {
+    if SortedSet::from_iter(all.iter().map(|row| &row.load)).len() <= MAX_UNCOMBINED {
+        return all.to_vec();
+    }
+
+    let mut by_error: SortedMap<_, Vec<&ErrorRow>> = SortedMap::new();
+    for row in all {
+        by_error.entry((&row.error, &row.api)).or_default().push(row);
+    }
+    let mut sums = Vec::from_iter(by_error.values().map(|rows| ErrorRow {
+        load: first_names(&Vec::from_iter(rows.iter().map(|row| row.load.as_str())), 1),
+        times: rows.iter().map(|row| row.times).sum(),
+        first_ns: rows.iter().map(|row| row.first_ns).min().unwrap_or(0),
+        last_ns: rows.iter().map(|row| row.last_ns).max().unwrap_or(0),
+        ..rows[0].clone()
+    }));
+    sums.stable_sort_by_key(|row| Reverse(row.times));
+    sums
+}
+
 /// Without `-v`, the table lacks the errors that are a normal step of a handshake, and rare errors if there are many.
 fn errors(all: &[ErrorRow], style: Style) -> Vec<Block> {
-    let rows = Vec::from_iter(all.iter().filter(|row| style.verbose || !row.is_handshake()));
+    let mut rows = sum_over_loads(all);
+    rows.retain(|row| style.verbose || !row.is_handshake());
     let shown = shown_count(rows.len(), ROWS_SHOWN, style);
 
     let mut table = TableBuilder::new(&rows[..shown]);

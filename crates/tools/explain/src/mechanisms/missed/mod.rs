@@ -101,6 +101,10 @@ fn find_causes(run: &Run<'_>, index: usize, slo: &Slo, row: &SloRow) -> Finding 
         })),
         Metric::MovedKeys => Finding::of(records::explain_moved_keys(run)),
         Metric::ProducerIds | Metric::Connections => Finding::of(brokers::find_churn(run)),
+        Metric::CpuUtilization | Metric::DiskUtilization | Metric::NetworkUtilization => {
+            let broker = slo.scope.as_ref().map(|scope| scope.value.as_str());
+            Finding::of(brokers::find_peak(run, slo.metric, broker, &missed.time))
+        }
         _ => reads::explain_count(missed),
     }
 }
