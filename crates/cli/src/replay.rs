@@ -103,9 +103,10 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> Result<u8
     verbose_hosts.retain(|host| is_named(host) && subject.plan.traced_broker().is_some());
     let has_changed_nodes = !verbose_hosts.is_empty();
 
+    let detail = Detail { most: MAX_EVENTS, until_ns: time.end().0 };
+    let stop = if has_changed_nodes { None } else { subject.stop_after(detail.until_ns) };
     let mut played = if has_filter {
-        let detail = Detail { most: MAX_EVENTS, until_ns: time.end().0 };
-        subject.transcribe(RecordingOptions { verbose_hosts, ..detail.into() })?
+        subject.transcribe(RecordingOptions { verbose_hosts, stop, ..detail.into() })?
     } else {
         subject.play(USUAL)?
     };
@@ -116,7 +117,10 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> Result<u8
 
     let focuses = focuses(arguments, &played)?;
     let view = View { time, hosts, focuses, messages: has(NET), log: has(LOG), traffic: has_filter };
-    if has_filter || !terminal.is_brief(arguments.verbose) {
+    if played.stop.is_some() {
+        terminal.print(&view.text(&played))?;
+        return conclude_partial_replay(&subject, &played, terminal);
+    } else if has_filter || !terminal.is_brief(arguments.verbose) {
         terminal.print(&view.text(&played))?;
         if let Some(diagnosis) = Diagnosis::of(&mut played) {
             terminal.print(&format!("\n{}", diagnosis.text(terminal.style(false))))?;
@@ -149,6 +153,28 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> Result<u8
     }
     terminal.print(&format!("again  {}", result.command()))?;
     Ok(result.verdict().exit_code())
+}
+
+/// A replay that has stopped early has no verdict of its own, so it shows that of the stored run.
+fn conclude_partial_replay(
+    subject: &Subject,
+    played: &RecordedRun,
+    terminal: &mut Terminal,
+) -> Result<u8, CommandError> {
+    if let Some(why) = subject.describe_trace_mismatch(played) {
+        terminal.error(&format!("error: {why}"));
+        return Ok(Verdict::Nondeterminism.exit_code());
+    }
+
+    let (stored, stop) = subject.stored.as_ref().zip(played.stop).expect("only a stored run is replayed in part");
+    let verdict =
+        format!("{}   {}  seed {}  {}", stored.verdict.word(), stored.scenario, stored.seed, stored.why.join("; "));
+    terminal.print(verdict.trim_end())?;
+    let at = story_time(stop.at);
+    terminal
+        .print(&format!("note   replayed up to {at}, with the same trace; the verdict is that of the stored run"))?;
+    terminal.print(&format!("whole  simctl replay {}", subject.words()))?;
+    Ok(stored.verdict.exit_code())
 }
 
 /// Refuses the name of a partition, group or transactional id that does not occur in the run.

@@ -130,7 +130,7 @@ impl Hunter<'_> {
         let budget_s = self.arguments.cpu.map_or(f64::INFINITY, |cpu| cpu.as_secs_f64());
         let seconds_per_bug = budget_s.min(self.seeds.len() as f64 * estimate::seconds_per_run(scenario));
         let runs = format!("up to {} runs if no bug is found", bugs * self.seeds.len());
-        estimate::announce(&runs, bugs as f64 * seconds_per_bug, pool::jobs(self.arguments.jobs), terminal);
+        estimate::announce_simulated(&runs, bugs as f64 * seconds_per_bug, pool::jobs(self.arguments.jobs), terminal);
     }
 
     /// Tries seeds with one bug until it was found often enough, or the seeds or the CPU budget are used up.

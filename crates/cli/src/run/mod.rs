@@ -72,6 +72,9 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> Result<u8, Comm
     if seeds.only().is_none() || readings.len() > 1 {
         interrupt::listen_for_sweep();
     } else if !arguments.one_of_many {
+        if !arguments.quiet {
+            terminal.set_omissions(readings[0].scenario.omissions());
+        }
         interrupt::listen();
     }
 
@@ -203,16 +206,15 @@ fn simulate(
     let total = if shows_progress { max_simulated_time(&scenario.derive(seed)).as_secs_f64() } else { 0.0 };
     let meter = Meter::start_with_children();
     let mut last_second = 0;
-    let mut window = 0;
+    let mut is_in_windows = false;
     let watch = Uptime::start();
     let mut progress = |at_ns: u64| {
         let second = Duration::from_nanos(at_ns).as_secs();
         let previous = std::mem::replace(&mut last_second, second);
         // Each full-size window of a reduced run starts the simulated clock again.
-        window += u32::from(second < previous);
-        if shows_progress && window > 0 {
-            let at = times::short(Duration::from_nanos(at_ns));
-            terminal.progress(&format!("  {}  seed {seed}  full-size window {window}, at {at}", scenario.name));
+        is_in_windows |= second < previous;
+        if shows_progress && is_in_windows {
+            terminal.progress(&format!("  {}  seed {seed}  running full-size windows", scenario.name));
         } else if shows_progress && second > previous {
             let rest = watch.elapsed().map(|spent| spent.mul_f64((total - second as f64).max(0.0) / second as f64));
             let rest = match rest {
@@ -232,6 +234,8 @@ fn simulate(
         extras.causes = recording.causes;
     }
     extras.is_interrupted = Some(interrupt::is_requested);
+    // The runs of a sweep already use all cores.
+    extras.in_parallel = (!arguments.one_of_many).then_some(estimate::in_parallel);
     extras.records_situations = arguments.situations;
     extras.keeps_history = arguments.history.is_some();
 

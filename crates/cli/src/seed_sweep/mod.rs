@@ -42,7 +42,7 @@ pub(crate) fn announce_cost(
         runs.insert_str(0, "up to ");
         seconds = seconds.min(budget.as_secs_f64() * jobs as f64);
     }
-    estimate::announce(&runs, seconds, jobs, terminal);
+    estimate::announce_simulated(&runs, seconds, jobs, terminal);
 }
 
 /// Creates the empty results of each scenario. Warns if two scenarios have the same name, because their reports would

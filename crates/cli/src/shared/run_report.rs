@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use explain::checkpoints;
 use explain::diagnosis::Diagnosis;
 use explain::played::RecordedRun;
 use local_machine::exit::INTERRUPTED;
@@ -143,6 +144,10 @@ pub fn contents(played: &RecordedRun, diagnosis: Option<&Diagnosis>, cost: &Cost
     let mut texts = vec![("summary.txt", summary), ("report.html", page), ("timeline.json", format!("{timeline}\n"))];
     if result.identity.real.is_none() && !result.findings.was_interrupted {
         texts.push(("token.txt", token + "\n"));
+        // The trace of a failed window is not that of the timeline, which a replay begins with.
+        if result.measurements.reduction.failed_window.is_none() && played.plan.programs.is_empty() {
+            texts.push((checkpoints::FILE, checkpoints::write(&played.trace.checkpoints)));
+        }
     }
 
     texts.extend(played.node_log.clone().map(|log| ("nodes.log", log)));

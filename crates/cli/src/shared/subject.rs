@@ -4,15 +4,19 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use explain::checkpoints;
 use explain::journal::{Journal, run_name};
 use explain::played::{PlayError, RecordedRun, RecordingOptions};
 use local_machine::folder;
 use local_machine::program::build;
-use report::{TracedBroker, command_options, shell_word};
+use report::times::exact_time;
+use report::{StoredResult, TracedBroker, command_options, shell_word};
 use scenario::traced::is_broker_set;
 use scenario::{Rejection, Scenario};
 use seed_search::token::{PREFIX, Token, build_name, digest};
+use sim::Checkpoint;
 
+use super::estimate::in_parallel;
 use super::load::{load_any, load_of_token, load_stored, simulation_options};
 use super::named_brokers;
 use crate::arguments::cluster::ClusterOptions;
@@ -84,6 +88,8 @@ pub struct Subject {
     pub trace: Option<String>,
     /// The run's folder, if the user named the run by its folder.
     pub folder: Option<PathBuf>,
+    /// The result in that folder.
+    pub stored: Option<StoredResult>,
     /// The name under which the journal of a run with programs must have recorded the run.
     journal_name: String,
     /// A sentence for each thing that has changed since the original run, such as the build or the scenario.
@@ -95,11 +101,10 @@ pub(crate) fn is_run(name: &Path) -> bool {
     name.to_string_lossy().starts_with(PREFIX) || name.join("result.json").is_file()
 }
 
-/// Whether a run's folder comes from real brokers. An unreadable result is reported later, by the code that needs it.
-fn is_real(folder: &Path) -> bool {
+/// The result in a run's folder. An unreadable one is reported later, by the code that needs it.
+fn read_stored(folder: &Path) -> Option<StoredResult> {
     let file = folder.join("result.json");
-    let Ok(text) = folder::read(&file) else { return false };
-    report::read_result(&file, &text).is_ok_and(|result| result.real().is_some())
+    report::read_result(&file, &folder::read(&file).ok()?).ok()
 }
 
 impl Subject {
@@ -118,13 +123,15 @@ impl Subject {
                 plan,
                 trace: None,
                 folder: None,
+                stored: None,
                 journal_name: String::new(),
                 differences: Vec::new(),
             });
         }
 
         let folder = (!name.starts_with(PREFIX)).then_some(run);
-        if folder.as_ref().is_some_and(|folder| is_real(folder)) {
+        let stored = folder.as_deref().and_then(read_stored);
+        if stored.as_ref().is_some_and(|result| result.real().is_some()) {
             return Err(SubjectError::Real { name });
         }
         let text = match &folder {
@@ -146,7 +153,7 @@ impl Subject {
         if !given.is_empty() && given != command_options(&stored_others, token.plant.as_deref()) {
             return Err(SubjectError::OtherOptions { own: token.options(), given });
         }
-        Self::of_token(token, folder, &brokers)
+        Ok(Self { stored, ..Self::of_token(token, folder, &brokers)? })
     }
 
     /// `brokers` has the `--set` options of the command line that name a broker.
@@ -188,7 +195,18 @@ impl Subject {
         }
 
         let journal_name = run_name(&token.build, seed, &token.plan);
-        Ok(Self { path, seed, sets, plant, plan, trace: Some(token.trace), folder, journal_name, differences })
+        Ok(Self {
+            path,
+            seed,
+            sets,
+            plant,
+            plan,
+            trace: Some(token.trace),
+            folder,
+            stored: None,
+            journal_name,
+            differences,
+        })
     }
 
     /// Finds the run, and activates its injected bug in this process. Unless `force` is set, fails if the build or the
@@ -218,6 +236,13 @@ impl Subject {
         self.folder.as_deref().map(Journal::in_folder)
     }
 
+    /// Where a repetition can stop that must have all events up to a time. `None` if it must be complete, because only
+    /// the final trace hash is known.
+    pub fn stop_after(&self, at_ns: u64) -> Option<Checkpoint> {
+        let (Some(folder), Some(_)) = (&self.folder, &self.stored) else { return None };
+        checkpoints::first_after(&checkpoints::read(&folder::read(&folder.join(checkpoints::FILE)).ok()?), at_ns)
+    }
+
     /// Repeats the run in this process. `recording` says which events are kept.
     pub fn play(&self, recording: impl Into<RecordingOptions>) -> Result<RecordedRun, PlayError> {
         self.rerun(recording.into(), false)
@@ -230,26 +255,30 @@ impl Subject {
 
     fn rerun(&self, recording: RecordingOptions, transcribes: bool) -> Result<RecordedRun, PlayError> {
         let options = simulation_options(&self.path, &self.sets, self.seed);
+        let recording = RecordingOptions { in_parallel: Some(in_parallel), ..recording };
         RecordedRun::again(&self.plan, options, self.journal().as_ref(), recording, transcribes)
     }
 
     /// Describes the mismatch if the repeated run has a different trace hash than the original run.
     pub(crate) fn describe_trace_mismatch(&self, played: &RecordedRun) -> Option<String> {
         let now = &played.result.identity.trace_hash[..8];
-        let before = self.trace.as_ref().filter(|before| *before != now)?;
-        let mut lines =
-            vec![format!("the trace differs: expected {before}, got {now}; the original run was not reproduced")];
+        let difference = match played.stop {
+            Some(_) if played.has_reached_stop() => return None,
+            Some(stop) => format!(" before {}", exact_time(stop.at)),
+            None => format!(": expected {}, got {now}", self.trace.as_ref().filter(|before| *before != now)?),
+        };
+
+        let mut lines = vec![format!("the trace differs{difference}; the original run was not reproduced")];
         lines.extend(self.differences.iter().cloned());
         if let Some(broker) = played.result.identity.traced() {
-            lines.extend(broker.describe_differences(self.read_traced_broker().as_ref()));
+            lines.extend(broker.describe_differences(self.stored_traced_broker()));
         }
         Some(lines.join("\n  "))
     }
 
     /// What the nodes of the original run ran. `None` without its folder.
-    fn read_traced_broker(&self) -> Option<TracedBroker> {
-        let file = self.folder.as_ref()?.join("result.json");
-        report::read_result(&file, &folder::read(&file).ok()?).ok()?.usage?.whose?.traced
+    fn stored_traced_broker(&self) -> Option<&TracedBroker> {
+        self.stored.as_ref()?.usage.as_ref()?.whose.as_ref()?.traced.as_ref()
     }
 
     /// The command-line arguments that name this run for commands such as `simctl replay`.

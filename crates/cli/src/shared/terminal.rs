@@ -123,6 +123,14 @@ impl Terminal {
         self.warnings.as_ref().map(DeferredWarnings::lines).unwrap_or_default()
     }
 
+    /// Notes what the answer says about the scenario's settings, so that the warnings after it do not repeat that.
+    pub fn set_omissions(&mut self, omissions: Vec<Omission>) {
+        if let Some(warnings) = &mut self.warnings {
+            warnings.omit_named(&omissions);
+        }
+        self.omissions = omissions;
+    }
+
     /// Reports the warnings about a valid scenario.
     pub fn warn(&mut self, problems: &Problems, source: &Source) {
         match &mut self.warnings {

@@ -316,7 +316,7 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
 
     let count: usize = planned.iter().map(|case| case.pending.len()).sum();
     let limit = if stops_early { "up to " } else { "" };
-    estimate::announce(&format!("{limit}{count} runs"), seconds, pool::jobs(batch.jobs).min(count), terminal);
+    estimate::announce_simulated(&format!("{limit}{count} runs"), seconds, pool::jobs(batch.jobs).min(count), terminal);
     for side in &sides {
         other_broker::warm_up(side, terminal)?;
     }

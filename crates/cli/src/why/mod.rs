@@ -3,17 +3,18 @@
 
 mod json;
 mod prove;
+mod stored_waits;
 mod tables;
 
 use clap::{Args, ValueEnum};
 use explain::mechanisms::{SloExplanation, explain_missed_slos};
-use explain::played::{RecordedRun, WITH_CAUSES};
+use explain::played::{RecordedRun, RecordingOptions, WITH_CAUSES};
 use explain::proof::Proof;
 use explain::waits::{self, Account, Choice, Interval, Topic};
 use report::document::{Block, Document};
 use report::layout::paragraph;
 use report::times::exact_time;
-use report::{Verdict, shell_word};
+use report::{SloVerdict, Verdict, shell_word};
 
 use crate::arguments::values::record;
 use crate::shared::error::CommandError;
@@ -131,12 +132,21 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> Result<u8, Comm
         return Err(CommandError::usage(prove::HAS_PROGRAMS));
     }
 
-    let mut played = subject.play(WITH_CAUSES)?;
+    let stop = find_stop(arguments, &subject);
+    let mut played = subject.play(RecordingOptions { stop, ..WITH_CAUSES })?;
+    if let (Some(_), Some(usage)) = (stop, subject.stored.as_ref().and_then(|stored| stored.usage.as_ref())) {
+        // Utilization is that of whole phases, which the replay has not finished.
+        played.result = played.result.revised(|mut parts| {
+            parts.measurements.usage.resources.clone_from(&usage.resources);
+            parts.measurements.usage.bottlenecks.clone_from(&usage.bottlenecks);
+            parts
+        });
+    }
     if let Some(why) = subject.describe_trace_mismatch(&played) {
         terminal.error(&format!("warning: {why}"));
     }
 
-    let missed = if arguments.has_choice() { Vec::new() } else { explain_missed_slos(&played) };
+    let missed = if arguments.has_choice() || stop.is_some() { Vec::new() } else { explain_missed_slos(&played) };
     let typical = missed.iter().find_map(|it| Some((it.index, Interval::of_slo(&played, it)?)));
     let mut document = describe_slos(&played, &missed);
     if !missed.is_empty() && typical.is_none() && arguments.format == Format::Text && !arguments.prove {
@@ -196,6 +206,17 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> Result<u8, Comm
     document.add(Block::command("more", format!("simctl why {}{words}{prove} -v", subject.words())));
     terminal.print(&terminal.render(&document, arguments.verbose, 0))?;
     Ok(0)
+}
+
+/// Where the replay can stop, if the stored result tells when the wait in question has ended.
+fn find_stop(arguments: &WhyArguments, subject: &Subject) -> Option<sim::Checkpoint> {
+    let stored = subject.stored.as_ref()?;
+    // The causes of missed SLOs, and the comparisons of `--prove`, need the measurements of the whole run.
+    let asks_for_slos = !arguments.has_choice() && stored.slo.iter().any(|row| row.verdict != SloVerdict::Met);
+    if asks_for_slos || arguments.prove {
+        return None;
+    }
+    subject.stop_after(stored_waits::find_needed_end(stored, &subject.plan, &arguments.choice())?)
 }
 
 const fn describe_no_match(slowest: waits::Slowest) -> &'static str {

@@ -1,6 +1,7 @@
 //! `fail_fast`: stops a run at the first crash, or at the first event that violates a guarantee.
 //!
-//! Until then the run has the events that it has without the key. Ctrl-C stops a run in the same way.
+//! Until then the run has the events that it has without the key. Ctrl-C stops a run in the same way, and so does the
+//! time at which a partial replay ends.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -8,6 +9,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use futures_util::future::{Either, select};
+use protocol::run_time::Time;
 use report::is_wanted;
 use scenario::Scenario;
 use tokio::sync::Notify;
@@ -20,13 +22,19 @@ pub(super) struct FailFast {
     checks: Option<Vec<&'static str>>,
     failed: Arc<Notify>,
     is_interrupted: Option<fn() -> bool>,
+    stop_after: Option<Time>,
 }
 
 impl FailFast {
-    pub fn new(scenario: &Scenario, is_interrupted: Option<fn() -> bool>) -> Self {
+    pub fn new(scenario: &Scenario, is_interrupted: Option<fn() -> bool>, stop_after: Option<Time>) -> Self {
         let counts = |slug: &str| is_wanted(&scenario.expect.safety, slug) && !scenario.allows(slug);
         let checks = history_checks::NAMES.iter().map(|(_, slug)| *slug).filter(|slug| counts(slug));
-        Self { checks: scenario.fail_fast.then(|| checks.collect()), failed: Arc::default(), is_interrupted }
+        Self {
+            checks: scenario.fail_fast.then(|| checks.collect()),
+            failed: Arc::default(),
+            is_interrupted,
+            stop_after,
+        }
     }
 
     pub fn is_interrupted(&self) -> bool {
@@ -34,8 +42,8 @@ impl FailFast {
     }
 
     /// This is called after each event.
-    pub fn examine(&self, watch: &mut Watch) {
-        if self.is_interrupted() {
+    pub fn examine(&self, watch: &mut Watch, now: Time) {
+        if self.is_interrupted() || self.stop_after.is_some_and(|stop| stop < now) {
             self.failed.notify_one();
         }
         let Some(checks) = &self.checks else { return };

@@ -51,6 +51,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use program_host::{Bridge, Outside};
+use protocol::run_time::Time;
 use report::Verdict;
 use report::reduced::RecordSamples;
 use scenario::{Scenario, hardware};
@@ -60,16 +61,19 @@ use transcript::Recorder;
 use world::{Pace, World};
 
 use control::queue::CommandQueue;
+use fail_fast::FailFast;
+use full_size::WindowRunner;
 use traced::TracedCluster;
 
 pub use cluster_checks::situations::all as all_situations;
 pub use evidence::{Detail, Evidence, WaitEvidence};
+pub use full_size::{InParallel, StoredSize};
 pub use outcome::{Finished, Options, Recorded, RunError, Trace};
 pub use scenario::node::{CONTROLLER_PORT, PORT, node_properties};
 pub use start::{UnknownHost, check_trace};
 pub use traced_nodes::TracedError;
 pub use watch::TraceOf;
-pub use world::{CHECKPOINT_EVERY, SentFrame};
+pub use world::{CHECKPOINT_EVERY, Checkpoint, SentFrame, TraceHash};
 
 /// What a run keeps, and what takes part in it, beyond its scenario.
 #[derive(Default)]
@@ -95,6 +99,10 @@ pub struct Extras<'a> {
     pub verbose_hosts: Vec<String>,
     /// Whether a scaled run consists only of its timeline. Its steady latencies and its SLOs are then unreliable.
     pub skips_windows: bool,
+    /// The run stops soon after this time, without recovery, read-back or windows. Its verdict means nothing.
+    pub stop_after: Option<Time>,
+    /// Lets the full-size windows run side by side. The result is the same without it.
+    pub in_parallel: Option<InParallel>,
 }
 
 /// Runs the plan that the seed makes of a scenario. `progress` is called with the world's time now and then, which
@@ -112,12 +120,14 @@ pub fn run(
     let Extras { detail, causes, keeps_history, is_interrupted, .. } = extras;
     let transcript = extras.transcript.clone();
     let is_closed_world = extras.outside.is_none() && extras.function.is_none();
-    let allows_windows = is_closed_world && !extras.skips_windows;
+    let allows_windows = is_closed_world && !extras.skips_windows && extras.stop_after.is_none();
     let is_reduced = |plan: &Scenario| plan.needs_cluster() && report::Scale::of(plan).is_reduced();
     let untraced = Options { trace: None, record: None, ..options.clone() };
     let run_window = |window: &Scenario, progress: &mut dyn FnMut(u64)| {
         run_world(window, &untraced, Extras { is_interrupted, ..Extras::default() }, None, &|_| true, progress)
     };
+    // An injected bug has one state for the whole process.
+    let in_parallel = if injected_bugs::chosen().is_none() { extras.in_parallel } else { None };
 
     // The window becomes the run, so that its evidence explains the violation.
     let report_violation = |state: String, window: &Scenario| {
@@ -134,7 +144,8 @@ pub fn run(
     let mut scenario = Cow::Borrowed(scenario);
     if is_closed_world && !scenario.scale.is_full() {
         let plan = scenario.plan(options.seed).scenario;
-        match full_size::measure_stored_sizes(&plan, scenario.to_mut(), &mut |window| run_window(window, progress)) {
+        let mut windows = WindowRunner { run: &run_window, in_parallel: None, progress };
+        match full_size::measure_stored_sizes(&plan, scenario.to_mut(), &mut windows) {
             // An interrupted timeline ends at once.
             Ok(()) | Err(full_size::Stop::Interrupted) => {}
             Err(full_size::Stop::Error(error)) => return Err(error),
@@ -151,7 +162,7 @@ pub fn run(
         return Ok(timeline);
     }
 
-    match full_size::run_windows(&timeline, &mut |window| run_window(window, progress)) {
+    match full_size::run_windows(&timeline, WindowRunner { run: &run_window, in_parallel, progress }) {
         Ok(full_size) => {
             let result = report::reduced::combine(timeline.result, &timeline.plan, timeline.samples, &full_size);
             Ok(Finished { result, samples: RecordSamples::default(), ..timeline })
@@ -162,6 +173,20 @@ pub fn run(
             drop(timeline);
             report_violation(state, &window)
         }
+    }
+}
+
+/// Runs a moment of a scenario at full size, to measure how much space its records take in the logs. Returns nothing if
+/// that run fails a check or is interrupted.
+pub fn measure_stored_sizes(scenario: &Scenario, options: &Options) -> Result<Vec<StoredSize>, RunError> {
+    let run = |window: &Scenario, progress: &mut dyn FnMut(u64)| {
+        run_world(window, options, Extras::default(), None, &|_| false, progress)
+    };
+    let mut windows = WindowRunner { run: &run, in_parallel: None, progress: &mut |_| {} };
+    match full_size::stored_sizes(&scenario.plan(options.seed).scenario, &mut windows) {
+        Ok(sizes) => Ok(sizes),
+        Err(full_size::Stop::Error(error)) => Err(error),
+        Err(full_size::Stop::Interrupted | full_size::Stop::Violation { .. }) => Ok(Vec::new()),
     }
 }
 
@@ -236,7 +261,7 @@ fn run_world(
 ) -> Result<Finished, RunError> {
     let Extras { detail, causes, keeps_history, records_situations, transcript, .. } = extras;
     let transcript = transcript.as_ref();
-    let Extras { mut outside, function, checks_loads, is_interrupted, verbose_hosts, .. } = extras;
+    let Extras { mut outside, function, checks_loads, is_interrupted, stop_after, verbose_hosts, .. } = extras;
     if outside.is_none() && !scenario.programs.is_empty() {
         return Err(RunError::NoPrograms);
     }
@@ -281,8 +306,8 @@ fn run_world(
             }
             let retain =
                 stages::Retain { detail, causes, history: keeps_history, situations: records_situations, transcript };
-            let participants =
-                stages::Participants { bridge, traced, commands, function, checks_loads, is_interrupted };
+            let fail_fast = FailFast::new(scenario, is_interrupted, stop_after);
+            let participants = stages::Participants { bridge, traced, commands, function, checks_loads, fail_fast };
             stages::carry_out(world, scenario, options, retain, participants, progress)
         })
     });

@@ -11,7 +11,7 @@ use scenario::Scenario;
 use scenario::node::BadConfiguration;
 use serde::{Deserialize, Serialize};
 use traced_nodes::TracedError;
-use world::{TraceHash, World};
+use world::{Checkpoint, World};
 
 use crate::evidence::{Evidence, WaitEvidence};
 use crate::watch::TraceOf;
@@ -76,7 +76,7 @@ pub struct Trace {
     /// The lines of the trace, if one was wanted.
     pub lines: Vec<String>,
     /// The trace's hash after every thousandth event.
-    pub checkpoints: Vec<TraceHash>,
+    pub checkpoints: Vec<Checkpoint>,
     /// The events of [`Options::record`].
     pub recorded: Vec<Recorded>,
     /// The names of the situations that the run has reached, if they were asked for.

@@ -20,6 +20,7 @@
 
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
+pub mod checkpoints;
 pub mod diagnosis;
 pub mod focus;
 pub mod halving;

@@ -9,20 +9,21 @@ use std::ops::Range;
 use cluster_checks::event::Stamped;
 use history::SendRef;
 use program_host::Outside;
-use protocol::run_time::MILLISECOND;
+use protocol::run_time::{MILLISECOND, Time};
 use report::played::PlayedFault;
 use report::{RunIdentity, RunResult};
 use scenario::Scenario;
-use sim::{Detail, Evidence, Extras, Options, RunError, Trace, WaitEvidence};
+use sim::{Checkpoint, Detail, Evidence, Extras, InParallel, Options, RunError, Trace, WaitEvidence};
 use transcript::{Recorder, Transcript};
 
+use crate::checkpoints;
 use crate::journal::{Journal, UnusableJournal};
 
 /// How much traffic a run keeps for its report. This is enough for all traffic of most runs, and takes a few megabytes.
 pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX };
 /// Keeps the [`USUAL`] traffic, and the causes of events that the module `waits` needs. The causes take up to 50 MB.
 pub const WITH_CAUSES: RecordingOptions =
-    RecordingOptions { detail: USUAL, causes: 1 << 20, verbose_hosts: Vec::new() };
+    RecordingOptions { detail: USUAL, causes: 1 << 20, verbose_hosts: Vec::new(), stop: None, in_parallel: None };
 /// How much traffic a run keeps when it is repeated for its transcript.
 pub const WHOLE: Detail = Detail { most: 1 << 18, ..USUAL };
 /// When an instant of a run is shown, this many nanoseconds before and after it are shown too.
@@ -37,11 +38,14 @@ pub struct RecordingOptions {
     pub causes: usize,
     /// The traced nodes that also log their INFO lines, which may change the run.
     pub verbose_hosts: Vec<String>,
+    /// A checkpoint of the original run, soon after which the repetition stops.
+    pub stop: Option<Checkpoint>,
+    pub in_parallel: Option<InParallel>,
 }
 
 impl From<Detail> for RecordingOptions {
     fn from(detail: Detail) -> Self {
-        Self { detail, causes: 0, verbose_hosts: Vec::new() }
+        Self { detail, causes: 0, ..WITH_CAUSES }
     }
 }
 
@@ -81,6 +85,8 @@ pub struct RecordedRun {
     pub transcript: Transcript,
     /// The recorded input of the user's programs, which replaces those programs when the run is repeated.
     pub journal: Option<Journal>,
+    /// Set if only the beginning of a run was repeated. The result then describes only that part.
+    pub stop: Option<Checkpoint>,
     /// Returns whether the user has interrupted the command. An interrupt also stops a repetition of the run.
     is_interrupted: Option<fn() -> bool>,
     options: Options,
@@ -119,6 +125,7 @@ impl RecordedRun {
             node_log,
             transcript: recorder.map(|recorder| recorder.finish()).unwrap_or_default(),
             journal: None,
+            stop: None,
             is_interrupted,
             options,
             detail,
@@ -140,6 +147,7 @@ impl RecordedRun {
             node_log: None,
             transcript: Transcript::default(),
             journal: None,
+            stop: None,
             is_interrupted: None,
             options,
             detail: Detail::default(),
@@ -162,7 +170,7 @@ impl RecordedRun {
         plan: &Scenario,
         options: Options,
         journal: Option<&Journal>,
-        RecordingOptions { detail, causes, verbose_hosts }: RecordingOptions,
+        RecordingOptions { detail, causes, verbose_hosts, stop, in_parallel }: RecordingOptions,
         transcribes: bool,
         original: Option<&Self>,
     ) -> Result<Self, PlayError> {
@@ -175,10 +183,17 @@ impl RecordedRun {
         extras.skips_windows = original.is_some();
         extras.transcript = transcribes.then(|| Recorder::new(detail.most, detail.until_ns));
         extras.verbose_hosts = verbose_hosts;
+        extras.stop_after = stop.map(|checkpoint| Time(checkpoint.at));
+        extras.in_parallel = in_parallel;
         extras.outside = replay.as_mut().map(|replay| replay as &mut dyn Outside);
 
         let played = Self::run(plan, options, extras, &mut |_| {})?;
-        Ok(Self { journal: journal.cloned(), ..played })
+        Ok(Self { journal: journal.cloned(), stop, ..played })
+    }
+
+    /// Whether this is the beginning of a run, and has had the same events as that run.
+    pub fn has_reached_stop(&self) -> bool {
+        self.stop.is_some_and(|stop| self.trace.checkpoints.contains(&stop))
     }
 
     /// Repeats this run to collect other evidence. Returns `None` if the run was interrupted, or if the repetition
@@ -190,7 +205,8 @@ impl RecordedRun {
 
         let options = Options { trace: None, record: None, ..self.options.clone() };
         let again = Self::repeat(&self.plan, options, self.journal.as_ref(), limits, transcribes, Some(self)).ok()?;
-        if again.result.identity.trace_hash == self.result.identity.trace_hash { Some(again) } else { None }
+        let is_same = again.has_reached_stop() || again.result.identity.trace_hash == self.result.identity.trace_hash;
+        is_same.then_some(again)
     }
 
     /// Repeats the run to record its transcript, unless that has been done. For a long run, only the newest traffic
@@ -202,7 +218,7 @@ impl RecordedRun {
             return;
         }
 
-        if let Some(again) = self.repeat_for_evidence(detail.into(), true) {
+        if let Some(again) = self.repeat_for_evidence(RecordingOptions { stop: self.stop, ..detail.into() }, true) {
             self.evidence = again.evidence;
             self.transcript = again.transcript;
             self.detail = detail;
@@ -240,11 +256,13 @@ impl RecordedRun {
         self.collect_evidence(Detail { most: max_events, until_ns: time.end }.into());
     }
 
-    /// Repeats the run with these limits, and replaces the evidence with that of the repetition.
+    /// Repeats the run as far as these limits need, and takes the traffic and the causes of the repetition.
     pub(crate) fn collect_evidence(&mut self, limits: RecordingOptions) {
-        if let Some(again) = self.repeat_for_evidence(limits, false) {
-            self.evidence = again.evidence;
-            self.waits = again.waits;
+        let stop = checkpoints::first_after(&self.trace.checkpoints, limits.detail.until_ns).or(self.stop);
+        if let Some(again) = self.repeat_for_evidence(RecordingOptions { stop, ..limits }, false) {
+            self.evidence.traffic = again.evidence.traffic;
+            self.evidence.messages = again.evidence.messages;
+            self.waits.causes = again.waits.causes;
             self.detail = again.detail;
         }
     }

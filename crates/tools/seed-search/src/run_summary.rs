@@ -346,7 +346,7 @@ impl RunSummary {
 
     /// Adds what is needed to find the first difference between two runs.
     pub fn with_trace_of(mut self, trace: &Trace) -> Self {
-        self.checkpoints = trace.checkpoints.iter().map(ToString::to_string).collect();
+        self.checkpoints = trace.checkpoints.iter().map(|checkpoint| checkpoint.hash.to_string()).collect();
         self.recorded.clone_from(&trace.recorded);
         self
     }

@@ -114,7 +114,7 @@ pub(crate) fn claim_folder(out: &Path, name: &str) -> Result<PathBuf, CommandErr
 /// Reports the warnings about a scenario that was read, and returns the scenario.
 pub(crate) fn accept_scenario(reading: Reading, terminal: &mut Terminal) -> Scenario {
     terminal.warn(&reading.problems, &reading.source);
-    terminal.omissions = reading.scenario.omissions();
+    terminal.set_omissions(reading.scenario.omissions());
     reading.scenario
 }
 
@@ -185,7 +185,12 @@ impl BatchArguments {
 
     /// Prints the expected cost of `count` runs that take `seconds` of CPU time together.
     pub fn announce(&self, count: usize, seconds: f64, terminal: &mut Terminal) {
-        estimate::announce(&wording::counted(count, "run"), seconds, pool::jobs(self.jobs).min(count), terminal);
+        estimate::announce_simulated(
+            &wording::counted(count, "run"),
+            seconds,
+            pool::jobs(self.jobs).min(count),
+            terminal,
+        );
     }
 
     /// A run of a generated scenario. The scenario is saved to `file` only if [`FinishedRun::save_for_rerun`] is

@@ -31,6 +31,11 @@ fn lost_rack_values(scenario: &Scenario) -> Option<[String; 2]> {
     Some([format!("timeline.phases.{}.for={LOST_FOR}", scenario::toml_key(phase)), fault])
 }
 
+/// The racks that have brokers, each with all its nodes.
+pub(crate) fn with_brokers(cluster: &Cluster) -> Vec<(String, Vec<String>)> {
+    cluster.racks().into_iter().filter(|(_, hosts)| hosts.iter().any(|host| is_broker(host))).collect()
+}
+
 /// The option that spreads this many brokers evenly over the racks that have brokers. Dedicated controllers stay where
 /// they are. `None` if there are no such racks, or if the cluster has that number already.
 pub(crate) fn spread_brokers(cluster: &Cluster, brokers: u32) -> Option<String> {

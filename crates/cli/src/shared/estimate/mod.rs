@@ -10,6 +10,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use history::Seconds;
+use local_machine::pool;
 use protocol::run_time::nanos;
 use report::{count, times};
 use scenario::cost::{self, Estimate};
@@ -40,11 +41,16 @@ static REDUCTION_LIMITS: OnceLock<cost::Limits> = OnceLock::new();
 
 /// Adjusts the time of an estimate to the measured speed of this machine.
 pub fn on_this_machine(estimate: Estimate) -> Estimate {
+    estimate.slower(slowdown_for(estimate.seconds()))
+}
+
+/// The factor by which this machine is slower than the fixed prices. It is not measured for short work.
+fn slowdown_for(seconds: f64) -> f64 {
     static FACTOR: OnceLock<f64> = OnceLock::new();
-    if estimate.seconds() < MEASURED_FROM_S {
-        return estimate;
+    if seconds < MEASURED_FROM_S {
+        return 1.0;
     }
-    estimate.slower(*FACTOR.get_or_init(|| pace::sample().map_or(1.0, |sample| slowdown_of(&sample))))
+    *FACTOR.get_or_init(|| pace::sample().map_or(1.0, |sample| slowdown_of(&sample)))
 }
 
 /// The CPU time that the sample run took, divided by its estimated CPU time.
@@ -92,6 +98,11 @@ pub(crate) fn real_seconds_per_run(scenario: &Scenario) -> f64 {
     Schedule::new(&scenario.derive(1), Course::Longest).length().as_secs_f64()
 }
 
+/// Like [`announce`] for simulated runs, whose `seconds` are at the fixed prices.
+pub fn announce_simulated(runs: &str, seconds: f64, jobs: usize, terminal: &mut Terminal) {
+    announce(runs, seconds * slowdown_for(seconds), jobs, terminal);
+}
+
 /// Prints the expected cost of a long command on standard error. `seconds` is the sum over all runs.
 pub fn announce(runs: &str, seconds: f64, jobs: usize, terminal: &mut Terminal) {
     let time = match seconds / jobs.max(1) as f64 {
@@ -101,6 +112,18 @@ pub fn announce(runs: &str, seconds: f64, jobs: usize, terminal: &mut Terminal) 
         wall => format!("{:.0} hours", wall / 3_600.0),
     };
     terminal.error(&format!("expect {runs}, {jobs} at a time: roughly {time}"));
+}
+
+/// Runs the full-size windows of a reduced run on all cores, as far as `--max-run-memory` allows.
+pub fn in_parallel(count: usize, bytes_each: u64, work: &(dyn Fn(usize) + Sync)) {
+    let memory = LIMITS.get().map_or(cost::Limits::DEFAULT.memory, |limits| limits.max_run_memory);
+    // The timeline keeps its share of the memory meanwhile.
+    let room = (memory / bytes_each.max(1)).saturating_sub(1).max(1) as usize;
+    let work = |index| {
+        work(index);
+        Ok(())
+    };
+    pool::run(count, pool::jobs(None).min(room), &work, &mut |_| true).expect("the work has no errors");
 }
 
 /// Sets the limits above which [`reduce`] scales a scenario down. Limits below the defaults are ignored here and only

@@ -7,23 +7,29 @@
 mod conditions;
 pub(crate) mod disturbances;
 mod pauses;
+mod runner;
 mod sizing;
 mod state;
+mod stored_sizes;
 mod transfers;
 mod window;
 
 use std::cmp::Reverse;
 
-use collections::StableSort;
-use history::{Seconds, SendOutcome};
+use collections::{SortedMap, StableSort};
+use history::Seconds;
+use report::RunResult;
 use report::reduced::{self, FullSize, FullSizeWindow, Pace, Period, RecordBytes, Trend};
-use report::{RunResult, Verdict};
-use scenario::{Metric, PhaseRate, ScaleChoice, Scenario, When};
+use scenario::{Metric, PhaseRate, Ramp, ScaleChoice, Scenario, When};
 
-use crate::outcome::{Finished, RunError};
+use crate::outcome::Finished;
 use pauses::Pauses;
+pub use runner::InParallel;
+pub(crate) use runner::{Stop, WindowRunner};
 use sizing::Sizing;
 use state::{State, StatePeriod, States, follows_phases};
+pub use stored_sizes::StoredSize;
+pub(crate) use stored_sizes::{measure_stored_sizes, stored_sizes};
 use window::{LIGHT_PHASE, Layout};
 
 /// This many states get a window even if the budget is used up.
@@ -50,67 +56,8 @@ const UNCERTAIN_RECORDS: f64 = 4.0;
 /// A `sustainable` phase stays at about this share of the highest throughput.
 const SUSTAINABLE_SHARE: f64 = 0.95;
 
-/// Why the windows were not completed.
-pub(crate) enum Stop {
-    /// The scenario of a window that failed a check.
-    Violation {
-        state: String,
-        window: Box<Scenario>,
-    },
-    Interrupted,
-    Error(RunError),
-}
-
-type RunWindow<'a> = &'a mut dyn FnMut(&Scenario) -> Result<Finished, RunError>;
-
-/// Runs a window, and stops if it was interrupted or has failed a check.
-fn run_checked(window: Scenario, state: &str, run_window: RunWindow<'_>) -> Result<Finished, Stop> {
-    let finished = run_window(&window).map_err(Stop::Error)?;
-    if finished.result.findings.was_interrupted {
-        return Err(Stop::Interrupted);
-    }
-    if finished.result.verdict() >= Verdict::Safety {
-        return Err(Stop::Violation { state: state.to_owned(), window: Box::new(window) });
-    }
-    Ok(finished)
-}
-
-/// Measures how much space the records of `plan` take in the logs, where that is not known, and notes it in `scenario`.
-pub(crate) fn measure_stored_sizes(
-    plan: &Scenario,
-    scenario: &mut Scenario,
-    run_window: RunWindow<'_>,
-) -> Result<(), Stop> {
-    let names = plan.topics_of_unknown_size();
-    if names.is_empty() {
-        return Ok(());
-    }
-
-    let state = State::typical(plan);
-    let window = window::build(plan, &state, &Sizing::of(plan, &state).shortest_layout());
-    let Finished { evidence, volumes, .. } = run_checked(window, &state.describe(plan), run_window)?;
-    let sampled_ns = volumes.samples.last().map_or(0, |(at_ns, _)| *at_ns);
-    for topic in plan.topics.iter().filter(|topic| names.contains(&topic.name.value)) {
-        let name = &topic.name.value;
-        let mut records = 0;
-        let mut value_bytes = 0;
-        for send in evidence.history.sends.iter().filter(|send| send.partition.topic == **name) {
-            if matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns <= sampled_ns {
-                records += 1;
-                value_bytes += u64::from(send.size);
-            }
-        }
-        if records > 0
-            && let Some(log_bytes) = volumes.logs.get(name)
-        {
-            scenario.set_stored_size(name, records, value_bytes, log_bytes / u64::from(topic.replicas.value));
-        }
-    }
-    Ok(())
-}
-
 /// Runs the windows that a timeline needs.
-pub(crate) fn run_windows(timeline: &Finished, run_window: RunWindow<'_>) -> Result<FullSize, Stop> {
+pub(crate) fn run_windows(timeline: &Finished, runner: WindowRunner<'_>) -> Result<FullSize, Stop> {
     let scenario = &timeline.plan;
     let result = &timeline.result;
     let States { mut states, periods } = States::find(scenario, result, &conditions::find(timeline));
@@ -122,19 +69,17 @@ pub(crate) fn run_windows(timeline: &Finished, run_window: RunWindow<'_>) -> Res
 
     let budget_s = Seconds(scenario.scale.budget).as_f64().max(MIN_BUDGET_S);
     let chosen = choose(scenario, &states, &find_needed(timeline, &states, &periods), budget_s);
-    let mut runner = Runner {
+    let mut measurer = Measurer {
         scenario,
         timeline: result,
-        run_window,
+        runner,
         budget_s: LOAD_SHARE * budget_s / chosen.len().max(1) as f64,
         spare_s: budget_s,
         capacity_per_s: None,
     };
     let mut full_size =
         FullSize { disturbances: disturbances::find(&timeline.evidence.milestones), ..FullSize::default() };
-    for index in &chosen {
-        full_size.windows.push(runner.measure(&states[*index])?);
-    }
+    full_size.windows = measurer.measure(&Vec::from_iter(chosen.iter().map(|index| &states[*index])))?;
     full_size.record_bytes = compare_record_bytes(timeline, &states, &periods, &chosen, &full_size.windows);
 
     for period in periods {
@@ -248,10 +193,19 @@ fn choose(scenario: &Scenario, states: &[State], is_needed: &[bool], budget_s: f
     chosen
 }
 
-struct Runner<'a, 'r> {
+/// A state whose window has yet to run, or to run again.
+struct Attempt<'a> {
+    /// The place of the window in the result.
+    index: usize,
+    state: &'a State,
+    sizing: Sizing,
+    rate: Option<PhaseRate>,
+}
+
+struct Measurer<'a, 'r> {
     scenario: &'a Scenario,
     timeline: &'a RunResult,
-    run_window: RunWindow<'r>,
+    runner: WindowRunner<'r>,
     /// For the load of one window.
     budget_s: f64,
     /// What is left for repeating windows that are not stable.
@@ -260,48 +214,83 @@ struct Runner<'a, 'r> {
     capacity_per_s: Option<f64>,
 }
 
-impl Runner<'_, '_> {
-    fn measure(&mut self, state: &State) -> Result<FullSizeWindow, Stop> {
-        let mut sizing = Sizing::of(self.scenario, state);
-        let fixed = |per_second: f64| PhaseRate::Fixed((per_second * 1e3) as u64);
-        let rate = match state.open_rate {
-            Some(PhaseRate::Ramp(ramp)) => {
-                let phase = &self.scenario.phases[state.phase];
-                let scaled = self.timeline.measurements.measured.ramps.iter().find(|row| row.phase == phase.name.value);
-                let saturated = scaled.and_then(|row| row.saturated_per_s);
-                let last_rate = saturated.map_or(ramp.to, |rate| ramp.after((rate * 1e3) as u64));
-                let layout = sizing.ramp_layout(self.budget_s, ramp, phase.length, last_rate);
-                let window = self.run(state, &layout, Pace::Ramp)?;
-                self.capacity_per_s = window.result.measurements.measured.ramps.last().map(|row| row.capacity_per_s);
-                return Ok(window);
+impl Measurer<'_, '_> {
+    /// Returns a window for each state. The windows of one round do not depend on each other, and the next round
+    /// repeats those that were too short.
+    fn measure(&mut self, states: &[&State]) -> Result<Vec<FullSizeWindow>, Stop> {
+        let mut windows = SortedMap::new();
+        let mut round = Vec::new();
+        for (index, state) in states.iter().enumerate() {
+            let sizing = Sizing::of(self.scenario, state);
+            if let Some(PhaseRate::Ramp(ramp)) = state.open_rate {
+                windows.insert(index, self.measure_ramp(state, &sizing, ramp)?);
+            } else {
+                round.push(Attempt { index, state, sizing, rate: self.find_rate(state)? });
             }
+        }
+
+        let mut is_first_round = true;
+        while !round.is_empty() {
+            let layouts = Vec::from_iter(round.iter().map(|it| (it.state, it.sizing.layout(self.budget_s, it.rate))));
+            let finished = self.run(&layouts)?;
+            for ((attempt, (_, layout)), window) in std::mem::take(&mut round).into_iter().zip(layouts).zip(finished) {
+                match self.lengthen(&attempt, &layout, &window, is_first_round) {
+                    Some(sizing) => round.push(Attempt { sizing, ..attempt }),
+                    None => _ = windows.insert(attempt.index, window),
+                }
+            }
+            is_first_round = false;
+        }
+        Ok(windows.into_iter().map(|(_, window)| window).collect())
+    }
+
+    fn measure_ramp(&mut self, state: &State, sizing: &Sizing, ramp: Ramp) -> Result<FullSizeWindow, Stop> {
+        let phase = &self.scenario.phases[state.phase];
+        let scaled = self.timeline.measurements.measured.ramps.iter().find(|row| row.phase == phase.name.value);
+        let saturated = scaled.and_then(|row| row.saturated_per_s);
+        let last_rate = saturated.map_or(ramp.to, |rate| ramp.after((rate * 1e3) as u64));
+
+        let window = self.run(&[(state, sizing.ramp_layout(self.budget_s, ramp, phase.length, last_rate))])?.remove(0);
+        self.capacity_per_s = window.result.measurements.measured.ramps.last().map(|row| row.capacity_per_s);
+        Ok(window)
+    }
+
+    /// The rate of a state whose phase leaves the rate to the cluster.
+    fn find_rate(&mut self, state: &State) -> Result<Option<PhaseRate>, Stop> {
+        let fixed = |per_second: f64| PhaseRate::Fixed((per_second * 1e3) as u64);
+        Ok(match state.open_rate {
             Some(PhaseRate::OfCapacity(hundredths)) => {
                 self.capacity_per_s.map(|it| fixed(it * hundredths as f64 / 1e4))
             }
             // The search for the rate would take longer than the window.
             Some(PhaseRate::Sustainable) => {
-                let closed = self.measure(&State { open_rate: Some(PhaseRate::Max), ..state.clone() })?;
-                Some(fixed(SUSTAINABLE_SHARE * self.delivered_rate(&closed)))
+                let closed = self.measure(&[&State { open_rate: Some(PhaseRate::Max), ..state.clone() }])?;
+                Some(fixed(SUSTAINABLE_SHARE * self.delivered_rate(&closed[0])))
             }
             rate => rate,
-        };
-        let pace = if rate.is_some() { Pace::Capacity } else { Pace::Given };
-        let mut is_first = true;
-        loop {
-            let layout = sizing.layout(self.budget_s, rate);
-            let window = self.run(state, &layout, pace)?;
-            let latency_ns = window.rows().map(|row| row.latency.p50_us * 1_000).max().unwrap_or(0);
+        })
+    }
 
-            // An overload changes every later result, so a longer window must confirm it, whatever that costs.
-            let needs_confirmation =
-                std::mem::take(&mut is_first) && layout.window_ns < CONVINCING_WINDOW_NS && window.shows_backlog();
-            let budget_s = if needs_confirmation { MAX_BUDGETS_PER_WINDOW * sizing.min_cost() } else { 0.0 };
-            match sizing.lengthened(&layout, latency_ns, self.spare_s.max(budget_s), state.length_ns) {
-                Some(longer) if needs_confirmation || window.trend() != Trend::Stable => sizing = longer,
-                _ => return Ok(window),
-            }
-            self.spare_s -= sizing.min_cost();
+    /// The sizing of a longer window, if one is needed and the budget allows it.
+    fn lengthen(
+        &mut self,
+        attempt: &Attempt<'_>,
+        layout: &Layout,
+        window: &FullSizeWindow,
+        is_first: bool,
+    ) -> Option<Sizing> {
+        // An overload changes every later result, so a longer window must confirm it, whatever that costs.
+        let needs_confirmation = is_first && layout.window_ns < CONVINCING_WINDOW_NS && window.shows_backlog();
+        if !needs_confirmation && window.trend() == Trend::Stable {
+            return None;
         }
+
+        let latency_ns = window.rows().map(|row| row.latency.p50_us * 1_000).max().unwrap_or(0);
+        let budget_s = if needs_confirmation { MAX_BUDGETS_PER_WINDOW * attempt.sizing.min_cost() } else { 0.0 };
+        let longer =
+            attempt.sizing.lengthened(layout, latency_ns, self.spare_s.max(budget_s), attempt.state.length_ns)?;
+        self.spare_s -= longer.min_cost();
+        Some(longer)
     }
 
     /// The records per second that were both acknowledged and consumed, of the loads with `rate = "phase"`.
@@ -310,19 +299,35 @@ impl Runner<'_, '_> {
         loads.map(|load| window.delivered_per_s(&load.name.value)).sum()
     }
 
-    fn run(&mut self, state: &State, layout: &Layout, pace: Pace) -> Result<FullSizeWindow, Stop> {
-        let window = window::build(self.scenario, state, layout);
-        let has_transfer = !state.transfers().is_empty();
-        let state = state.describe(self.scenario);
-        let light_loads = window.loads.iter().zip(&layout.is_light).filter(|(_, is_light)| **is_light);
-        let light_loads = light_loads.map(|(load, _)| load.name.value.clone()).collect();
-        let Finished { result, samples, .. } = run_checked(window, &state, self.run_window)?;
-
-        let time = result.measurements.windows.iter().find(|it| it.measured).map_or(0..0, |it| it.start_ns..it.end_ns);
-        let light = result.measurements.windows.iter().find(|phase| phase.name == LIGHT_PHASE);
-        let light_from_ns = light.map_or(time.start, |phase| phase.start_ns + layout.light_ns / 3);
-        let weigh = |pauses: &Pauses| pauses.weigh(&result, layout.window_ns, time.end, layout.latency_ns);
-        let pauses = layout.pauses.as_ref().map(weigh).unwrap_or_default();
-        Ok(FullSizeWindow { state, pace, result, samples, time, light_loads, light_from_ns, pauses, has_transfer })
+    fn run(&mut self, layouts: &[(&State, Layout)]) -> Result<Vec<FullSizeWindow>, Stop> {
+        let scenario = self.scenario;
+        let plans =
+            layouts.iter().map(|(state, layout)| (state.describe(scenario), window::build(scenario, state, layout)));
+        self.runner.run_all(&Vec::from_iter(plans), &|index, finished| {
+            let (state, layout) = &layouts[index];
+            summarize(scenario, state, layout, finished)
+        })
     }
+}
+
+/// Keeps what the report needs of the run of a window.
+fn summarize(scenario: &Scenario, state: &State, layout: &Layout, finished: Finished) -> FullSizeWindow {
+    let Finished { plan, result, samples, .. } = finished;
+    let pace = match (state.open_rate, layout.rate) {
+        (Some(PhaseRate::Ramp(_)), _) => Pace::Ramp,
+        (_, Some(_)) => Pace::Capacity,
+        (_, None) => Pace::Given,
+    };
+    let light_loads = plan.loads.iter().zip(&layout.is_light).filter(|(_, is_light)| **is_light);
+    let light_loads = light_loads.map(|(load, _)| load.name.value.clone()).collect();
+
+    let time = result.measurements.windows.iter().find(|it| it.measured).map_or(0..0, |it| it.start_ns..it.end_ns);
+    let light = result.measurements.windows.iter().find(|phase| phase.name == LIGHT_PHASE);
+    let light_from_ns = light.map_or(time.start, |phase| phase.start_ns + layout.light_ns / 3);
+    let weigh = |pauses: &Pauses| pauses.weigh(&result, layout.window_ns, time.end, layout.latency_ns);
+    let pauses = layout.pauses.as_ref().map(weigh).unwrap_or_default();
+
+    let has_transfer = !state.transfers().is_empty();
+    let state = state.describe(scenario);
+    FullSizeWindow { state, pace, result, samples, time, light_loads, light_from_ns, pauses, has_transfer }
 }

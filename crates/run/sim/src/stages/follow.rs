@@ -48,7 +48,7 @@ pub(super) fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailF
                 watch.before_deletion(host.0, files);
             }
             watch.survey(&world, event);
-            fail_fast.examine(&mut watch);
+            fail_fast.examine(&mut watch, event.at);
         }
     }));
     world.on_fact(Box::new({

@@ -358,7 +358,7 @@ impl Stage<'_> {
         let lines = lock(&self.watch).take_trace();
         Trace {
             lines,
-            checkpoints: self.world.checkpoints().iter().map(|checkpoint| checkpoint.hash).collect(),
+            checkpoints: self.world.checkpoints(),
             recorded: self.world.recorded().iter().map(|event| Recorded::of(event, &self.world)).collect(),
             situations,
         }

@@ -19,6 +19,7 @@ use world::{Tape, World};
 use crate::control::Function;
 use crate::control::queue::CommandQueue;
 use crate::evidence::{self, Detail};
+use crate::fail_fast::FailFast;
 use crate::outcome::Options;
 use crate::programs;
 use crate::traced::TracedCluster;
@@ -42,7 +43,7 @@ pub(super) struct Participants<'a> {
     pub function: Option<Function<'a>>,
     /// Whether the correct loads are evaluated as if they were programs.
     pub checks_loads: bool,
-    pub is_interrupted: Option<fn() -> bool>,
+    pub fail_fast: FailFast,
 }
 
 /// Carries a scenario out in a new world.
@@ -54,9 +55,9 @@ pub(super) async fn carry_out(
     participants: Participants<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<UnmeasuredRun, BadConfiguration> {
-    let Participants { bridge, traced, commands, function, checks_loads, is_interrupted } = participants;
+    let Participants { bridge, traced, commands, function, checks_loads, fail_fast } = participants;
     let traffic = programs::judge::traffic(scenario, bridge.as_ref(), checks_loads);
-    let mut stage = Stage::build(&world, scenario, options, bridge, traced, is_interrupted, progress)?;
+    let mut stage = Stage::build(&world, scenario, options, bridge, traced, fail_fast.clone(), progress)?;
     if let Some(commands) = commands {
         stage.is_served = commands.verdict.is_some() && commands.bridge.is_some();
         stage.driver.take_commands(commands);
@@ -79,7 +80,6 @@ pub(super) async fn carry_out(
     let formed = stage.form().await;
     let loads_end = stage.play(formed, function).await;
     lock(&stage.watch).guards.have_loads_ended = true;
-    let fail_fast = stage.fail_fast.clone();
     let is_over = loads_end.stopped || loads_end.has_no_cluster && stage.has_traced_nodes();
     let ended = if is_over { None } else { fail_fast.unless_failed(stage.end()).await };
     let ended = ended.unwrap_or_else(|| stage.stop());

@@ -49,7 +49,7 @@ impl<'a> Stage<'a> {
         options: &Options,
         bridge: Option<Bridge>,
         traced: Option<TracedCluster>,
-        is_interrupted: Option<fn() -> bool>,
+        fail_fast: FailFast,
         progress: &'a mut dyn FnMut(u64),
     ) -> Result<Self, BadConfiguration> {
         if let Some(window) = &options.record {
@@ -89,7 +89,6 @@ impl<'a> Stage<'a> {
             let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
             watched().programs.records = Some(ProgramRecords::new(own.collect()));
         }
-        let fail_fast = FailFast::new(scenario, is_interrupted);
         let partitions = if scenario.needs_cluster() {
             scenario.workload_partitions()
         } else {

@@ -274,6 +274,16 @@ fn survive_tells_hosts_from_racks_and_its_report_repeats() {
 }
 
 #[test]
+fn survive_can_test_only_the_zones() {
+    let workdir = workdir();
+    let printed = workdir.run("survive small.toml --zones --fault kill", 0, "ONE RACK CAN STOP IT");
+    assert!(!printed.contains("One host"), "{printed}");
+    workdir.write("three.toml", &workdir.read("small.toml").replace(r#"["b1", "b2"]"#, r#"["b1"], east = ["b2"]"#));
+    workdir.run("survive three.toml --zones --fault kill", 0, "SURVIVES THE LOSS OF ANY ONE RACK");
+    workdir.run("survive --zones", 2, "--zones needs hosts in zones");
+}
+
+#[test]
 fn survive_refuses_a_cluster_that_does_not_serve_without_a_failure() {
     for (set, what) in [
         (r#"topics.orders.config."max.message.bytes"=50"#, "`max.message.bytes` is 50"),
@@ -386,4 +396,25 @@ fn a_calibrated_profile_is_compared_with_real_brokers() {
         ["", folder(&printed)].into_iter().flat_map(|folder| std::fs::read_dir(workdir.path(folder)).unwrap());
     assert!(left.all(|entry| !entry.unwrap().file_name().to_string_lossy().contains("scratch")));
     workdir.run("bench clock-jump --target local", 2, "this command supports only `kill`");
+}
+
+#[test]
+fn the_utilization_of_each_broker_agrees_with_arithmetic_and_its_plot_has_the_slo() {
+    let workdir = workdir();
+    // The followers receive 1 MB/s, and the leader sends twice as much. A NIC carries 2.5 MB/s.
+    let sets = "--set hardware.profile=nvme-plp --set hardware.nic.mbit_s=20 --set load.writers.record=10kB \
+                --set topics.orders.partitions=1 --set expect.slo=['network-utilization<=90%'] \
+                --set timeline.faults=[{at='steady+1s',pause='b2',for='1ms'}]";
+    workdir.run(&format!("run small.toml --seed 1 --out . {sets}"), 0, "PASS");
+    let metrics = &workdir.json("latest/result.json")["metrics"];
+    let peak = |broker| metrics[format!("network-utilization({broker})")]["value"].as_f64().unwrap() as u64;
+    let mut peaks = ["b1", "b2", "b3"].map(peak);
+    peaks.sort_unstable();
+    assert!(matches!(peaks, [39..45, 39..45, 79..89]), "{peaks:?}");
+    assert!(workdir.read("latest/broker-usage.csv").contains(",disk_utilization_percent,"));
+
+    workdir.run(&format!("run small.toml --seed 1 {}", sets.replace("90%", "60%")), 3, "busy broker: the network-util");
+
+    let svg = workdir.run("plot latest --series network-utilization -o -", 0, "SLO network-utilization");
+    assert!(["\nb1\n", "\nb3\n", "pause b2"].iter().all(|text| svg.contains(text)), "{svg}");
 }

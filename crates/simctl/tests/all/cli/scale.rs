@@ -125,3 +125,22 @@ expect.slo = ["reassignment-time >= 850s", "reassignment-time <= 1100s"]
     workdir.write("mails.toml", scenario);
     workdir.run("run mails.toml --seed 1", 0, "2 SLOs met");
 }
+
+#[test]
+fn windows_give_the_same_result_side_by_side_and_their_cpu_utilization_to_the_timeline() {
+    let workdir = workdir_with(KILL, r#""p50 <= 50ms""#);
+    let options = "--set scale.records=5 --set timeline.phases.steady.for=50s --set hardware.profile=kafka \
+                   --set hardware.cpu.cores=1";
+    let parallel = result_of(&workdir, options, 0);
+    assert!(parallel["reduction"]["windows"].as_array().unwrap().len() > 1);
+    // The runs of a sweep have only one thread.
+    workdir.run(&format!("run mails.toml --seed 1 --one-of-many --keep --out serial {options}"), 0, "");
+    assert_eq!(parallel, workdir.json("serial/mails/1/result.json"));
+
+    let cpu = |broker: &str| {
+        let samples =
+            parallel["operations"]["brokers"]["values"][broker]["cpu_utilization_percent"].as_array().unwrap();
+        samples.last().unwrap().as_u64().unwrap()
+    };
+    assert!(cpu("b1") > 0 && cpu("b2") == 0, "{} {}", cpu("b1"), cpu("b2"));
+}

@@ -165,3 +165,39 @@ fn fail_fast_stops_at_the_first_wrong_step_and_leaves_a_sound_run_alone() {
     let later = result(&format!("--plant hw_under_min_isr {fast} {allowed}"), 1);
     assert!(later["virtual_ns"].as_u64().unwrap() > step(&whole));
 }
+
+#[test]
+fn a_question_about_a_stored_run_replays_only_its_beginning_and_has_the_same_answer() {
+    let workdir = Workdir::new();
+    let scenario = r#"schema = 2
+name = "long"
+about = "A leader is paused, and later one is killed."
+cluster = { brokers = 3, controllers = 1, timers = "fast" }
+topics.orders = { partitions = 1, replicas = 3 }
+load.writers = { produce = "orders", rate = "100/s" }
+load.readers = { consume = "orders", group = "late" }
+timeline.phases = [{ name = "one", for = "5s", pause = ["readers"] }, { name = "two", for = "9s", resume = ["readers"] }]
+timeline.faults = [
+  { at = "one+1s", pause = "leader(orders/0)", for = "800ms" },
+  { at = "two+1s", kill = "leader(orders/0)", restart_after = "3s" },
+]
+expect.slo = ["errors == 0"]
+"#;
+    workdir.write("long.toml", scenario);
+    workdir.run("run long.toml --seed 1 --out .", 0, "PASS");
+    let token = workdir.read("latest/token.txt");
+
+    let events = |printed: String| printed.split_once("PASS").unwrap().0.to_owned();
+    let partial = workdir.run("replay latest --around 3s --trace net", 0, "replayed up to 3.");
+    assert_eq!(events(partial), events(workdir.run(&format!("replay {token} --around 3s --trace net"), 0, "again")));
+    for question in ["--slowest outage", "--slowest outage --phase one", "--slowest rebalance", "--phase one", ""] {
+        let answer = |run: &str| workdir.run(&format!("why {run} {question} --format json"), 0, "length_ns");
+        assert_eq!(answer("latest"), answer(&token), "{question}");
+    }
+
+    let checkpoints = workdir.read("latest/checkpoints.txt");
+    let other = checkpoints.lines().map(|line| format!("{} {:032}\n", line.rsplit_once(' ').unwrap().0, 0));
+    workdir.write("latest/checkpoints.txt", &String::from_iter(other));
+    workdir.run("replay latest --around 3s", 5, "the trace differs before 3.");
+    workdir.run("why latest --slowest outage", 0, "the trace differs before");
+}

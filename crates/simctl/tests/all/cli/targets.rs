@@ -87,7 +87,10 @@ expect.reach = ["leader_changed(orders/0)"]"#;
         let entries = std::fs::read_dir(workdir.path(&format!("results/runs/t/{name}"))).unwrap();
         entries.map(|entry| entry.unwrap().file_name()).collect::<std::collections::BTreeSet<_>>()
     };
-    assert_eq!(files("1").difference(&files("1-local")).collect::<Vec<_>>(), ["resources.csv", "token.txt"]);
+    assert_eq!(
+        files("1").difference(&files("1-local")).collect::<Vec<_>>(),
+        ["checkpoints.txt", "resources.csv", "token.txt"]
+    );
     let result = workdir.json("results/runs/t/1-local/result.json");
     assert!(result["measured"]["faults"].as_array().unwrap().iter().all(|fault| fault["hits"] != 0));
     let outcome = |id: &str| &result["checks"].as_array().unwrap().iter().find(|it| it["id"] == id).unwrap()["outcome"];
