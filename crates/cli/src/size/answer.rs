@@ -4,12 +4,14 @@ use std::io;
 
 use protocol::run_time::nanos;
 use report::document::{Block, Content, Document, Tone};
+use report::measure::bottleneck::Bottleneck;
 use report::{Verdict, duration};
 use scenario::Slo;
 use wording::counted;
 
 use super::obstacle::Obstacle;
 use super::pace::Pace;
+use super::range::{Floor, SizeRange};
 use super::run::Worst;
 use super::subject::Subject;
 use super::trial::{Outcome, SurgeRun, Trial, deciding_run, slowest};
@@ -21,7 +23,7 @@ pub fn add(
     subject: &Subject,
     slos: &[Slo],
     trials: &[Trial],
-    why_not_less: Option<String>,
+    range: &SizeRange,
     obstacle: Option<&Obstacle>,
 ) -> Result<u8, CommandError> {
     if let Some(broken) = trials.iter().find(|trial| trial.outcome() == Outcome::Unsafe) {
@@ -67,8 +69,11 @@ pub fn add(
         document.add(Block::sentence(describe_trial(subject, slos, trial)?));
     }
 
+    if let (Subject::Brokers, Some(enough)) = (subject, enough) {
+        document.add_sentences(name_deciding_resource(range, below.last(), enough));
+    }
     if below.is_empty()
-        && let Some(why) = why_not_less
+        && let Floor::Validity(why) = &range.floor
     {
         document.add(Block::sentence(format!("A smaller number is not valid: {}.", why.replace('`', ""))));
     }
@@ -78,8 +83,30 @@ pub fn add(
         document.add_sentences(hint_at_other_consumers(subject));
         document.add(Block::sentence(suggest_next_step(subject)));
     }
-    document.add_sentences(describe_untried(subject, &trials[..trials.len().min(below.len() + 1)]));
+    document.add_sentences(describe_untried(subject, range.step, &trials[..trials.len().min(below.len() + 1)]));
     Ok(code.exit_code())
+}
+
+/// Names what keeps the number of brokers from being smaller. `smaller` is the largest number that was not enough.
+fn name_deciding_resource(range: &SizeRange, smaller: Option<&Trial>, enough: &Trial) -> Option<String> {
+    let busiest = |trial: &Trial| {
+        let all = Vec::from_iter(trial.runs.iter().filter_map(|run| run.bottleneck.clone()));
+        Bottleneck::worst(&all).cloned()
+    };
+    let describe = |it: Bottleneck| format!(" With {}, the busiest is {}.", enough.size.count, it.describe());
+    let of_answer = busiest(enough).map(describe).unwrap_or_default();
+
+    let Some(smaller) = smaller else {
+        return Some(match range.floor {
+            Floor::Storage => format!("Storage decides: fewer brokers cannot hold the retained records.{of_answer}"),
+            Floor::Validity(_) | Floor::One => format!("No resource decides: this is the smallest number.{of_answer}"),
+        });
+    };
+    let count = counted(smaller.size.count, "broker");
+    Some(match busiest(smaller)? {
+        limit if limit.is_saturated => format!("What decides is {} with {count}.{of_answer}", limit.describe()),
+        busiest => format!("No resource is saturated with {count}; the busiest is {}.", busiest.describe()),
+    })
 }
 
 /// Adds the number of real brokers, if each simulated broker represents `each` real ones.
@@ -105,7 +132,7 @@ fn describe_trial(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<
     let run = deciding_run(&trial.runs);
     let mut text = match outcome {
         Outcome::Met => {
-            let down = if has_down { ", also while one broker is down" } else { "" };
+            let down = if has_down { format!(", also while one {} is down", trial.down) } else { String::new() };
             let pace = match slowest(&trial.surges) {
                 Some(surge) => describe_surge(surge)?,
                 None => "Sustained throughput was not checked, because no producer has a steady rate.".to_owned(),
@@ -114,7 +141,7 @@ fn describe_trial(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<
         }
         Outcome::Missed => {
             let is_down = has_down && Outcome::of_all(&trial.runs[..trial.all_up_runs]) == Outcome::Met;
-            let down = if is_down { ", only while one broker is down" } else { "" };
+            let down = if is_down { format!(", only while one {} is down", trial.down) } else { String::new() };
             let mut missed = Vec::new();
             for (index, slo) in slos.iter().enumerate() {
                 if let Some(worst) = Worst::of(&trial.runs, index, slo)
@@ -147,7 +174,7 @@ fn describe_surge(surge: &SurgeRun) -> io::Result<String> {
     let Some(it) = surge.measurement else {
         return Ok(format!("Sustained throughput could not be measured. See {}", surge.finished.save_for_rerun()?));
     };
-    let down = if surge.is_down { " while one broker is down" } else { "" };
+    let down = surge.down.map(|what| format!(" while one {what} is down")).unwrap_or_default();
     let length = duration(nanos(it.length));
     let took = format!("{length} of traffic is processed in {}{down}", it.all.show());
     let mut text = match it.pace() {
@@ -261,16 +288,16 @@ fn suggest_next_step(subject: &Subject) -> String {
 }
 
 /// Lists the numbers between these trials that were not tried.
-fn describe_untried(subject: &Subject, trials: &[Trial]) -> Option<String> {
+fn describe_untried(subject: &Subject, step: u32, trials: &[Trial]) -> Option<String> {
     let mut gaps = Vec::new();
     // Only the search for consumers can start above the smallest valid number.
     let mut from = if subject.load().is_some() { 1 } else { trials.first()?.size.count };
     for trial in trials {
-        let to = trial.size.count - 1;
+        let to = trial.size.count - step;
         if from <= to {
             gaps.push(if from == to { from.to_string() } else { format!("{from} to {to}") });
         }
-        from = trial.size.count + 1;
+        from = trial.size.count + step;
     }
     if gaps.is_empty() {
         return None;

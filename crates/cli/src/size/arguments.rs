@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use seed_search::seeds::Seeds;
 
 use crate::arguments::cluster::ClusterOptions;
-use crate::arguments::values::set;
+use crate::arguments::values::{set, size};
 use crate::shared::answers::batch::BatchArguments;
 
 /// What `simctl size` counts.
@@ -24,6 +24,7 @@ pub enum Resource {
   simctl size mine.toml --load scorers                 the consumers of [load.scorers]
   simctl size mine.toml --of partitions --topic clicks
   simctl size mine.toml --of brokers --broker-down     also while any one broker is down
+  simctl size mine.toml --zone-down --storage 16TB     brokers, also while any one zone is down
 
 A size is enough if every run meets the SLOs in `slo` of [expect], and the lag does not grow.
 Exit codes: 0 a size is enough, 1 an invariant was violated, 3 none is enough, 4 inconclusive.")]
@@ -43,6 +44,12 @@ pub struct SizeArguments {
     /// The SLOs must also be met while one broker is down
     #[arg(long)]
     pub broker_down: bool,
+    /// The SLOs must also be met while one zone (rack) is down
+    #[arg(long, alias = "rack-down", conflicts_with = "broker_down")]
+    pub zone_down: bool,
+    /// The space for logs on one broker; all retained records must fit
+    #[arg(long, value_name = "SIZE", value_parser = size)]
+    pub storage: Option<u64>,
     /// The largest number to try; by default 64, or 12 brokers
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub max: Option<u32>,
@@ -59,6 +66,11 @@ pub struct SizeArguments {
 }
 
 impl SizeArguments {
+    /// What is down in some of the runs, as a noun.
+    pub const fn down(&self) -> &'static str {
+        if self.zone_down { "zone" } else { "broker" }
+    }
+
     pub fn seeds(&self) -> Vec<u64> {
         self.seeds.as_ref().map_or_else(|| vec![1, 2, 3], |seeds| seeds.iter().collect())
     }

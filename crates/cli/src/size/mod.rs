@@ -12,8 +12,10 @@ mod obstacle;
 mod pace;
 mod planner;
 mod quota;
+mod range;
 mod run;
 mod search;
+mod storage;
 mod subject;
 mod surge;
 mod table;
@@ -25,7 +27,7 @@ use collections::StableSort;
 use local_machine::folder::marked;
 use local_machine::pool;
 use report::document::{Block, Document};
-use scenario::{Scenario, Severity};
+use scenario::Scenario;
 
 use crate::arguments::values::keys_of_sets;
 use crate::shared::answers::batch::{self, FinishedRun};
@@ -36,9 +38,11 @@ use crate::shared::load::load;
 use crate::shared::other_broker;
 use crate::shared::terminal::Terminal;
 use arguments::SizeArguments;
-use obstacle::{Miss, Obstacle, VOTERS};
+use obstacle::{Miss, Obstacle};
 use pace::Pace;
 use planner::Planner;
+use range::SizeRange;
+use storage::Storage;
 use subject::{Size, Subject};
 use trial::{Outcome, SurgeRun, Trial};
 
@@ -46,7 +50,7 @@ use trial::{Outcome, SurgeRun, Trial};
 const CLIENTS_MAX: u32 = 1_000;
 
 pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
-    let SizeArguments { file, sets, broker_down, max, batch, .. } = arguments;
+    let SizeArguments { file, sets, broker_down, zone_down, batch, .. } = arguments;
     let scenario = batch::accept_scenario(load(file, sets)?, terminal);
     other_broker::refuse_for_capacity(&scenario)?;
     refuse_unsizable(&scenario)?;
@@ -56,21 +60,34 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
         return Err(CommandError::Usage(format!("`{key}` is what this command varies; --max sets its limit")));
     }
 
-    let mark = [scenario.resolved(), format!("{key} {broker_down}")];
+    let mut mark = vec![scenario.resolved(), format!("{key} {broker_down}")];
+    mark.extend(zone_down.then(|| "zone".to_owned()));
+    mark.extend(arguments.storage.map(|bytes| bytes.to_string()));
     let out = batch::claim_folder(&batch.out, &marked(&format!("size-{}", scenario.name), &mark, None))?;
     let planner = Planner { arguments, subject: &subject, scenario: &scenario, out: out.clone() };
-    let most = max.unwrap_or(subject.most(own));
-    let (least, why_not_less) = smallest_valid_size(&planner, most.min(own.max(VOTERS)))?;
+    let storage = matches!(subject, Subject::Brokers).then(|| Storage::measure(&scenario)).transpose()?;
+    let range = SizeRange::of(&planner, own, storage.as_ref())?;
 
     // Each run that meets the SLOs is followed by a surge.
-    let count = 2 * planner.plan(Size::of(least))?.len();
+    let count = 2 * planner.plan(Size::of(range.least))?.len();
     let seconds = count as f64 * estimate::seconds_per_run(&scenario);
     let jobs = pool::jobs(batch.jobs).min(count / 2);
-    estimate::announce(&format!("about {count} runs for each {} count", subject.noun()), seconds, jobs, terminal);
+    estimate::announce_simulated(
+        &format!("about {count} runs for each {} count", subject.noun()),
+        seconds,
+        jobs,
+        terminal,
+    );
 
-    let mut search =
-        Search { planner, terminal, most, trials: Vec::new(), has_tried_instant: false, extra_runs: Vec::new() };
-    let obstacle = match search.run(least) {
+    let mut search = Search {
+        planner,
+        terminal,
+        range: &range,
+        trials: Vec::new(),
+        has_tried_instant: false,
+        extra_runs: Vec::new(),
+    };
+    let obstacle = match search.run() {
         Ok(()) | Err(Stop::Unsafe) => None,
         Err(Stop::Obstacle(obstacle)) => Some(*obstacle),
         Err(Stop::Error(error)) => return Err(error),
@@ -85,14 +102,21 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
     document.add_notes([format!("as written: {}", describe(&scenario)), batch::conditions(&scenario)]);
     if *broker_down {
         document.add(Block::note("one down: each broker in turn shuts down at the start"));
+    } else if *zone_down {
+        let note = "one down: the nodes of each zone in turn shut down at the start, in place of the scenario's own \
+                    faults of nodes; all clients stay up";
+        document.add(Block::note(note));
     }
     document.caption = report::chart::describe_scenario(&scenario);
 
     // A run that violated an invariant leaves the search without an answer.
     let mut code = 0;
     if !extra_runs.iter().chain(of_all.iter().map(|surge| &surge.finished)).any(FinishedRun::is_unsafe) {
-        code = answer::add(&mut document, &subject, &scenario.expect.slo, &trials, why_not_less, obstacle.as_ref())?;
-        if matches!(subject, Subject::Brokers) {
+        code = answer::add(&mut document, &subject, &scenario.expect.slo, &trials, &range, obstacle.as_ref())?;
+        if let Some(storage) = &storage {
+            let enough = trials.iter().find(|trial| trial.outcome() == Outcome::Met);
+            let brokers = enough.map(|trial| u64::from(trial.size.count) * scenario.scale.brokers);
+            document.add_sentences(brokers.into_iter().flat_map(|brokers| storage.describe(brokers)));
             answer::add_real_brokers(&mut document, &trials, scenario.scale.brokers);
             if scenario.topics.iter().any(|topic| scenario.assignment(&topic.name.value).is_some()) {
                 document
@@ -136,20 +160,6 @@ fn refuse_unsizable(scenario: &Scenario) -> Result<(), CommandError> {
     Err(CommandError::Usage(why.to_owned()))
 }
 
-/// The smallest number up to `most` that gives a valid scenario, and the error that the next smaller number gives.
-fn smallest_valid_size(planner: &Planner<'_>, most: u32) -> Result<(u32, Option<String>), CommandError> {
-    let mut why = None;
-    for count in 1..most {
-        match planner.plan(Size::of(count)) {
-            Err(CommandError::Rejected(it)) => {
-                why = it.problems.list.into_iter().find(|it| it.severity == Severity::Error).map(|it| it.title);
-            }
-            other => return other.map(|_| (count, why)),
-        }
-    }
-    Ok((most, why))
-}
-
 /// Why a search ends early.
 enum Stop {
     /// A run violated an invariant, which says nothing about the size.
@@ -168,8 +178,7 @@ impl From<CommandError> for Stop {
 struct Search<'a> {
     planner: Planner<'a>,
     terminal: &'a mut Terminal,
-    /// The largest number to try.
-    most: u32,
+    range: &'a SizeRange,
     trials: Vec<Trial>,
     /// Whether [`Self::try_instant`] was already called.
     has_tried_instant: bool,
@@ -178,9 +187,9 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Tries sizes from `least` upwards until one is enough.
-    fn run(&mut self, least: u32) -> Result<(), Stop> {
-        let most = self.most;
+    /// Tries the sizes of the range until one is enough.
+    fn run(&mut self) -> Result<(), Stop> {
+        let SizeRange { least, most, .. } = *self.range;
         if let Subject::Consumers { max_share_members: Some(room), .. } = *self.planner.subject {
             return self.search_range(least..=most.min(room), false).map(drop);
         }
@@ -217,7 +226,10 @@ impl Search<'_> {
     /// Searches these numbers, and returns whether one is enough.
     fn search_range(&mut self, counts: RangeInclusive<u32>, adds_partitions: bool) -> Result<bool, Stop> {
         let guess = demand::estimate_size(self.planner.scenario, self.planner.subject);
-        let found = search::least(counts, guess, |count| self.try_size(Size { adds_partitions, count }))?;
+        let step = self.range.step;
+        let multiples = counts.start() / step..=counts.end() / step;
+        let try_multiple = |multiple| self.try_size(Size { adds_partitions, count: multiple * step });
+        let found = search::least(multiples, guess.div_ceil(step), try_multiple)?;
         Ok(found.is_some())
     }
 
@@ -226,7 +238,7 @@ impl Search<'_> {
         let planned = self.planner.plan(size)?;
         let runs = self.planner.run_until_decided(&planned, self.terminal)?;
         let all_up_runs = runs.len().min(self.planner.arguments.seeds().len());
-        let mut trial = Trial { size, runs, all_up_runs, surges: Vec::new() };
+        let mut trial = Trial { size, runs, all_up_runs, down: self.planner.arguments.down(), surges: Vec::new() };
         if trial.outcome() == Outcome::Met {
             trial.surges = self.planner.surges(&planned, self.terminal)?;
         }
@@ -261,7 +273,7 @@ impl Search<'_> {
 
         let Some(last) = self.trials.last() else { return Ok(None) };
         let Subject::Consumers { load, partitions, max_share_members, .. } = subject else {
-            let is_largest = last.size.count == self.most;
+            let is_largest = last.size.count == self.range.most;
             return Ok(Obstacle::of_outage(scenario, subject, &self.trials, is_largest).map_err(CommandError::from)?);
         };
         if last.surges.iter().any(|surge| surge.pace() == Some(Pace::WritersBehind)) {

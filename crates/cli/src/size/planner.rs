@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use protocol::run_time::nanos;
-use scenario::{Action, At, FaultLine, NodeTerm, ProcessAction, Requirement, Scenario, Spanned};
+use scenario::{Action, At, FaultKind, FaultLine, NodeTerm, ProcessAction, Requirement, Scenario, Spanned, When};
 use seed_search::child::ChildRun;
 
 use super::arguments::SizeArguments;
@@ -23,7 +23,7 @@ use crate::shared::error::CommandError;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 
-/// When the broker of `--broker-down` shuts down. Before that, the first clients make the cluster create
+/// When the nodes of `--broker-down` or `--zone-down` shut down. Before that, the first clients make the cluster create
 /// `__consumer_offsets` and `__transaction_state`, which needs a broker for each replica.
 const DOWN_FROM: Duration = Duration::from_millis(500);
 
@@ -33,8 +33,8 @@ pub struct PlannedRun {
     scenario: Scenario,
     /// The prefix of the run's file names.
     stem: String,
-    /// Whether one broker is down during the run.
-    is_down: bool,
+    /// `broker` or `zone`, if one is down during the run.
+    pub down: Option<&'static str>,
 }
 
 pub struct Planner<'a> {
@@ -46,9 +46,9 @@ pub struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    /// The runs of a size: one for each seed, and then those with a broker down.
+    /// The runs of a size: one for each seed, and then those with a broker or a zone down.
     pub fn plan(&self, size: Size) -> Result<Vec<PlannedRun>, CommandError> {
-        let SizeArguments { file, batch, broker_down, .. } = self.arguments;
+        let SizeArguments { file, batch, broker_down, zone_down, .. } = self.arguments;
         let mut sets = [self.arguments.sets.clone(), self.subject.sets(size)].concat();
         if matches!(self.subject, Subject::Brokers) {
             sets.extend(racks::spread_brokers(&self.scenario.cluster, size.count));
@@ -63,18 +63,32 @@ impl Planner<'_> {
         let mut planned = Vec::new();
         for &seed in &seeds {
             let child = ChildRun { sets: sets.clone(), ..ChildRun::new(file, seed, batch.timeout) };
-            planned.push(PlannedRun { child, scenario: scenario.clone(), stem: stem.clone(), is_down: false });
+            planned.push(PlannedRun { child, scenario: scenario.clone(), stem: stem.clone(), down: None });
         }
 
+        let mut failures = Vec::new();
         if *broker_down {
-            let hosts = scenario.cluster.broker_hosts();
-            // Use every seed and every broker at least once.
-            for (host, seed) in hosts.iter().cycle().zip(seeds.iter().cycle()).take(count.max(hosts.len())) {
-                let scenario = with_broker_down(&scenario, host)?;
-                let stem = format!("{stem}-without-{host}");
-                let child = self.child(&stem, &scenario, *seed);
-                planned.push(PlannedRun { child, scenario, stem, is_down: true });
+            for host in scenario.cluster.broker_hosts() {
+                failures.push((host.clone(), with_nodes_down(&scenario, &[host])?));
             }
+        } else if *zone_down {
+            let plain = without_node_faults(&scenario)?;
+            for (zone, hosts) in racks::with_brokers(&scenario.cluster) {
+                if !racks::keeps_quorum(&scenario.cluster, &hosts) {
+                    return Err(CommandError::Usage(format!(
+                        "the controller quorum does not survive the loss of the zone `{zone}`; spread it over three zones"
+                    )));
+                }
+                failures.push((format!("zone-of-{}", hosts[0]), with_nodes_down(&plain, &hosts)?));
+            }
+        }
+
+        // Use every seed and every failure at least once.
+        let pairs = failures.iter().cycle().zip(seeds.iter().cycle());
+        for ((name, scenario), seed) in pairs.take(count.max(failures.len())) {
+            let stem = format!("{stem}-without-{name}");
+            let child = self.child(&stem, scenario, *seed);
+            planned.push(PlannedRun { child, scenario: scenario.clone(), stem, down: Some(self.arguments.down()) });
         }
         Ok(planned)
     }
@@ -120,7 +134,7 @@ impl Planner<'_> {
         // The outages of two sizes can only be compared over the same seeds.
         let has_faults = !self.scenario.faults.is_empty() || self.scenario.chaos.is_some();
         let compares_outages = has_faults && self.subject.load().is_none();
-        if self.arguments.seeds.is_some() || self.arguments.broker_down || compares_outages {
+        if self.arguments.seeds.is_some() || planned.iter().any(|run| run.down.is_some()) || compares_outages {
             return self.run(planned, terminal);
         }
 
@@ -187,11 +201,11 @@ impl Planner<'_> {
                 measurement,
                 readers_behind: measurement.map(|it| it.readers_behind(result)).unwrap_or_default(),
                 throttled: measurement.and_then(|it| ThrottledUser::of(surge, &it, result)),
-                is_down: false,
+                down: None,
             }
         })?;
         for (run, planned) in runs.iter_mut().zip(planned) {
-            run.is_down = planned.is_down;
+            run.down = planned.down;
         }
         Ok(runs)
     }
@@ -206,13 +220,37 @@ impl Planner<'_> {
     }
 }
 
-/// The scenario with an additional fault: `host` shuts down at the start and stays down.
-fn with_broker_down(scenario: &Scenario, host: &str) -> Result<Scenario, CommandError> {
+/// A zone fails instead of the nodes that the scenario's own faults stop.
+fn without_node_faults(scenario: &Scenario) -> Result<Scenario, CommandError> {
+    let mut plan = scenario.clone();
+    plan.faults.retain(|fault| fault.action.downs().is_empty() && fault.action.kind() != FaultKind::Roll);
+    for slo in &plan.expect.slo {
+        if let When::After(label) = &slo.when
+            && plan.faults.iter().all(|fault| fault.label != label.value)
+        {
+            let why =
+                format!("--zone-down replaces the fault `{}`, so remove the SLO `{}`", label.value, slo.text.value);
+            return Err(CommandError::Usage(why));
+        }
+    }
+
+    // Such events and conditions may have needed those faults.
+    if plan.faults.len() < scenario.faults.len() {
+        plan.expect.reach.clear();
+        for phase in &mut plan.phases {
+            phase.pacing.until_rolled &= plan.faults.iter().any(|fault| phase.begins_roll(fault));
+        }
+    }
+    Ok(plan)
+}
+
+/// The scenario with an additional fault: `hosts` shut down at the start and stay down.
+fn with_nodes_down(scenario: &Scenario, hosts: &[String]) -> Result<Scenario, CommandError> {
     let mut plan = scenario.clone();
     for fault in &scenario.faults {
         plan.expect.allow.push(Requirement::Effect(&fault.label).allowance("its broker may be the one that is down"));
     }
-    let stop = ProcessAction::Stop(vec![Spanned::new(NodeTerm::Host(host.to_owned()), 0..0)]);
+    let stop = ProcessAction::Stop(hosts.iter().map(|host| Spanned::new(NodeTerm::Host(host.clone()), 0..0)).collect());
     let at = At::Absolute(nanos(DOWN_FROM));
     plan.faults.push(FaultLine::new(at, Action::Process(stop), "with-broker-down".to_owned()));
     Ok(cluster::read_generated(&plan.name, &plan.resolved(), &[], false)?.scenario)

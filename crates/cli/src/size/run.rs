@@ -1,5 +1,6 @@
 //! One run of the user's scenario, with details from its `result.json`: unrecovered faults, throttling and overload.
 
+use report::measure::bottleneck::Bottleneck;
 use report::{OverloadRow, StoredResult};
 use scenario::{Op, Slo};
 use seed_search::run_summary::SloResult;
@@ -14,6 +15,8 @@ pub struct Run {
     pub is_throttled: bool,
     /// What shows that the cluster was offered more than it can sustain.
     pub overload: Option<String>,
+    /// The most limiting resource of the nodes.
+    pub bottleneck: Option<Bottleneck>,
     /// The hosts that faults hit.
     pub faulted_hosts: Vec<String>,
 }
@@ -21,11 +24,13 @@ pub struct Run {
 impl Run {
     pub fn of(finished: FinishedRun, result: &StoredResult) -> Self {
         let faults = &result.measured.faults;
+        let of_nodes = result.usage.iter().flat_map(|usage| &usage.bottlenecks).filter(|it| !it.is_client);
         Self {
             finished,
             is_unrecovered: faults.iter().any(|row| row.recover_ns.is_none() && row.recover_after_ns.is_some()),
             is_throttled: result.usage.iter().flat_map(|usage| &usage.users).any(|user| user.throttled > 0),
             overload: describe_overload(result),
+            bottleneck: Bottleneck::worst(&Vec::from_iter(of_nodes.cloned())).cloned(),
             faulted_hosts: faults.iter().flat_map(|row| row.span.hosts.clone()).collect(),
         }
     }

@@ -62,7 +62,14 @@ impl Subject {
     /// The resource that the arguments select, and how many of them the scenario has as written.
     pub fn of(arguments: &SizeArguments, scenario: &Scenario) -> Result<(Self, u32), CommandError> {
         let SizeArguments { of, load, topic, .. } = arguments;
-        let usual = if topic.is_some() { Resource::Partitions } else { Resource::Consumers };
+        let usual = match (topic, load) {
+            (Some(_), _) => Resource::Partitions,
+            (None, None) if arguments.zone_down || arguments.storage.is_some() => Resource::Brokers,
+            (None, _) => Resource::Consumers,
+        };
+        if arguments.storage.is_some() && of.unwrap_or(usual) != Resource::Brokers {
+            return Err(CommandError::usage("--storage goes with --of brokers"));
+        }
         match (of.unwrap_or(usual), load.as_deref(), topic.as_deref()) {
             (Resource::Consumers, name, None) => Self::of_consumers(scenario, name),
             (Resource::Partitions, None, name) => {

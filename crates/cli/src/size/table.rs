@@ -29,7 +29,7 @@ pub fn add(document: &mut Document, subject: &Subject, slos: &[Slo], trials: &[T
     if matches!(subject, Subject::Consumers { .. }) {
         columns.push(("partitions", "The partition count of the consumed topic"));
     }
-    columns.push(("cluster", "Whether all brokers are up, or one is down"));
+    columns.push(("cluster", "Whether all brokers are up, or one broker or zone is down"));
     columns.push(("result", "The result of the worst run; click for its command"));
     columns.push(("passed", "The runs that met every SLO"));
     let texts = columns.len();
@@ -53,7 +53,11 @@ pub fn add(document: &mut Document, subject: &Subject, slos: &[Slo], trials: &[T
                 row.push(Cell::text(if trial.size.adds_partitions { trial.size.count } else { *partitions }));
             }
             row.push(Cell::text(cluster));
-            row.extend(result_cells(runs, slowest(trial.surges.iter().filter(|it| it.is_down == is_down)), slos)?);
+            row.extend(result_cells(
+                runs,
+                slowest(trial.surges.iter().filter(|it| it.down.is_some() == is_down)),
+                slos,
+            )?);
             table.rows.push(row);
         }
     }

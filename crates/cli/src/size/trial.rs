@@ -44,8 +44,8 @@ pub struct SurgeRun {
     /// The consumer groups that fell behind, and the workloads without a group that did.
     pub readers_behind: Vec<String>,
     pub throttled: Option<ThrottledUser>,
-    /// Whether one broker was down.
-    pub is_down: bool,
+    /// `broker` or `zone`, if one was down.
+    pub down: Option<&'static str>,
 }
 
 impl SurgeRun {
@@ -67,8 +67,10 @@ impl SurgeRun {
 pub struct Trial {
     pub size: Size,
     pub runs: Vec<Run>,
-    /// The number of runs with all brokers up. They come first in `runs`, and the remaining runs have one broker down.
+    /// The number of runs with all brokers up. They come first in `runs`, and the others have a broker or a zone down.
     pub all_up_runs: usize,
+    /// `broker` or `zone`.
+    pub down: &'static str,
     /// The final surge of each run. Empty unless all runs met the SLOs.
     pub surges: Vec<SurgeRun>,
 }
@@ -108,6 +110,7 @@ mod tests {
                 is_unrecovered: false,
                 is_throttled: false,
                 overload: None,
+                bottleneck: None,
                 faulted_hosts: Vec::new(),
             };
             Outcome::of_all(&codes.iter().map(run).collect::<Vec<_>>())

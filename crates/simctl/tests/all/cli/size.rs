@@ -166,3 +166,33 @@ fn a_question_without_an_answer_is_refused() {
         workdir.run(&format!("size clicks.toml {options}"), 2, why);
     }
 }
+
+#[test]
+fn brokers_come_in_multiples_of_the_zones_and_a_disk_or_the_storage_decides() {
+    let workdir = workdir();
+    // Each zone has a full copy of 3 MB/s, and a disk writes 2.1 MB/s. A day is 259 GB in each zone.
+    let text = r#"schema = 2
+name = "zones"
+about = "Three zones take 3 MB/s."
+cluster = { brokers = 3, timers = "fast", racks = { a = ["b1", "c1"], b = ["b2", "c2"], c = ["b3", "c3"] }, controllers = 3 }
+hardware = { profile = "nvme-plp", disk = { write_mib_s = 2, dirty = "1MiB" } }
+topics.files = { partitions = 6, replicas = 3, config = { "retention.ms" = 86400000, "segment.bytes" = 100000000 } }
+load.web = { produce = "files", rate = "60/s", record = "50kB", partitioner = "round-robin" }
+timeline = { phases = [{ name = "warmup", for = "2s", measure = false }, { name = "steady", for = "3s" }], early_end = true }
+expect.slo = ["p99 <= 1s"]
+"#;
+    workdir.write("zones.toml", text);
+    let printed = words(&workdir.run("size zones.toml --zone-down --seeds 1", 0, "6 BROKERS"));
+    for claim in ["also while one zone is down", "Each broker needs 130.", "What decides is the disk of b"] {
+        assert!(printed.contains(claim), "{claim}\n{printed}");
+    }
+
+    workdir.run(
+        "size zones.toml --zone-down --seeds 1 --storage 100GB --max 6",
+        2,
+        "with 6 brokers, the most that are tried",
+    );
+    let printed = words(&workdir.run("size zones.toml --seeds 1 --storage 90GB", 0, "9 BROKERS"));
+    assert!(printed.contains("Storage decides"), "{printed}");
+    workdir.run("size clicks.toml --zone-down", 2, "needs brokers in two zones");
+}
