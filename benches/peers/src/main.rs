@@ -1,6 +1,11 @@
 //! Runs the same timers and messages in Wavetank's world, in madsim and in turmoil, in turns, and prints their speeds.
 
-#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the peers have their own clocks and tasks")]
+#![expect(
+    clippy::disallowed_macros,
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the benchmark prints, and the peers have their own clocks and tasks"
+)]
 
 #[expect(dead_code, reason = "only the round trips are comparable")]
 #[path = "../../benches/bare/mod.rs"]
