@@ -34,6 +34,7 @@ use runtime::observation::ProducerEnd;
 use runtime::{Fact, Observation};
 
 use crate::checker::{Checker, Inspection, TallyVisitor};
+use crate::checks::quorum::disk::list_snapshots;
 use crate::checks::storage::epochs::Epochs;
 use crate::disk::damage::{DAMAGED, TRUNCATED_IN_GAP};
 use crate::disk::parsed::{damaged_partitions, silent_damage};
@@ -90,6 +91,8 @@ struct KnownLog {
     producers: Producers,
     /// The log's entry in `log-start-offset-checkpoint` before the process started.
     checkpointed_start: Option<Offset>,
+    /// For the metadata log: the end offset of the newest snapshot before the process started.
+    snapshot_end: Option<Offset>,
     /// The broker has reported everything below this offset as flushed, and has not truncated it since.
     durable: Option<Offset>,
     /// The target offset of a truncation in progress. A flush that began earlier may still report a higher offset.
@@ -198,6 +201,7 @@ impl RecoverySound {
         let damaged = known.damaged;
         let last_truncated_to = known.last_truncated_to;
         let checkpointed = known.checkpointed_start.take();
+        let snapshot_end = known.snapshot_end.take();
         let trailing_bytes = known.trailing_bytes.take();
         known.truncating_to = None;
         let offsets_on_disk = known.offsets_on_disk.take();
@@ -223,7 +227,9 @@ impl RecoverySound {
         // Kafka does not recover the segments below the log start offset, so a torn one hides no later ones.
         let is_torn_below_start = model.is_outside && start.is_some_and(|start| end_on_disk < start);
         let has_wrong_end = if damaged || is_torn_below_start { end < expected } else { end != expected };
-        if has_wrong_end {
+        // A metadata log that ends below its newest snapshot may be emptied, and then begins at the snapshot's end.
+        let is_replaced_by_snapshot = snapshot_end == Some(end) && end_on_disk < end;
+        if has_wrong_end && !is_replaced_by_snapshot {
             self.tally.record_violation(|| {
                 Violation::of(LONGEST_PREFIX)
                     .with("log", format!("{partition} on {}", event.host))
@@ -426,6 +432,10 @@ impl Checker for RecoverySound {
             known.checkpointed_start = start;
             known.producers = std::mem::take(&mut log.producers);
             known.trailing_bytes = log.stray.take();
+        }
+
+        if let Some(known) = self.known.get_mut(&(disk.node, reader::metadata())) {
+            known.snapshot_end = list_snapshots(disk).map(|(end, _)| end).max();
         }
 
         for damage in silent_damage(disk) {

@@ -108,6 +108,27 @@ fn recovery_must_keep_exactly_the_valid_prefix_and_all_flushed_data() {
 }
 
 #[test]
+fn a_metadata_log_that_ends_below_its_snapshot_may_be_recovered_at_the_snapshot() {
+    // The log on disk ends at offset 5.
+    let violated_rule = |snapshot_end: i64, recovered_to: i64| {
+        let snapshot = format!("{snapshot_end:020}-0000000001.checkpoint");
+        let files = [(SEGMENT, batch(0..5, 1, 7)), (&snapshot, Vec::new())];
+        let files = files.map(|(name, bytes)| (format!("__cluster_metadata-0/{name}"), Chunks::from(bytes)));
+        let mut checker = CheckerRig::<RecoverySound>::default();
+        checker.before_start(&HostDisk { files: files.into_iter().collect(), ..disk(1, &[]) });
+
+        emit(&mut checker, Observation::QuorumOpened { start: Offset(0), end: Offset(recovered_to) });
+        violated_rule_or_reason(checker.finish(&RunEnd::default()))
+    };
+
+    assert_eq!(violated_rule(15, 15), None);
+    assert_eq!(violated_rule(15, 5), None);
+    for (snapshot_end, recovered_to) in [(15, 14), (15, 16), (3, 3)] {
+        assert_eq!(violated_rule(snapshot_end, recovered_to).as_deref(), Some("recovery-sound/longest-prefix"));
+    }
+}
+
+#[test]
 fn recovering_less_than_was_flushed_is_exempt_only_after_a_truncation_into_a_compacted_gap() {
     // The log is flushed up to offset 6, but its last batch ends at offset 3.
     let violated_rule = |cleaned: i64, truncated_to: i64| {
