@@ -141,13 +141,22 @@ impl Surge {
         plan.phases.push(phase(PHASE, length * 3 / 2, true));
 
         // The producers are idle at first, then send at 1.5 times their rate, and then stop.
+        let has_faults = !plan.faults.is_empty();
         for load in &mut plan.loads {
             if let RateSource::Steps(steps) = &mut load.options.shape.rate
                 && let [lasting] = steps[..]
             {
                 let surge = RateStep { from, rate: (3 * lasting.rate).div_ceil(2), ..lasting };
                 let end = RateStep { from: from + nanos(length * 2 / 3), ..RateStep::default() };
-                *steps = vec![RateStep::default(), surge, end];
+                *steps = vec![RateStep::default()];
+
+                // An idle producer finds out that a broker is gone only when a request to it times out. A short burst
+                // after the faults keeps that wait out of the surge.
+                if has_faults {
+                    let burst = RateStep { from: from - nanos(settle), ..lasting };
+                    steps.extend([burst, RateStep { from: burst.from + nanos(settle / 12), ..RateStep::default() }]);
+                }
+                steps.extend([surge, end]);
             }
         }
         Ok(cluster::read_generated(&plan.name, &plan.resolved(), &[], false)?.scenario)
@@ -311,6 +320,10 @@ mod tests {
         let scenario = example(&[r#"timeline.faults=[{ at = "work + 1s", kill = "b1" }]"#]);
         let plan = Surge::of(&scenario, None).expect("it has a writer").plan(MIN_DURATION).expect("a good scenario");
         assert!(plan.faults.len() == 1 && plan.resolved().contains(" 45/s"));
+
+        let RateSource::Steps(steps) = &plan.loads[0].options.shape.rate else { panic!("the writer has steps") };
+        assert_eq!(steps.iter().map(|step| per_second(*step)).collect::<Vec<_>>(), [0.0, 30.0, 0.0, 45.0, 0.0]);
+        assert_eq!(steps[1].from, plan.phase_starts()[2], "the burst begins when the faults are over");
         assert_eq!(plan.phases.iter().map(|phase| phase.measure).collect::<Vec<_>>(), [false, false, false, true]);
     }
 }
