@@ -47,6 +47,7 @@ use run::{ReducedRun, first_fault_ns};
 
 pub use crate::measure::samples::RecordSamples;
 pub use input::{Disturbances, FullSize, FullSizeWindow, Pace, PauseTrial, Period, RecordBytes, Trend};
+pub use reference::Backlog;
 pub use slo::needs_windows;
 
 /// Combines the result of a scaled timeline with its windows. `scenario` has the real, unscaled size.

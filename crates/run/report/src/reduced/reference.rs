@@ -68,11 +68,20 @@ impl Reference {
     }
 }
 
+/// A load and a path on which its records fall behind.
+#[derive(PartialEq, Eq)]
+pub struct Backlog {
+    load: String,
+    path: Path,
+}
+
 impl FullSizeWindow {
-    /// Whether a producer or a consumer seems to fall behind. In a short window that can be chance.
-    pub fn shows_backlog(&self) -> bool {
-        let mut paths = self.samples.0.iter().flat_map(|(load, paths)| paths.keys().map(move |path| (load, path)));
-        paths.any(|(load, path)| Reference::measure(self, load, path).is_some_and(|it| it.growth.is_some()))
+    /// The loads and paths that seem to fall behind. In a short window that can be chance.
+    pub fn find_backlogs(&self) -> Vec<Backlog> {
+        let paths = self.samples.0.iter().flat_map(|(load, paths)| paths.keys().map(move |path| (load, path)));
+        let growing =
+            paths.filter(|(load, path)| Reference::measure(self, load, path).is_some_and(|it| it.growth.is_some()));
+        growing.map(|(load, path)| Backlog { load: load.clone(), path: path.clone() }).collect()
     }
 }
 

@@ -19,7 +19,7 @@ use std::cmp::Reverse;
 use collections::{SortedMap, StableSort};
 use history::Seconds;
 use report::RunResult;
-use report::reduced::{self, FullSize, FullSizeWindow, Pace, Period, RecordBytes, Trend};
+use report::reduced::{self, Backlog, FullSize, FullSizeWindow, Pace, Period, RecordBytes, Trend};
 use scenario::{Metric, PhaseRate, Ramp, ScaleChoice, Scenario, When};
 
 use crate::outcome::Finished;
@@ -45,8 +45,8 @@ const MIN_BUDGET_S: f64 = 20.0;
 const MIN_WINDOW_COST_S: f64 = 2.5;
 /// No window runs whose shortest form costs more than this many budgets.
 const MAX_BUDGETS_PER_WINDOW: f64 = 10.0;
-/// In a shorter window, the latencies may rise throughout by chance.
-const CONVINCING_WINDOW_NS: u64 = 1_000_000_000;
+/// In a shorter window, the latencies of one of many loads may rise throughout by chance.
+const CONVINCING_WINDOW_NS: u64 = 2_000_000_000;
 /// The share of the budget that pays for load. The rest is for starting and checking the clusters.
 const LOAD_SHARE: f64 = 0.6;
 /// A period with fewer simulated records can have too many bytes by chance, such as the rest of a backlog.
@@ -200,6 +200,8 @@ struct Attempt<'a> {
     state: &'a State,
     sizing: Sizing,
     rate: Option<PhaseRate>,
+    /// What seemed to fall behind in the state's last window.
+    backlogs: Vec<Backlog>,
 }
 
 struct Measurer<'a, 'r> {
@@ -225,21 +227,21 @@ impl Measurer<'_, '_> {
             if let Some(PhaseRate::Ramp(ramp)) = state.open_rate {
                 windows.insert(index, self.measure_ramp(state, &sizing, ramp)?);
             } else {
-                round.push(Attempt { index, state, sizing, rate: self.find_rate(state)? });
+                round.push(Attempt { index, state, sizing, rate: self.find_rate(state)?, backlogs: Vec::new() });
             }
         }
 
-        let mut is_first_round = true;
         while !round.is_empty() {
             let layouts = Vec::from_iter(round.iter().map(|it| (it.state, it.sizing.layout(self.budget_s, it.rate))));
             let finished = self.run(&layouts)?;
             for ((attempt, (_, layout)), window) in std::mem::take(&mut round).into_iter().zip(layouts).zip(finished) {
-                match self.lengthen(&attempt, &layout, &window, is_first_round) {
-                    Some(sizing) => round.push(Attempt { sizing, ..attempt }),
+                let backlogs = window.find_backlogs();
+                let is_new_backlog = !backlogs.is_empty() && backlogs.iter().all(|it| !attempt.backlogs.contains(it));
+                match self.lengthen(&attempt, &layout, &window, is_new_backlog) {
+                    Some(sizing) => round.push(Attempt { sizing, backlogs, ..attempt }),
                     None => _ = windows.insert(attempt.index, window),
                 }
             }
-            is_first_round = false;
         }
         Ok(windows.into_iter().map(|(_, window)| window).collect())
     }
@@ -277,10 +279,10 @@ impl Measurer<'_, '_> {
         attempt: &Attempt<'_>,
         layout: &Layout,
         window: &FullSizeWindow,
-        is_first: bool,
+        is_new_backlog: bool,
     ) -> Option<Sizing> {
         // An overload changes every later result, so a longer window must confirm it, whatever that costs.
-        let needs_confirmation = is_first && layout.window_ns < CONVINCING_WINDOW_NS && window.shows_backlog();
+        let needs_confirmation = is_new_backlog && layout.window_ns < CONVINCING_WINDOW_NS;
         if !needs_confirmation && window.trend() == Trend::Stable {
             return None;
         }
