@@ -25,7 +25,7 @@ const fn rgb(hex: u32) -> RGBColor {
 }
 
 /// The background colour of a plot.
-const CARD: RGBColor = rgb(0xffffff);
+pub(crate) const CARD: RGBColor = rgb(0xffffff);
 pub const TEXT: RGBColor = rgb(0x1b2230);
 pub const DIM: RGBColor = rgb(0x596377);
 pub(crate) const GRID: RGBColor = rgb(0xdde1e8);

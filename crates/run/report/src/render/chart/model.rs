@@ -11,7 +11,7 @@ use super::caption::describe_run;
 use super::run::{Part, Point, Run};
 use super::series::Series;
 use crate::measure::FaultSpan;
-use crate::render::svg::{SERIES, WARN};
+use crate::render::svg::{IDLE, SERIES, WARN};
 use crate::result::decided::RunResult;
 use crate::text::layout::clip;
 
@@ -69,18 +69,23 @@ impl Panel {
         Self { title: title.to_owned(), ..self }
     }
 
-    /// A curve for each broker, or for those with the highest values if the colours do not last.
+    /// A curve for each broker. If the colours do not last, the busiest brokers of the run get them, so that a broker
+    /// has the same colour in every panel.
     pub fn of_brokers(run: &Run<'_>, metric: Metric) -> Self {
         let series = Series::OfBrokers(metric);
         let mut brokers = run.brokers.names();
         let mut title = series.title();
         if brokers.len() > SERIES.len() {
-            brokers.sort_by_cached_key(|broker| Reverse(run.brokers.aggregate(broker, metric, &|_| true)));
-            title += &format!("; the highest {} of {}", SERIES.len(), brokers.len());
+            let utilizations = [Metric::CpuUtilization, Metric::DiskUtilization, Metric::NetworkUtilization];
+            let peak = |broker| utilizations.map(|it| run.brokers.aggregate(broker, it, &|_| true)).into_iter().max();
+            brokers.sort_by_cached_key(|broker| Reverse(peak(*broker)));
+            title += &format!("; the {} least busy brokers are grey", brokers.len() - SERIES.len());
         }
 
-        let curve = |(broker, colour)| Curve::new(broker, colour, run.broker_usage(Some(broker), metric));
-        Self::new(series, brokers.into_iter().zip(SERIES).map(curve).collect()).titled(&title)
+        let points = |broker| run.broker_usage(Some(broker), metric);
+        let grey = brokers.iter().skip(SERIES.len()).map(|broker| Curve::new("", IDLE, points(*broker)));
+        let coloured = brokers.iter().zip(SERIES).map(|(broker, colour)| Curve::new(broker, colour, points(*broker)));
+        Self::new(series, grey.chain(coloured).collect()).titled(&title)
     }
 
     /// Adds the limits of the SLOs on these series. A panel of one load or group lacks the SLOs that name something

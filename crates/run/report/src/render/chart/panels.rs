@@ -13,7 +13,9 @@ use super::series::Series;
 use super::stripes::{Line, stripes_of_hidden};
 use super::style::{SHADE_OPACITY, Style};
 use crate::metrics::unit::Unit;
-use crate::render::svg::{BAD, Canvas, DIM, HPos, IDLE, LINE, MARGIN, Pixel, SERIES, TEXT, WARN, abbreviate, width_of};
+use crate::render::svg::{
+    BAD, CARD, Canvas, DIM, HPos, IDLE, LINE, MARGIN, Pixel, SERIES, TEXT, WARN, abbreviate, width_of,
+};
 use crate::text::format::{megabytes, rate};
 
 /// The height of the subtitle, and of each row of phases or faults. This constant and the next two are in pixels.
@@ -191,7 +193,9 @@ impl Timeline {
                 canvas.dashed_line(BAD, [(left, row), (right, row)]);
                 if index == 0 {
                     let name = abbreviate(&format!("SLO {}", limit.name), RIGHT - LEFT);
-                    canvas.label(BAD, &name, (left.min(RIGHT - width_of(&name)) + 3, row - LINE / 2), HPos::Left);
+                    let start = left.min(RIGHT - width_of(&name)) + 3;
+                    canvas.rectangle(CARD.mix(0.85), [(start, row - LINE + 3), (start + width_of(&name), row - 2)]);
+                    canvas.label(BAD, &name, (start, row - LINE / 2), HPos::Left);
                 }
             }
         }
