@@ -21,6 +21,7 @@ use crate::shared::commands::APP;
 use crate::shared::error::CommandError;
 use crate::shared::load::{load_any, of_text};
 use crate::shared::reading::read_all;
+use crate::shared::run_report::describe_served_repro;
 use crate::shared::terminal::Terminal;
 
 /// The name of the scenario that `--control` uses if it has no value.
@@ -173,11 +174,14 @@ fn ask_for_verdict(port: &Port) {
 fn verdict(tested: &TestRun, exit_code: u8) -> Value {
     let result = &tested.played.result;
     let style = Style { colour: false, verbose: false };
+    let mut summary = vec![tested.summary(style)];
+    summary.extend(describe_served_repro(result, tested.folder.as_deref()));
+    summary.push(report::closing(result, None, None, style));
     json!({
         "verdict": result.verdict().word(),
         "exit_code": exit_code,
         "why": result.why().to_string(),
-        "summary": format!("{}\n{}", tested.summary(style), report::closing(result, None, None, style)),
+        "summary": summary.join("\n"),
         "checks": result.findings.checks,
     })
 }

@@ -88,6 +88,9 @@ impl Printer<'_> {
         if let Some(folder) = folder {
             terminal.print_result(&self.links(folder, is_brief));
         }
+        if let Some(line) = describe_served_repro(result, folder) {
+            terminal.print_result(&line);
+        }
 
         if is_brief {
             terminal.print_result(&closing(result, None, None, style));
@@ -121,6 +124,18 @@ impl Printer<'_> {
         lines.push(format!("page   {}", folder.join("report.html").display()));
         lines.join("\n")
     }
+}
+
+/// The line that says how to repeat a failure of `simctl serve --control`. Only its journal has the clients' requests
+/// and the faults.
+pub fn describe_served_repro(result: &RunResult, folder: Option<&Path>) -> Option<String> {
+    if !result.identity.is_served || result.verdict() == Verdict::Pass {
+        return None;
+    }
+    Some(match folder {
+        Some(folder) => format!("repro  simctl replay {}", shell_word(&folder.display().to_string())),
+        None => "repro  add --out DIR to record the clients and the faults for `simctl replay`".to_owned(),
+    })
 }
 
 /// The name and the contents of each file in a run's folder.

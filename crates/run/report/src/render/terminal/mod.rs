@@ -202,7 +202,9 @@ pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, st
         }
         blocks.push(Block::phrases("cost   ", words, "  ").painted(Style::dim));
     }
-    let word = if result.verdict() == Verdict::Pass || result.identity.real.is_some() { "again" } else { "repro" };
+    // The command of a served cluster has neither its clients nor the faults of its control port.
+    let is_repro = result.verdict() != Verdict::Pass && result.identity.real.is_none() && !result.identity.is_served;
+    let word = if is_repro { "repro" } else { "again" };
     blocks.push(Block::command(word, result.command()));
     text::write_blocks(&blocks, style)
 }
