@@ -52,7 +52,7 @@ pub struct TestArguments {
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
     /// Put the first broker at this address; one run at a time
-    #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port, conflicts_with = "jobs")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     pub listen: Option<Address>,
     /// COMMAND is a debugger: stop the cluster at its prompts
     #[arg(long, requires = "file", conflicts_with_all = ["seeds", "repeat", "budget", "cases"])]

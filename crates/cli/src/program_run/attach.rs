@@ -30,6 +30,9 @@ impl Test<'_> {
         if self.arguments.listen.is_some() && self.main_program()?.instances > 1 {
             return Some("--listen: instances cannot share an address; set `instances = 1`".to_owned());
         }
+        if self.arguments.listen.is_some() && self.arguments.jobs > Some(1) {
+            return Some("--listen: parallel runs cannot share an address; remove --jobs".to_owned());
+        }
         self.fixed_ports().err().map(|error| format!("--listen: {error}"))
     }
 

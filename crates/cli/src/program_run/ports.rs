@@ -50,17 +50,19 @@ impl Ports {
         }
 
         if program.calls_endpoint() {
-            let prefix = program.effects.as_ref().and_then(|effects| effects.http.as_deref());
-            let port = self.services.route_to_endpoint(host, prefix)?;
+            let port = self.services.route_to_endpoint(host, program.effects.clone())?;
             export(env, "WAVETANK_ENDPOINT", "{endpoint}", &format!("http://127.0.0.1:{port}"));
+        }
+
+        if program.life != Life::Supporting {
+            export(env, "WAVETANK_PORT", "{port}", &self.services.add_server(host)?.to_string());
         }
 
         if let Some(External { http: Some(path), body, .. }) = &program.inputs {
             let first_id = self.next_id_range * IDS_PER_RANGE;
             self.next_id_range += 1;
             let body = body.as_deref().unwrap_or(DEFAULT_BODY);
-            let port = self.services.add_driver(host, path, body, first_id..first_id + IDS_PER_RANGE)?;
-            export(env, "WAVETANK_PORT", "{port}", &port.to_string());
+            self.services.add_driver(host, path, body, first_id..first_id + IDS_PER_RANGE);
         }
         Ok(())
     }

@@ -88,6 +88,32 @@ const fn describe_incident(incident: Incident) -> &'static str {
             "The program is killed before its group has any committed offset. Only for a program with `copies`, \
              `effects` or `says.done`."
         }
+        Incident::BadRecordBytes => "One input lacks its last byte, one is not UTF-8, and one is empty.",
+        Incident::BadRecordMissingField => {
+            "For up to eight fields of a JSON value, one input lacks that field. With Avro, only optional fields."
+        }
+        Incident::BadRecordTombstone => "One input has a null value.",
+        Incident::BadRecordOddText => {
+            "For up to four text fields, one input has a NUL character in it, and one has quotes and an emoji."
+        }
+        Incident::BadRecordRefused => "The endpoint of `effects` responds with 400 to every call for one input.",
+        Incident::DependencyResetsThenStopped => {
+            "Connections to dependencies are reset, and the program receives SIGTERM while it retries."
+        }
+        Incident::DependencyResetsThenRebalance => {
+            "Connections to dependencies are reset, and the program must rejoin its group and reconnect while it \
+             retries."
+        }
+        Incident::DependencySlow => {
+            "The program restarts with a backlog of up to 1,500 records, and each request to a dependency takes 700 \
+             ms. It must commit, and not reread the same records forever. Needs simulated time."
+        }
+        Incident::ExpiredOffset => "While the program is down, its unread inputs are deleted.",
+        Incident::AddedPartition => {
+            "An input topic gets another partition. The program must read it from its beginning within 10.5 minutes. \
+             On the wall clock, only with `--case`."
+        }
+        Incident::StartBeforeKafka => "The program starts while all brokers are down, for 35 s or until it exits.",
     }
 }
 

@@ -9,6 +9,12 @@ const fn request(api: ApiKey, fault: RequestFault) -> Case {
 
 /// The most promising first. A program gets those that fit it.
 pub const CORE: &[Case] = &[
+    // One record stops the consumer for good.
+    Case::Incident(Incident::BadRecordBytes),
+    Case::Incident(Incident::BadRecordMissingField),
+    Case::Incident(Incident::BadRecordTombstone),
+    Case::Incident(Incident::BadRecordOddText),
+    Case::Incident(Incident::BadRecordRefused),
     // A record is dropped when the database or an HTTP call fails.
     Case::Incident(Incident::DependencyResets),
     Case::Incident(Incident::DependencyErrors),
@@ -16,6 +22,9 @@ pub const CORE: &[Case] = &[
     Case::Incident(Incident::DependencyRestarts),
     Case::Incident(Incident::DependencyResetsThenKilled),
     Case::Incident(Incident::DependencyStallsThenKilled),
+    Case::Incident(Incident::DependencyResetsThenStopped),
+    Case::Incident(Incident::DependencyResetsThenRebalance),
+    Case::Incident(Incident::DependencySlow),
     // Work is lost or repeated around a commit.
     Case::Incident(Incident::LostResponse),
     Case::Incident(Incident::KilledAfterCommit),
@@ -30,6 +39,10 @@ pub const CORE: &[Case] = &[
     request(ApiKey::Produce, RequestFault::KillAfter),
     // A restart without committed offsets begins at the end of the log.
     Case::Incident(Incident::KilledBeforeFirstCommit),
+    // The program does not get what it found at its first start.
+    Case::Incident(Incident::ExpiredOffset),
+    Case::Incident(Incident::AddedPartition),
+    Case::Incident(Incident::StartBeforeKafka),
     // State outlives the assignment of its partition.
     Case::Incident(Incident::Rebalances),
     Case::Incident(Incident::Zombie),

@@ -6,7 +6,9 @@ use program_host::DependencyFault;
 use protocol::ApiKey;
 use scenario::{Case, Incident, quoted};
 
+use crate::inputs;
 use crate::profile::Profile;
+use crate::requests::call_to_rejoin;
 use crate::script::{AWAIT_RESTART, COMMITS, Step, fault, keys, restarting, seconds, sleep};
 
 /// Longer than the five minutes for which librdkafka tries to deliver a record.
@@ -16,6 +18,8 @@ const MAX_OUTAGE: Duration = seconds(310);
 const DEPENDENCY_OUTAGE: Duration = seconds(15);
 /// Outlasts the 30 s that many clients wait for a response or a connection.
 const DEPENDENCY_STALL: Duration = seconds(35);
+/// Outlasts the retries of most clients and startup scripts.
+const STARTUP_OUTAGE: Duration = seconds(35);
 
 /// Lets a fault strike all its messages until it is healed.
 const ALL: &str = r#"for = "10m""#;
@@ -29,6 +33,8 @@ pub enum Needs {
     AbortedInputs,
     /// The faults of [`add_early_kill`](crate::add_early_kill).
     EarlyKill,
+    /// The fault of [`add_partition`](crate::add_partition).
+    AddedPartition,
     /// A long phase for itself.
     Time,
 }
@@ -40,9 +46,15 @@ pub const fn needs(case: Case) -> Needs {
         ) => Needs::SecondInstance,
         Case::Incident(Incident::AbortedInputs) => Needs::AbortedInputs,
         Case::Incident(Incident::KilledBeforeFirstCommit) => Needs::EarlyKill,
-        Case::Incident(Incident::LongOutage) => Needs::Time,
+        Case::Incident(Incident::AddedPartition) => Needs::AddedPartition,
+        Case::Incident(Incident::LongOutage | Incident::DependencySlow) => Needs::Time,
         _ => Needs::Nothing,
     }
+}
+
+/// Whether a case may have to outlast client defaults of five minutes or more, which is quick only in simulated time.
+pub const fn takes_minutes(case: Case) -> bool {
+    matches!(case, Case::Incident(Incident::DependencySlow | Incident::AddedPartition))
 }
 
 pub const fn about(incident: Incident) -> &'static str {
@@ -86,6 +98,17 @@ pub const fn about(incident: Incident) -> &'static str {
         Incident::DependencyResetsThenKilled => "The program's dependencies fail, and then it is killed",
         Incident::DependencyStallsThenKilled => "The program's dependencies stall, and then it is killed",
         Incident::KilledBeforeFirstCommit => "The program is killed before its first commit",
+        Incident::BadRecordBytes => "One input has bytes that cannot be parsed",
+        Incident::BadRecordMissingField => "One input lacks a field",
+        Incident::BadRecordTombstone => "One input has a null value",
+        Incident::BadRecordOddText => "One input has a NUL character, or quotes and an emoji",
+        Incident::BadRecordRefused => "The HTTP endpoint responds with 400 for one input",
+        Incident::DependencyResetsThenStopped => "The program's dependencies fail, and then it gets SIGTERM",
+        Incident::DependencyResetsThenRebalance => "The program's dependencies fail, and then its group rebalances",
+        Incident::DependencySlow => "The program has a backlog, and its dependencies are slow",
+        Incident::ExpiredOffset => "Records are deleted beyond the committed offset",
+        Incident::AddedPartition => "An input topic gets another partition",
+        Incident::StartBeforeKafka => "The program starts while all brokers are down",
     }
 }
 
@@ -169,7 +192,13 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
             let down = [fault("stop", &profile.instance(1)), sleep(2)];
             [&down[..], &change, &[Step::Heal, AWAIT_RESTART, sleep(1)], &change].concat()
         }
-        _ => of_instances(profile, incident)?,
+        Incident::StartBeforeKafka => vec![
+            Step::Fault(format!("kill = [{brokers}]")),
+            Step::Fault(restarting("kill", &profile.instance(1))),
+            AWAIT_RESTART,
+            Step::AwaitExit(STARTUP_OUTAGE),
+        ],
+        _ => inputs::script(profile, incident).or_else(|| of_instances(profile, incident))?,
     })
 }
 
@@ -211,6 +240,15 @@ fn of_instances(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
         }
         Incident::DependencyStallsThenKilled => {
             disturb(profile, DependencyFault::Stalls, [Step::Sleep(beyond_commit), Step::Fault(kill), sleep(1)])?
+        }
+        Incident::DependencyResetsThenStopped => {
+            disturb(profile, DependencyFault::Resets, [Step::Fault(restarting("stop", &first)), AWAIT_RESTART])?
+        }
+        Incident::DependencyResetsThenRebalance if !profile.has_share_group() => {
+            // A client that polls in the thread of its handler cannot rejoin before the dependency is back.
+            let rejoin = Step::Fault(call_to_rejoin(profile)?);
+            let reset = fault("reset_connections", &format!("{first} | {}", profile.all_brokers()));
+            disturb(profile, DependencyFault::Resets, [rejoin, sleep(4), reset, Step::Sleep(beyond_commit)])?
         }
         Incident::DependencyRestarts if !profile.supporting.is_empty() => {
             let mut steps = Vec::new();

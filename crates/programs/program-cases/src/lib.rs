@@ -8,19 +8,20 @@
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
 mod core_cases;
-mod early_kill;
+mod declared_faults;
 mod errors;
 mod fitting;
 mod incidents;
+mod inputs;
 mod profile;
 mod requests;
 mod script;
 mod trial;
 
 pub use core_cases::CORE;
-pub use early_kill::add_early_kill;
+pub use declared_faults::{add_early_kill, add_partition};
 pub use fitting::fitting;
-pub use incidents::{Needs, about, needs};
+pub use incidents::{Needs, about, needs, takes_minutes};
 pub use profile::Profile;
 pub use trial::{Next, Observed, Trial};
 

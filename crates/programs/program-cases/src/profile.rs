@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use protocol::ApiKey;
 use report::{Activity, ApiUsed, GroupProtocol, GroupUsed};
-use scenario::{Case, Incident, Life, Program, Scenario};
+use scenario::{Life, Load, Program, Scenario, Shape, Work, client_host};
 
 /// A case waits for a session timeout of at most this length.
 const MAX_AWAITED_SESSION: Duration = Duration::from_secs(10);
@@ -16,18 +16,45 @@ pub struct Profile {
     pub(crate) brokers: Vec<String>,
     /// Whether a load aborts transactions.
     pub(crate) has_aborted_inputs: bool,
-    /// The label of the dropped commit, if the scenario has the faults of `killed-before-first-commit`.
-    pub(crate) dropped_first_commit: Option<String>,
+    /// The labels of the scenario's faults.
+    pub(crate) fault_labels: Vec<String>,
+    /// The loads that write its inputs.
+    pub(crate) feeds: Vec<Feed>,
     /// The hosts of the supporting programs.
     pub(crate) supporting: Vec<String>,
+}
+
+/// A load that produces.
+#[derive(Clone)]
+pub(crate) struct Feed {
+    /// Among the loads of the scenario.
+    pub index: u16,
+    pub topic: String,
+    pub hosts: Vec<String>,
+    pub records_per_s: f64,
+    pub shape: Shape,
+}
+
+impl Feed {
+    fn of(load: &Load, index: u16) -> Option<Self> {
+        let Work::Produce(produce) = &load.work else { return None };
+        Some(Self {
+            index,
+            topic: produce.topic.value.clone(),
+            hosts: (0..load.clients).map(|client| client_host(&load.name.value, client)).collect(),
+            records_per_s: produce.pace.rate.max(1) as f64 / 1e3,
+            shape: load.options.shape.clone(),
+        })
+    }
 }
 
 impl Profile {
     pub fn new(scenario: &Scenario, program: &Program, activity: Activity) -> Self {
         let supporting = scenario.programs.iter().filter(|it| it.life == Life::Supporting);
-        let first_label = Case::Incident(Incident::KilledBeforeFirstCommit).label(1);
+        let feeds = scenario.loads.iter().zip(0..).filter_map(|(load, index)| Feed::of(load, index));
         Self {
-            dropped_first_commit: scenario.faults.iter().map(|it| &it.label).find(|it| **it == first_label).cloned(),
+            fault_labels: scenario.faults.iter().map(|it| it.label.clone()).collect(),
+            feeds: feeds.filter(|feed| activity.reads.iter().any(|read| read.topic == feed.topic)).collect(),
             supporting: supporting.flat_map(Program::hosts).collect(),
             activity,
             program: program.clone(),

@@ -66,7 +66,7 @@ fn force(profile: &Profile, api: ApiKey, code: ErrorCode, times: u32) -> String 
     keys("force_error", &profile.requests(api), &format!("code = \"{}\", times = {times}", code.name()))
 }
 
-fn call_to_rejoin(profile: &Profile) -> Option<String> {
+pub(crate) fn call_to_rejoin(profile: &Profile) -> Option<String> {
     Some(match profile.group()?.protocol {
         GroupProtocol::Consumer => force(profile, ApiKey::ConsumerGroupHeartbeat, ErrorCode::FencedMemberEpoch, 1),
         GroupProtocol::Share => force(profile, ApiKey::ShareGroupHeartbeat, ErrorCode::FencedMemberEpoch, 1),

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use program_host::DependencyFault;
+use scenario::BadRecord;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
@@ -20,7 +21,19 @@ pub(crate) enum Step {
     AwaitEffect,
     /// The same for a request that comes before the program works again, or never.
     AwaitEffectOrWork,
+    /// Lets a load send the bad value that has this index among those of its kind.
+    BadRecord {
+        load: u16,
+        kind: BadRecord,
+        index: usize,
+    },
+    /// Waits until the program has got past a bad input. Otherwise the case ends.
+    AwaitPassed,
+    /// Waits for a commit, however slow the work is. A program that keeps rereading its records instead has stalled.
+    OweCommit,
     Sleep(Duration),
+    /// Waits until a process of the program exits by itself, at most so long.
+    AwaitExit(Duration),
     /// Waits for a new process of the program, at most so long.
     AwaitStart(Duration),
     /// The same, at most for what is left of the phase.

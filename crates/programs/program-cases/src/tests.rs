@@ -1,5 +1,6 @@
 //! Which cases fit, and what their trials ask for.
 
+use program_checks::StandstillCause;
 use program_host::DependencyFault;
 use protocol::run_time::Time;
 use report::{Activity, CaseEnd};
@@ -7,7 +8,7 @@ use scenario::{Case, Scenario};
 use serde_json::{Value, json};
 
 use crate::script::seconds;
-use crate::{Next, Observed, Profile, Trial, add_early_kill, fitting};
+use crate::{CORE, Needs, Next, Observed, Profile, Trial, add_early_kill, add_partition, fitting, needs};
 
 fn scenario() -> Scenario {
     scenario::good(
@@ -69,6 +70,18 @@ impl Observed for Run {
     fn has_worked_since(&self, _: Time, _: bool) -> bool {
         self.works
     }
+    fn has_committed_since(&self, _: Time) -> bool {
+        self.works
+    }
+    fn count_exits_since(&self, _: Time) -> usize {
+        0
+    }
+    fn count_rereads_since(&self, _: Time) -> usize {
+        if self.works { 0 } else { 2 }
+    }
+    fn has_passed_bad_input(&self, _: Time) -> Option<bool> {
+        (self.hits > 0).then_some(self.works)
+    }
 }
 
 /// All that a trial asks for, with a look in each second.
@@ -89,7 +102,7 @@ fn course(profile: &Profile, case: Case, run: &Run) -> Vec<Next> {
 fn every_case_that_fits_has_valid_faults_and_heals_them() {
     let profile = pipeline();
     let empty = scenario();
-    for case in fitting(&profile) {
+    for case in fitting(&profile).into_iter().filter(|case| needs(*case) != Needs::AddedPartition) {
         let mut scenario = empty.clone();
         let asked = course(&profile, case, &Run { hits: 1, works: true });
         for next in &asked {
@@ -128,7 +141,7 @@ fn a_trial_tells_a_fault_in_vain_and_a_program_that_stands_still() {
     let course = |name, hits, works| course(&pipeline(), Case::read(name).unwrap(), &Run { hits, works });
     assert_eq!(course("Produce-lost", 0, true).pop(), Some(Next::Done(CaseEnd::NoEffect)));
     assert_eq!(course("Produce-lost", 1, false).pop(), Some(Next::Done(CaseEnd::NotRecovered)));
-    assert!(course("killed-source", 1, false).contains(&Next::Standstill(Time::ZERO)));
+    assert!(course("killed-source", 1, false).contains(&Next::Standstill(StandstillCause::BrokerDown, Time::ZERO)));
     let restarts =
         |name| course(name, 1, false).iter().any(|it| matches!(it, Next::Fault(keys) if keys.starts_with("stop")));
     assert!(restarts("Produce-TOPIC_AUTHORIZATION_FAILED") && !restarts("Produce-NOT_ENOUGH_REPLICAS"));
@@ -144,7 +157,7 @@ fn the_first_commit_is_dropped_only_for_a_program_that_must_process_every_input(
     let program = scenario.programs[0].clone();
     let without_faults = Profile::new(&scenario, &program, pipeline().activity);
     assert!(fitting(&without_faults).contains(&case));
-    assert!(Trial::new(without_faults, case, Time::ZERO, Time::NEVER, 0).is_none());
+    assert!(Trial::new(without_faults, case, Time::ZERO, Time::NEVER, 0).is_err());
 
     add_early_kill(&mut scenario, &program);
     assert_eq!(scenario::good(&scenario.resolved()).faults.len(), 2);
@@ -189,4 +202,62 @@ fn only_dependencies_that_simctl_has_started_fail_and_each_is_healed() {
         assert_eq!(asked[..2], [Next::Dependencies(Some(DependencyFault::Resets)), Next::Dependencies(None)]);
         assert_eq!(asked.last(), Some(&Next::Done(end)));
     }
+}
+
+/// A scenario in which a consumer calls the endpoint for values like this.
+fn service(value: &str) -> (Scenario, Profile) {
+    let scenario = scenario::good(&format!(
+        "topics.in = {{}}\nprogram.app.effects = {{ topic = 'in', match = 'key', http = '/' }}\n\
+         load.shop = {{ produce = 'in', rate = '25/s', value = '{value}' }}"
+    ));
+    let profile = Profile::new(&scenario, &scenario.programs[0], pipeline().activity);
+    (scenario, profile)
+}
+
+#[test]
+fn every_core_case_of_a_service_has_valid_faults() {
+    let (mut scenario, profile) = service(r#"{"id": {id}, "name": "Ann"}"#);
+    add_partition(&mut scenario, &profile.program, profile.activity.clone());
+    let scenario = scenario::good(&scenario.resolved());
+    let profile = Profile::new(&scenario, &scenario.programs[0], profile.activity);
+
+    let fitting = fitting(&profile);
+    let is_possible = |case: &&Case| matches!(needs(**case), Needs::Nothing | Needs::Time | Needs::AddedPartition);
+    for case in CORE.iter().filter(|case| fitting.contains(case)).filter(is_possible) {
+        let mut scenario = scenario.clone();
+        for next in course(&profile, *case, &Run { hits: 1, works: true }) {
+            if let Next::Fault(keys) = next {
+                scenario.add_fault(&keys, 0).unwrap_or_else(|error| panic!("{case}: {error}"));
+            }
+        }
+    }
+}
+
+#[test]
+fn bad_records_follow_each_other_until_one_holds_the_program() {
+    let (_, profile) = service(r#"{"id": {id}, "amount": 5}"#);
+    assert!(!fitting(&profile).contains(&Case::read("bad-record-odd-text").unwrap()));
+
+    for (hits, works, records, end) in
+        [(1, true, 2, CaseEnd::Recovered), (1, false, 1, CaseEnd::NotRecovered), (0, true, 1, CaseEnd::NoEffect)]
+    {
+        let asked = course(&profile, Case::read("bad-record-missing-field").unwrap(), &Run { hits, works });
+        assert_eq!(asked.iter().filter(|next| matches!(next, Next::BadRecord { .. })).count(), records);
+        assert_eq!(asked.contains(&Next::Held), !works);
+        assert_eq!(asked.last(), Some(&Next::Done(end)));
+    }
+}
+
+#[test]
+fn a_slow_dependency_is_a_standstill_only_with_rereads_and_needs_a_long_phase() {
+    let (_, profile) = service("{id}");
+    let case = Case::read("dependency-slow").unwrap();
+    for works in [true, false] {
+        let asked = course(&profile, case, &Run { hits: 1, works });
+        assert_eq!(
+            asked.iter().any(|next| matches!(next, Next::Standstill(StandstillCause::SlowDependency, _))),
+            !works
+        );
+    }
+    assert!(Trial::new(profile, case, Time::ZERO, Time::ZERO + seconds(40), 0).is_err());
 }

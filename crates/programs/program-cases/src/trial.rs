@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use program_checks::{HOPELESS_EXITS, StandstillCause};
 use program_host::DependencyFault;
 use protocol::run_time::Time;
 use report::CaseEnd;
-use scenario::{Case, Incident, ProgramState, quoted};
+use scenario::{BadRecord, Case, Incident, ProgramState, quoted};
 
-use crate::incidents::{self, Needs, needs};
+use crate::incidents::{self, Needs, needs, takes_minutes};
 use crate::profile::Profile;
 use crate::requests;
 use crate::script::{AWAIT_RESTART, Step, restarting, seconds};
@@ -23,6 +24,14 @@ const RECOVERY: Duration = seconds(15);
 const CLUSTER: Duration = seconds(60);
 /// A case does not wait for rarer commits, unless an error may have ended them.
 const COMMIT_INTERVAL_MAX: Duration = seconds(6);
+/// A program may retry a bad input for this long before it gives the input up.
+const BAD_INPUT_RETRIES: Duration = seconds(30);
+/// Three polls of 500 records take less time with a slow dependency.
+const SLOW_COMMIT_MAX: Duration = seconds(1_200);
+/// So many rereads of the same records, or exits, show that more time would change nothing.
+const REPEATS: usize = 2;
+
+const UNSENT: &str = "the program did not send the request that the fault waited for";
 
 /// What a trial asks about its run.
 pub trait Observed {
@@ -37,6 +46,12 @@ pub trait Observed {
     fn is_starting(&self) -> bool;
     fn has_started_since(&self, since: Time) -> bool;
     fn has_worked_since(&self, since: Time, with_commit: bool) -> bool;
+    fn has_committed_since(&self, since: Time) -> bool;
+    fn count_exits_since(&self, since: Time) -> usize;
+    /// How often the program has begun again at its committed offset, after its group had removed it.
+    fn count_rereads_since(&self, since: Time) -> usize;
+    /// Whether the program has got past the bad input that came after `since`. `None` if none has come.
+    fn has_passed_bad_input(&self, since: Time) -> Option<bool>;
 }
 
 /// What the driver of a trial is to do.
@@ -50,8 +65,16 @@ pub enum Next {
     Heal(Vec<String>),
     /// Begin this fault of the first instance's dependencies, or end the present one.
     Dependencies(Option<DependencyFault>),
+    /// Let a load send the bad value that has this index among those of its kind.
+    BadRecord {
+        load: u16,
+        kind: BadRecord,
+        index: usize,
+    },
+    /// Tell the checker that the program has not got past the last bad input.
+    Held,
     /// Tell the checker that the program has owed work since this time.
-    Standstill(Time),
+    Standstill(StandstillCause, Time),
     Done(CaseEnd),
 }
 
@@ -71,24 +94,34 @@ pub struct Trial {
     labels: Vec<String>,
     has_dependency_fault: bool,
     end: CaseEnd,
+    /// Why the case has had no effect.
+    pub why: String,
 }
 
 impl Trial {
-    /// `None` if the case does not fit the program or its scenario. `faults`: how many the run has had.
-    pub fn new(profile: Profile, case: Case, now: Time, phase_end: Time, faults: usize) -> Option<Self> {
+    /// `faults`: how many the run has had. The error says why the case cannot have an effect in this run.
+    pub fn new(profile: Profile, case: Case, now: Time, phase_end: Time, faults: usize) -> Result<Self, &'static str> {
         let mut labels = Vec::new();
         match needs(case) {
-            Needs::EarlyKill => labels.push(profile.dropped_first_commit.clone()?),
-            Needs::SecondInstance if profile.program.instances < 2 => return None,
-            Needs::AbortedInputs if !profile.has_aborted_inputs => return None,
+            Needs::EarlyKill | Needs::AddedPartition if profile.fault_labels.contains(&case.label(1)) => {
+                labels.push(case.label(1));
+            }
+            Needs::EarlyKill | Needs::AddedPartition => return Err("its faults must be in the scenario"),
+            Needs::SecondInstance if profile.program.instances < 2 => return Err("it needs `instances = 2`"),
+            Needs::AbortedInputs if !profile.has_aborted_inputs => return Err("no load aborts transactions"),
+            Needs::Time if takes_minutes(case) && phase_end - now < SLOW_COMMIT_MAX => {
+                return Err("it needs a phase of 20 minutes, and so simulated time");
+            }
             _ => {}
         }
-        let mut steps = match case {
-            Case::Incident(incident) => incidents::script(&profile, incident)?,
-            Case::Request { api, fault, state } => requests::script(&profile, api, fault, state)?,
+
+        let steps = match case {
+            Case::Incident(incident) => incidents::script(&profile, incident),
+            Case::Request { api, fault, state } => requests::script(&profile, api, fault, state),
         };
+        let mut steps = steps.ok_or("it does not apply to what the program did before it")?;
         steps.extend(CLOSING);
-        Some(Self {
+        Ok(Self {
             case,
             profile,
             steps: steps.into(),
@@ -100,11 +133,13 @@ impl Trial {
             labels,
             has_dependency_fault: false,
             end: CaseEnd::Recovered,
+            why: String::new(),
         })
     }
 
     /// The last fault could not begin, or has met nothing.
-    pub fn give_up(&mut self) {
+    pub fn give_up(&mut self, why: &str) {
+        why.clone_into(&mut self.why);
         self.end = CaseEnd::NoEffect;
         self.steps = CLOSING.into();
     }
@@ -161,11 +196,41 @@ impl Trial {
                 return std::mem::take(&mut self.has_dependency_fault).then_some(Next::Dependencies(None));
             }
             Step::AwaitDisturbance if run.is_disturbed() => {}
-            Step::AwaitDisturbance if self.is_late(now, RECOVERY) => self.give_up(),
+            Step::AwaitDisturbance if self.is_late(now, RECOVERY) => {
+                self.give_up("the program did not use the endpoint or a supporting program");
+            }
+            &Step::BadRecord { load, kind, index } => {
+                self.fault_at = now;
+                return Some(Next::BadRecord { load, kind, index });
+            }
+            Step::AwaitPassed => match run.has_passed_bad_input(self.fault_at) {
+                Some(true) => {}
+                _ if !self.is_late(now, BAD_INPUT_RETRIES) && run.count_exits_since(self.since) < HOPELESS_EXITS => {
+                    return Some(Next::Wait);
+                }
+                Some(false) => {
+                    self.end = CaseEnd::NotRecovered;
+                    self.steps = [Step::HealDependencies].into();
+                    return Some(Next::Held);
+                }
+                None => self.give_up("no bad record reached the program"),
+            },
+            Step::OweCommit if run.has_committed_since(self.since) => {}
+            Step::OweCommit if run.count_rereads_since(self.fault_at) >= REPEATS => {
+                self.steps = CLOSING.into();
+                return Some(Next::Standstill(StandstillCause::SlowDependency, self.since));
+            }
+            // A program whose timeouts are shorter than the delay meets a failing dependency.
+            Step::OweCommit if waited >= SLOW_COMMIT_MAX || run.count_exits_since(self.since) > REPEATS => {
+                self.steps = CLOSING.into();
+            }
+            Step::AwaitExit(most) if waited >= *most || run.count_exits_since(self.fault_at) > 0 => {}
             Step::Sleep(length) if waited >= *length => {}
             Step::AwaitEffect | Step::AwaitEffectOrWork if has_struck() => {}
-            Step::AwaitEffect if self.is_late(now, NEXT_REQUEST + self.heartbeat_interval_max()) => self.give_up(),
-            Step::AwaitEffectOrWork if works() || self.is_late(now, RECOVERY) => self.give_up(),
+            Step::AwaitEffect if self.is_late(now, NEXT_REQUEST + self.heartbeat_interval_max()) => {
+                self.give_up(UNSENT)
+            }
+            Step::AwaitEffectOrWork if works() || self.is_late(now, RECOVERY) => self.give_up(UNSENT),
             Step::AwaitStartWithinPhase(_) if now >= self.phase_end => {}
             Step::AwaitStart(most) | Step::AwaitStartWithinPhase(most)
                 if waited >= *most || run.has_started_since(self.fault_at) => {}
@@ -174,7 +239,7 @@ impl Trial {
             Step::OweWork if works() || !run.does_cluster_serve() => {}
             Step::OweWork if self.is_late(now, Duration::from_nanos(self.profile.program.patience)) => {
                 self.steps = CLOSING.into();
-                return Some(Next::Standstill(self.since));
+                return Some(Next::Standstill(StandstillCause::BrokerDown, self.since));
             }
             Step::AwaitTakeover if works() || waited >= self.profile.session() => {}
             Step::AwaitWork if works() => {}

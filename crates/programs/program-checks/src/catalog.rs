@@ -21,6 +21,7 @@ pub const RULES: &[&[&Rule]] = &[
     crate::progress::outsider::RULES,
     crate::progress::queue::RULES,
     crate::progress::reader::RULES,
+    crate::progress::unread::RULES,
     crate::progress::watched::RULES,
     crate::progress::writer::RULES,
 ];

@@ -10,6 +10,7 @@
 #![cfg_attr(not(internal_docs), doc(hidden))]
 
 mod activity;
+mod bad_inputs;
 pub mod catalog;
 mod checks;
 mod findings;
@@ -22,14 +23,19 @@ mod progress;
 mod recovery;
 mod subject;
 mod verdict;
+mod versions;
 mod view;
 mod warnings;
 mod words;
 
 pub use live::Live;
+pub use model::instances::StandstillCause;
+pub use model::parts::identify_item;
 pub use model::requests::is_routine;
 pub use model::traffic::Traffic;
 pub use progress::Standing;
+pub use progress::group::HOPELESS_EXITS;
+pub use progress::unread::MAX_METADATA_AGE;
 pub use progress::watched::Wait;
 pub use recovery::recovery;
 pub use subject::Subject;

@@ -9,7 +9,7 @@ use report::{Activity, CaseRow, Commits, GroupProtocol};
 use crate::checks::external_inputs;
 use crate::model::fetches::Fetched;
 use crate::model::groups::Group;
-use crate::model::instances::Standstill;
+use crate::model::instances::{Standstill, StandstillCause};
 use crate::model::log::Log;
 use crate::model::logs::LogId;
 use crate::model::traffic::Traffic;
@@ -25,6 +25,12 @@ const EARLY_COMMIT: Duration = Duration::from_secs(2);
 const UNFED: Duration = Duration::from_secs(4);
 /// The same beside a load, whose topic it may come to later.
 const UNREAD: Duration = Duration::from_secs(60);
+/// A consumer that assigns its own partitions shows its group only when it commits, by default after 5 s.
+const FIRST_AUTO_COMMIT: Duration = Duration::from_secs(6);
+/// So many batches behind a bad input show that a program has stopped there.
+const HELD_MIN: usize = 2;
+/// A program that fails at a record does so within this time.
+const SETTLING: Duration = Duration::from_secs(2);
 
 /// A program at one moment of its run.
 #[derive(Clone, Copy)]
@@ -82,12 +88,21 @@ impl Traffic {
         members
     }
 
-    /// The cluster has served without one of its brokers in this time, and the program has not worked.
-    pub fn note_standstill(&mut self, name: &str, since: Time, until: Time) {
+    /// The program has not got past its last bad input in the time that a case gives it.
+    pub fn note_held(&mut self, name: &str, now: Time) {
+        let view = self.live(name, now).view;
+        // A program may skip a record without a commit, so only records that wait behind it show that it has stopped.
+        let is_held = view.last_bad_input().is_some_and(|it| view.logs[it.log].tail(it.offset + 1).len() >= HELD_MIN);
+        let index = view.index;
+        self.instances.programs[index].is_held_by_bad_input = is_held;
+    }
+
+    /// The program has made no progress in this time, although it could have.
+    pub fn note_standstill(&mut self, name: &str, cause: StandstillCause, since: Time, until: Time) {
         let view = self.live(name, until).view;
         let index = view.index;
         let story = last_requests::of_program(view);
-        self.instances.programs[index].standstills.push(Standstill { since, until, story });
+        self.instances.programs[index].standstills.push(Standstill { cause, since, until, story });
     }
 }
 
@@ -125,6 +140,9 @@ impl<'a> Live<'a> {
         if read_at.is_none() && view.is_reader() && self.has_load() {
             return false;
         }
+        if read_at.is_some_and(|at| self.now - at < self.time_for_first_commit()) {
+            return false;
+        }
         for (_, group) in view.groups.of(view.index).filter(|(_, group)| group.protocol != GroupProtocol::Other) {
             let Some(read_at) = read_at else { return false };
             if self.has_nothing_to_read(group) {
@@ -141,6 +159,19 @@ impl<'a> Live<'a> {
         }
         read_at.is_some_and(|at| self.now - at > FIRST_COMMIT_MAX)
             || view.queues.of(view.index).all(|(_, queue)| queue.programs[&view.index].acknowledged_at.is_some())
+    }
+
+    /// How long a reader that has no group yet may take to show one.
+    fn time_for_first_commit(self) -> Duration {
+        let view = self.view;
+        let has_group = view.groups.of(view.index).next().is_some() || view.queues.of(view.index).next().is_some();
+        if has_group || view.subject().keeps_offsets_elsewhere {
+            Duration::ZERO
+        } else if view.instances.connected(view.index).any(|(_, it)| it.by_api.contains_key(&ApiKey::OffsetFetch)) {
+            FIRST_COMMIT_MAX
+        } else {
+            FIRST_AUTO_COMMIT
+        }
     }
 
     /// Whether more time would not let it begin: its topics get no records, or it ends again and again.
@@ -161,6 +192,41 @@ impl<'a> Live<'a> {
 
     pub fn has_started_since(self, since: Time) -> bool {
         self.view.instances.of(self.view.index).any(|instance| instance.started_at > since)
+    }
+
+    pub fn count_exits_since(self, since: Time) -> usize {
+        self.view.program().exits.iter().filter(|exit| Time(exit.at_ns) > since).count()
+    }
+
+    /// Whether it has finished a record behind the bad input that it got after `since`. `None` without such an input.
+    pub fn has_passed_bad_input(self, since: Time) -> Option<bool> {
+        let view = self.view;
+        let input = view.last_bad_input().filter(|input| input.at >= since)?;
+        let shares = view.groups.of(view.index).filter(|(_, group)| group.commits != Commits::Never);
+        let committed = shares.filter_map(|(_, group)| Some(group.shares.get(&input.log)?.highest)).min();
+        Some(match committed {
+            Some(offset) if !view.subject().keeps_offsets_elsewhere => offset > input.offset + 1,
+            _ => self.has_worked_since(input.at + SETTLING, false),
+        })
+    }
+
+    /// When a commit last moved an offset.
+    pub fn last_commit_at(self) -> Option<Time> {
+        self.view.groups.of(self.view.index).filter_map(|(_, group)| group.advances.last().copied()).max()
+    }
+
+    /// How often it has begun again at a committed offset, each time after working for longer than its group allows.
+    pub fn count_rereads_since(self, since: Time) -> usize {
+        let mut most = 0;
+        for (_, group) in self.view.groups.of(self.view.index) {
+            let allowed = group.rebalance_timeout.max(2 * self.view.session(group));
+            for (log, share) in &group.shares {
+                let stretches = self.view.fetched(*log).into_iter().flat_map(|it| it.between(since, self.now));
+                let times = Vec::from_iter(stretches.filter(|it| it.offsets.start == share.highest).map(|it| it.at));
+                most = most.max(times.windows(2).filter(|pair| pair[1] - pair[0] >= allowed).count());
+            }
+        }
+        most
     }
 
     /// Whether it has read on in each of its partitions, has written, and `with_commit` has moved an offset, as far as

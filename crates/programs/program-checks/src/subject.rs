@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenario::{Avro, Copies, External, Guarantee, Identity, Life, Program, Says};
+use scenario::{Avro, Copies, DeadLetters, External, Guarantee, Identity, Life, Program, Says, Spanned};
 
 /// A program and its guarantees.
 #[derive(Clone, Debug)]
@@ -18,6 +18,10 @@ pub struct Subject {
     pub(crate) says: Says,
     pub(crate) inputs: Option<External>,
     pub(crate) effects: Option<External>,
+    dead_letters: Option<DeadLetters>,
+    /// The partitions that it must read of each input topic. Empty means all.
+    pub(crate) partitions: Vec<i32>,
+    pub(crate) stops_at_bad_records: bool,
     pub(crate) promises: Vec<Guarantee>,
     /// Whether an input may have no effect.
     pub(crate) filters: bool,
@@ -61,6 +65,9 @@ impl Subject {
             says: Says::default(),
             inputs: None,
             effects: None,
+            dead_letters: None,
+            partitions: Vec::new(),
+            stops_at_bad_records: false,
             promises: Vec::new(),
             filters: false,
             is_driver: false,
@@ -76,6 +83,18 @@ impl Subject {
             (Some(pipeline), _) => pipeline.from == topic,
             (None, effects) => effects.is_none() && self.says.done.is_some(),
         }
+    }
+
+    /// The `match` of its inputs from Kafka, or else their whole value.
+    pub(crate) fn input_identity(&self) -> &Identity {
+        let of_effects = self.effects.as_ref().map(|effects| &effects.by);
+        of_effects.or(self.pipeline.as_ref().map(|pipeline| &pipeline.by)).unwrap_or(&Identity::Value)
+    }
+
+    /// Its dead letter topics, and the part by which their records identify an input.
+    pub(crate) fn dead_letters(&self) -> Option<(&[Spanned<String>], &Identity)> {
+        let DeadLetters { topics, by } = self.dead_letters.as_ref()?;
+        Some((topics, by.as_ref().unwrap_or_else(|| self.input_identity())))
     }
 
     pub(crate) fn externals(&self) -> impl Iterator<Item = &External> {
@@ -106,6 +125,9 @@ impl From<&Program> for Subject {
             says: program.says.clone(),
             inputs: program.inputs.clone(),
             effects: program.effects.clone(),
+            dead_letters: program.dead_letters.clone(),
+            partitions: program.partitions.clone(),
+            stops_at_bad_records: program.stops_at_bad_records,
             promises: program.promises.clone(),
             filters: program.filters,
             is_driver: program.is_driver,

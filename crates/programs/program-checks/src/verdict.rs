@@ -74,6 +74,13 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
     if obstacles.is_empty() && is_none_checked && !may_all_idle {
         obstacles.push(NONE_CHECKED.to_owned());
     }
+    // A refused request is the likeliest reason why a program could not be checked.
+    if let Some(first) = obstacles.first_mut()
+        && let Some(versions) = (0..by_program.len())
+            .find_map(|index| ProgramView { traffic, ending, outcomes: &outcomes, index }.describe_refused_versions())
+    {
+        *first = format!("{versions}; {first}");
+    }
     if let (Some(last), Some(busy)) = (obstacles.last_mut(), warnings::busy_machine(&traffic.instances)) {
         last.push_str(&format!("; {busy}"));
         was_machine_busy = true;
@@ -120,6 +127,9 @@ fn check_program(view: ProgramView<'_>, standing: Option<&Standing>, is_checked:
     findings.row.activity = activity::of(view);
     findings.row.activity.copies = links::find(view);
     findings.row.cases.clone_from(&view.program().cases);
+    let unreadable = view.describe_unreadable_versions();
+    let is_checked = is_checked && unreadable.is_none();
+    findings.obstacles.extend(unreadable.map(|versions| format!("{versions}; simctl cannot check such records")));
     if is_checked {
         acked::judge(view, &mut findings);
     }
@@ -135,6 +145,7 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
     commits::foreign(view, findings);
     let readings = reading::readings(view, findings);
     commits::skipped(view, findings, &readings);
+    commits::skipped_in_added(view, findings);
     let accepted = accepts::accepted(view, findings);
     let copies = Copies::of(view, findings);
     if let Some(copies) = &copies

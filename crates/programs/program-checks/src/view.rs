@@ -170,6 +170,21 @@ impl<'a> ProgramView<'a> {
         })
     }
 
+    /// Whether somebody else may read a part of its inputs: another member of one of its groups.
+    pub fn shares_inputs(self) -> bool {
+        let mut groups = self.groups.of(self.index);
+        groups.any(|(_, group)| group.has_others || group.programs.len() > 1)
+            || self.queues.of(self.index).next().is_some()
+    }
+
+    /// When a partition was added to a topic whose records the program was already reading.
+    pub fn added_at(self, log: LogId) -> Option<Time> {
+        let created_at = self.logs[log].epochs.values().next()?.at;
+        let mut others =
+            self.logs.of_topic(self.logs[log].topic()).filter_map(|it| self.fetched(it)?.stretches.first());
+        others.any(|first| first.at < created_at).then_some(created_at)
+    }
+
     /// What the program has fetched of a partition.
     pub fn fetched(self, log: LogId) -> Option<&'a Fetched> {
         self.traffic.fetches.all.get(&(self.index, log))

@@ -49,6 +49,7 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
     }
     if let Some(first) = crashes().next()
         && !findings.is_broken("crashed")
+        && !(program.is_held_by_bad_input && findings.is_broken("stalled") || view.has_stopped_on_purpose())
     {
         let host = &first.host;
         let at = Seconds(first.at_ns);
@@ -56,6 +57,20 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
         let count = crashes().count();
         let times = if count > 1 { format!(" (the first of {count} crashes)") } else { String::new() };
         findings.warn(format!("{host} {} at {at}{times}{lines}", shown(&first.how)));
+    }
+    if let Some(first) = program.exits.iter().find(|exit| exit.is_success && is_server) {
+        let times = counted(program.exits.iter().filter(|exit| exit.is_success).count(), "time");
+        findings.warn(format!("{} exited with code 0 and was restarted, {times} in all", first.host));
+    }
+    if let Some((topics, _)) = program.subject.dead_letters()
+        && let Some(read) =
+            topics.iter().find(|it| findings.row.activity.reads.iter().any(|read| read.topic == it.value))
+    {
+        findings
+            .warn(format!("the program reads its dead letter topic {}; a retry topic would hide losses", read.value));
+    }
+    for text in [view.describe_refused_versions(), view.describe_served_versions(), view.describe_unreadable_calls()] {
+        findings.row.warnings.extend(text);
     }
     for signal in &program.crashes_at_stop {
         findings.warn(format!("after SIGTERM the program crashed with signal {signal}"));

@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use collections::{SortedMap, SortedSet};
-use protocol::Bytes;
+use protocol::{ApiKey, Bytes};
 use runtime::lock;
 use siphasher::sip::SipHasher13;
 use tokio::sync::Notify;
@@ -48,6 +48,12 @@ pub enum BridgeEvent {
     Dependencies(Option<DependencyFault>),
     /// See [`Input::Busy`].
     Busy,
+    /// See [`Input::RecordRefused`].
+    RecordRefused(String),
+    /// See [`Input::CallUnreadable`].
+    CallUnreadable(String),
+    /// It has sent a request in a version that Wavetank's broker lacks.
+    SentOtherVersion(ApiKey, i16),
 }
 
 /// A real connection that a relay is to carry.
@@ -112,6 +118,8 @@ enum Pacing {
 pub(crate) struct State {
     /// The port of brokers in the world.
     pub port: u16,
+    /// Whether the brokers are not Wavetank's, and so may serve older versions of requests.
+    pub has_other_brokers: bool,
     pub guests: SortedMap<String, Guest>,
     /// To the task of each open connection.
     pub connections: SortedMap<u64, UnboundedSender<Bytes>>,
@@ -136,9 +144,9 @@ pub struct Bridge {
 
 impl Bridge {
     /// `port` is that of brokers in the world.
-    pub fn new(port: u16) -> Self {
+    pub fn new(port: u16, has_other_brokers: bool) -> Self {
         Self {
-            state: Arc::new(Mutex::new(State { port, ..State::default() })),
+            state: Arc::new(Mutex::new(State { port, has_other_brokers, ..State::default() })),
             bell: Arc::default(),
             commanded: Arc::default(),
         }
@@ -360,6 +368,8 @@ impl State {
             Input::Listening { host } => _ = self.guests.entry(host).and_modify(|guest| guest.has_listened = true),
             Input::Disturbed { host } => _ = self.guests.entry(host).and_modify(|guest| guest.is_disturbed = true),
             Input::Busy { host } => self.note(&host, BridgeEvent::Busy),
+            Input::RecordRefused { host, text } => self.note(&host, BridgeEvent::RecordRefused(text)),
+            Input::CallUnreadable { host, status } => self.note(&host, BridgeEvent::CallUnreadable(status)),
             Input::Behind { ns } => self.note("", BridgeEvent::Behind(ns)),
             Input::Command { id, text } => match self.refusal.clone() {
                 Some(text) => self.outputs.push(Output::Reply { id, text, is_last: true }),

@@ -4,6 +4,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use collections::SortedSet;
 use protocol::Bytes;
@@ -57,6 +58,10 @@ pub enum Input {
     Disturbed { host: String },
     /// A thread of an instance has run for a long time without waiting or writing.
     Busy { host: String },
+    /// The endpoint refuses the record of this call for good. `text` is as in [`Input::Http`].
+    RecordRefused { host: String, text: String },
+    /// The endpoint could not read a call, and has responded with this status.
+    CallUnreadable { host: String, status: String },
 }
 
 /// How the things that an instance uses beside Kafka fail: the HTTP endpoint, supporting programs and files.
@@ -68,8 +73,17 @@ pub enum DependencyFault {
     Resets,
     /// Connections stay open, and carry nothing.
     Stalls,
+    /// Each request is delayed by [`DependencyFault::DELAY`].
+    Slow,
+    /// The endpoint responds with 400 to the next effect, and to all later calls for the same record.
+    RefusesRecord,
     /// A write to a file comes late, as if the program had computed before it. This needs simulated time.
     SlowFiles,
+}
+
+impl DependencyFault {
+    /// Shorter than usual client timeouts, but the 500 records of a default poll take longer than five minutes.
+    pub const DELAY: Duration = Duration::from_millis(700);
 }
 
 /// Whether something outside Kafka enters or leaves a program.

@@ -72,8 +72,6 @@ enum RequestError {
     Frame(FrameError),
     #[error(transparent)]
     Header(HeaderError),
-    #[error("{} supports versions {} to {}, not {version}", .api.name(), .api.min_version(), .api.max_version())]
-    UnsupportedVersion { api: ApiKey, version: i16 },
 }
 
 /// One connection. Dropping it closes the real one.
@@ -101,11 +99,7 @@ impl Link {
         };
         match ended {
             Ok(is_closed) => self.reset = !is_closed,
-            Err(why) => {
-                let mut state = self.bridge.state();
-                state.now = self.world.now();
-                state.note(&self.host, BridgeEvent::SentNoRequest(why.to_string()));
-            }
+            Err(why) => self.note(BridgeEvent::SentNoRequest(why.to_string())),
         }
     }
 
@@ -123,7 +117,9 @@ impl Link {
             while let Some(frame) = frames.next_frame().map_err(|error| why(RequestError::Frame(error)))? {
                 let (header, header_len) =
                     RequestHeader::parse(&frame).map_err(|error| why(RequestError::Header(error)))?;
-                check_version(&header)?;
+                if !self.admit(&header) {
+                    return Ok(());
+                }
                 self.announce(&mut writer, &header, &frame.slice(header_len, frame.len()), SIZE_LEN + frame.len());
                 let mut whole = Chunks::from((frame.len() as u32).to_be_bytes().to_vec());
                 whole.append(frame);
@@ -135,11 +131,26 @@ impl Link {
         Ok(())
     }
 
+    /// Whether a request is passed on. A broker closes the connection at a version that it lacks, and tells nobody why.
+    /// Another broker decides for itself about an older version, but the addresses in a newer one cannot be replaced.
+    fn admit(&self, &RequestHeader { api_key: api, api_version: version, .. }: &RequestHeader) -> bool {
+        if api == ApiKey::ApiVersions || api.versions().contains(&version) {
+            return true;
+        }
+        self.note(BridgeEvent::SentOtherVersion(api, version));
+        (0..api.min_version()).contains(&version) && self.bridge.state().has_other_brokers
+    }
+
+    fn note(&self, what: BridgeEvent) {
+        let mut state = self.bridge.state();
+        state.now = self.world.now();
+        state.note(&self.host, what);
+    }
+
     fn announce(&self, writer: &mut WriteHalf, header: &RequestHeader, body: &Chunks, bytes: usize) {
         let RequestHeader { api_key: api, api_version: version, correlation_id, .. } = *header;
-        let produce = || ProduceRequest::decode(&mut Decoder::from(body.clone()), version);
         let mut outgoing = Outgoing::new(Frame { api, is_answer: false, bytes }, version, correlation_id, body);
-        outgoing.expects_response = api != ApiKey::Produce || !produce().is_ok_and(|request| request.acks == 0);
+        outgoing.expects_response = api != ApiKey::Produce || read_acks(body, version) != Some(0);
         outgoing.client_id = header.client_id.as_ref();
         if outgoing.expects_response {
             lock(&self.asked).push_back((api, version));
@@ -192,12 +203,11 @@ async fn connect(env: &Env, to: Address) -> std::io::Result<Connection> {
     }
 }
 
-/// A broker closes the connection at a version that it lacks, and tells nobody why. Only ApiVersions gets a response.
-fn check_version(
-    &RequestHeader { api_key: api, api_version: version, .. }: &RequestHeader,
-) -> Result<(), RequestError> {
-    if api == ApiKey::ApiVersions || api.versions().contains(&version) {
-        return Ok(());
+/// `acks` of a Produce request. In the versions that Kafka 4 has dropped, it is the first field.
+fn read_acks(body: &Chunks, version: i16) -> Option<i16> {
+    let mut body = Decoder::from(body.clone());
+    if version < ApiKey::Produce.min_version() {
+        return body.i16().ok();
     }
-    Err(RequestError::UnsupportedVersion { api, version })
+    ProduceRequest::decode(&mut body, version).ok().map(|request| request.acks)
 }

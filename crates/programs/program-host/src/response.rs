@@ -47,6 +47,8 @@ impl Response {
             }};
         }
         match self.api {
+            // The versions that Kafka 4 has dropped have no addresses.
+            _ if self.version < self.api.min_version() => {}
             ApiKey::Metadata => self.rewrite(|it: &mut MetadataResponse| each!(it.brokers)),
             ApiKey::DescribeCluster => self.rewrite(|it: &mut DescribeClusterResponse| each!(it.brokers)),
             ApiKey::Produce => self.rewrite(|it: &mut ProduceResponse| each!(it.node_endpoints)),

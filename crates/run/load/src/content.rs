@@ -7,7 +7,7 @@ use bytes::Bytes;
 use protocol::batch::RecordHeader;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use scenario::{Avro, Shape, Template, TemplateFields, Values};
+use scenario::{Avro, BadRecord, BadValue, Shape, Template, TemplateFields, Values};
 
 use crate::value;
 
@@ -71,6 +71,18 @@ impl Contents {
             }
         }
         None
+    }
+
+    /// `None` if this record has no such bad value. The lines of a file may differ in their fields.
+    pub(crate) fn bad_value(
+        &self,
+        (kind, index): (BadRecord, usize),
+        fields: TemplateFields,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<BadValue> {
+        let draft = self.plain_draft(value::SIZE_MIN, fields, rng);
+        let text = if let Draft::Text(text) = &draft { &text[ID..] } else { &[] };
+        kind.derive(text, self.avro.as_ref()).into_iter().take(index + 1).next_back()
     }
 
     fn plain_draft(&self, size: usize, fields: TemplateFields, rng: &mut ChaCha8Rng) -> Draft {

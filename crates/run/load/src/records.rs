@@ -13,7 +13,10 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Distribution, Zipf};
 use runtime::Env;
-use scenario::{Conduct, Effective, Keys, Load, LoadOptions, Program, Scenario, TemplateFields, Topic, Values, Work};
+use scenario::{
+    BadRecord, BadValue, Conduct, Effective, Keys, Load, LoadOptions, Program, Scenario, TemplateFields, Topic, Values,
+    Work,
+};
 
 use crate::content::{Contents, Draft, ID};
 use crate::curve::Curve;
@@ -315,10 +318,17 @@ impl Records {
             0 => now.wall,
             most => Timestamp(now.wall.0 + self.rng.random_range(0..=most).cast_signed()),
         };
-        let is_tombstone = self.tombstones > 0 && self.rng.random_range(0..1_000_000) < self.tombstones;
         let fields = self.fields(key, timestamp);
+        let order = if self.has_plain_texts { recorder.take_bad_record(self.load) } else { None };
+        let bad = order.and_then(|order| self.contents.bad_value(order, fields, &mut self.rng));
+        let is_tombstone = match &bad {
+            Some(bad) => bad.bytes.is_none(),
+            None => self.tombstones > 0 && self.rng.random_range(0..1_000_000) < self.tombstones,
+        };
         let draft = if is_tombstone {
             Draft::Random(value::SIZE_MIN)
+        } else if let Some(BadValue { bytes: Some(bytes), .. }) = &bad {
+            Draft::Text([&[0; ID], &bytes[..]].concat())
         } else {
             let size = self.size(intended);
             self.contents.draft(size, fields, &mut self.rng)
@@ -374,6 +384,9 @@ impl Records {
             }
         }
         record.headers.extend(self.contents.headers(fields, &mut self.rng));
+        if let Some(BadValue { flaw, .. }) = bad {
+            record.headers.push(RecordHeader { key: Bytes::from_static(BadRecord::HEADER), value: Some(flaw.into()) });
+        }
         (record, id)
     }
 }

@@ -278,7 +278,7 @@ fn run_world(
     // The cluster forms before the programs begin. It starts so much earlier that its clocks never have to go back.
     let formation = if broker.is_some() { traced::FORMATION_TIME } else { start::FORM_MAX };
     let date_ms = outside.as_mut().map(|outside| outside.date_ms() - formation.as_millis() as i64);
-    let bridge = outside.is_some().then(|| Bridge::new(PORT));
+    let bridge = outside.is_some().then(|| Bridge::new(PORT, broker.is_some()));
     let commands = (bridge.is_some() || function.is_some()).then(|| CommandQueue::new(bridge.clone(), scenario));
 
     let date = date_ms.map_or(World::START_DATE, |date_ms| Duration::from_millis(date_ms.max(0) as u64));

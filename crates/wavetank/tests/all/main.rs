@@ -12,6 +12,8 @@ mod failover;
 #[cfg(not(madsim))]
 mod failures;
 mod host;
+#[cfg(not(madsim))]
+mod inputs;
 mod manual;
 #[cfg(madsim)]
 mod nodes;

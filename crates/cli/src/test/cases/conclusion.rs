@@ -2,10 +2,11 @@
 
 use std::io;
 
-use collections::{SortedSet, StableSort};
+use collections::{SortedMap, SortedSet, StableSort};
 use explain::diagnosis::Diagnosis;
 use local_machine::exit::INTERRUPTED;
 use local_machine::{folder, interrupt};
+use program_cases::CORE;
 use report::document::{Block, Document, Priority};
 use report::screen::{add_failure, begin_document};
 use report::{Style, Verdict, columns, command_options, command_places, shell_word};
@@ -83,14 +84,9 @@ fn failing_run<'a>(queue: &'a Queue, entry: &Entry) -> Option<&'a Run> {
     }
 }
 
-/// Why a case never started, for example because a second instance could not get its port.
-fn why_without_effect<'a>(queue: &'a Queue, entry: &Entry) -> Option<&'a str> {
-    let run = queue.run_of(entry)?;
-    (entry.outcome == Outcome::NoEffect && run.rows().is_empty()).then_some(&run.record.why)
-}
-
 pub fn line(queue: &Queue, entry: &Entry) -> String {
-    let why = failing_run(queue, entry).map_or("", |run| &run.record.why);
+    let why = failing_run(queue, entry).map(|run| run.record.why.as_str());
+    let why = why.or(queue.why_without_effect(entry)).unwrap_or_default();
     format!("  {:<10} {:<24} {why}", word(entry), entry.name()).trim_end().to_owned()
 }
 
@@ -215,6 +211,9 @@ fn document(
         document.add(Block::finding(priority, "case", &text).counted_as("case"));
         first_run.get_or_insert(run);
     }
+    for gap in describe_cases_without_effect(queue) {
+        document.add(Block::finding(Priority::Caveat, "case", &gap).counted_as("case"));
+    }
     for sentence in description::sentences(calm.program(), &calm.activity).lines() {
         document.add(Block::finding(Priority::Detail, "observed", sentence));
     }
@@ -259,6 +258,7 @@ fn full_report(arguments: &TestArguments, calm: &Calm, queue: &Queue, code: u8, 
         lines.push(links(arguments, run).map(|(label, text)| format!("{label:<7}{text}\n")).concat());
     }
     lines.push(format!("clock  {}", clocks(calm, queue)));
+    lines.extend(describe_cases_without_effect(queue).iter().map(|gap| format!("note   {gap}")));
     lines.extend(notes(calm, queue).iter().map(|note| format!("note   {note}")));
     for warning in observations::warnings(&queue.runs, calm_warnings(calm).collect()) {
         lines.push(format!("note   {warning}"));
@@ -291,6 +291,17 @@ fn findings(queue: &Queue) -> Vec<Finding<'_>> {
         }
     }
     findings
+}
+
+/// One sentence for each reason why core cases have tested nothing.
+fn describe_cases_without_effect(queue: &Queue) -> Vec<String> {
+    let mut by_reason: SortedMap<&str, Vec<String>> = SortedMap::new();
+    for entry in queue.entries.iter().filter(|entry| CORE.contains(&entry.case)) {
+        if let Some(why) = queue.why_without_effect(entry) {
+            by_reason.entry(why).or_default().push(entry.name());
+        }
+    }
+    by_reason.iter().map(|(why, names)| format!("{} had no effect: {why}", names.join(", "))).collect()
 }
 
 /// Counts the items that each program check evaluated, so that a pass shows how much it covers.
@@ -337,7 +348,8 @@ fn notes(calm: &Calm, queue: &Queue) -> Vec<String> {
     lines.extend(calm_warnings(calm).map(|warning| format!("in the run without faults: {warning}")));
     lines.extend_from_slice(&queue.notes);
     for allowed in &calm.scenario.expect.allow {
-        lines.push(format!("`{}` is listed in `allow`, so it cannot fail a case", allowed.what));
+        let result = if Case::read(&allowed.what).is_ok() { "runs only with --case" } else { "cannot fail a case" };
+        lines.push(format!("`{}` is listed in `allow`, so it {result}", allowed.what));
     }
     match &calm.missing_effect {
         Some(why) => lines.insert(0, why.clone()),
@@ -381,8 +393,8 @@ fn table(queue: &Queue) -> Vec<String> {
     let tried = || queue.entries.iter().filter(|entry| entry.outcome != Outcome::NotTried);
     for entry in tried() {
         if let Case::Incident(incident) = entry.case {
-            let about = why_without_effect(queue, entry).unwrap_or(program_cases::about(incident));
-            lines.push(format!("  {:<10} {:<30} {about}", word(entry), entry.name()));
+            let about = queue.why_without_effect(entry).unwrap_or(program_cases::about(incident));
+            lines.push(format!("  {:<10} {:<32} {about}", word(entry), entry.name()));
         }
     }
 
@@ -437,7 +449,7 @@ fn write_files(
         } else if entry.is_core && entry.outcome == Outcome::NotTried {
             skipped.push((entry.name(), "this core case was not tried"));
         } else if entry.is_core {
-            skipped.push((entry.name(), "the faults of this core case had no effect"));
+            skipped.push((entry.name(), queue.why_without_effect(entry).unwrap_or("this core case had no effect")));
         }
         cases.push(json!({
             "name": entry.name(),
@@ -447,7 +459,7 @@ fn write_files(
             "core": entry.is_core,
             "allowed_violation": entry.has_allowed_violation,
             "check": bad.filter(|run| run.violated_rule().is_some()).map(|run| run.record.signature()),
-            "why": bad.map_or(why_without_effect(queue, entry).unwrap_or_default(), |run| &run.record.why),
+            "why": bad.map_or(queue.why_without_effect(entry).unwrap_or_default(), |run| &run.record.why),
             "run": queue.run_of(entry).map(|run| &run.name),
         }));
     }

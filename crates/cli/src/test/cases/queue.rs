@@ -178,6 +178,13 @@ impl Queue {
         self.runs.get(entry.run?)
     }
 
+    /// Why a case has had no effect. Its run may not even have started, for example without a port for a second instance.
+    pub(crate) fn why_without_effect(&self, entry: &Entry) -> Option<&str> {
+        let run = self.run_of(entry).filter(|_| entry.outcome == Outcome::NoEffect)?;
+        let row = run.rows().iter().find(|row| row.name == entry.case.to_string() && !row.why.is_empty());
+        Some(row.map_or(&run.record.why, |row| &row.why))
+    }
+
     /// The cases with this outcome whose run violated this rule.
     pub(crate) fn violators_of<'a>(&'a self, rule: &'a str, outcome: Outcome) -> impl Iterator<Item = &'a Entry> {
         let has_broken =

@@ -8,7 +8,7 @@ use local_machine::interrupt;
 use local_machine::job_limit::JobLimit;
 use local_machine::machine::Stopwatch;
 use local_machine::pool::{self, Jobs};
-use program_cases::{Needs, add_early_kill, needs};
+use program_cases::{Needs, add_early_kill, add_partition, needs};
 use protocol::run_time::nanos;
 use report::layout::paragraph;
 use scenario::{Allow, Case, Cases, Guarantee, Scenario, Work};
@@ -31,6 +31,8 @@ const BUDGET_SHARE_FOR_NEW_CASES: f64 = 0.7;
 const BATCH_TIME: Duration = Duration::from_secs(30);
 /// Without a time limit, a run has this long to begin its cases.
 const UNLIMITED_BATCH_TIME: Duration = Duration::from_secs(600);
+/// The phase of a long case in simulated time.
+const LONG_CASE_TIME: Duration = Duration::from_secs(1_800);
 
 struct Runs<'a> {
     arguments: &'a TestArguments,
@@ -185,7 +187,11 @@ impl Runs<'_> {
         match needs(cases[0]) {
             Needs::Nothing => {}
             Needs::EarlyKill => add_early_kill(&mut scenario, &program),
-            Needs::Time if self.calm.is_in_simulated_time() => length = UNLIMITED_BATCH_TIME,
+            Needs::AddedPartition => {
+                let row = self.calm.programs.iter().find(|row| row.name == program.name.value);
+                add_partition(&mut scenario, &program, row.map(|row| row.activity.clone()).unwrap_or_default());
+            }
+            Needs::Time if self.calm.is_in_simulated_time() => length = LONG_CASE_TIME,
             Needs::Time => length = self.time.map_or(length, |time| (time / 2).max(BATCH_TIME)),
             Needs::SecondInstance => {
                 for own in scenario.programs.iter_mut().filter(|it| it.name == program.name) {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use collections::{SortedMap, StableSort};
 use local_machine::folder;
-use program_cases::{CORE, Needs, Profile, fitting, needs};
+use program_cases::{CORE, Needs, Profile, fitting, needs, takes_minutes};
 use scenario::{Case, Life};
 
 use super::calm::Calm;
@@ -29,6 +29,14 @@ pub fn select(arguments: &TestArguments, calm: &Calm) -> Selection {
             entry.program.is_none() && arguments.cases.iter().any(|name| is_selected(entry.case, name))
         });
     } else {
+        entries.retain(|entry| !calm.scenario.allows_case(entry.case));
+        if !calm.is_in_simulated_time() {
+            let names = Vec::from_iter(entries.extract_if(.., |entry| takes_minutes(entry.case)).map(|it| it.name()));
+            if !names.is_empty() {
+                notes.push(format!("not tried, because they take minutes on the wall clock: {}", names.join(", ")));
+            }
+        }
+
         order(&mut entries, &arguments.out);
         if arguments.budget.is_none() {
             let others = entries.extract_if(.., |entry| !entry.is_core).count();

@@ -5,6 +5,7 @@ use history_checks::{StoryLine, Violation};
 use wording::counted;
 
 use crate::checks::copies::{Copies, visible};
+use crate::checks::given_up;
 use crate::checks::inputs::{ACKS, output_timeline};
 use crate::findings::Findings;
 use crate::model::log::BatchOutcome;
@@ -110,6 +111,7 @@ pub(crate) fn inputs(copies: &Copies<'_>, findings: &mut Findings, accepted: &[A
 
     let by = &pipeline.by;
     copies.note_unclear_inputs(findings, without_identity, with_shared_identity);
+    checked -= given_up::remove(view, findings, &mut lost, |input| input.record);
     if view.subject().filters {
         return findings.count("inputs without an output", lost.len());
     }

@@ -8,7 +8,7 @@ use std::ops::Range;
 use history_checks::Rule;
 use wording::counted;
 
-use crate::checks::positions::restart_around;
+use crate::checks::positions::{restart_around, retained};
 use crate::checks::reading::Reading;
 use crate::findings::Findings;
 use crate::model::groups::Owner;
@@ -136,6 +136,26 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
     story.extend(restart);
     let evidence = Evidence { claim, count: skipped.len(), at: commit.at, story: view.with_incidents(story) };
     findings.report("skipped", evidence.fix(rule_of_skip(reading, record.offset).unwrap_or(SEEK)));
+}
+
+/// Reports the records that were written to an added partition before the program's first position in it. A program may
+/// begin anywhere in a topic that is new to it, but these records are as recent as those that it did read.
+pub(crate) fn skipped_in_added(view: ProgramView<'_>, findings: &mut Findings) {
+    for (log, fetched) in view.fetches.of(view.index) {
+        let Some(added_at) = view.added_at(log) else { continue };
+        let starts = fetched.stretches.iter().map(|stretch| stretch.offsets.start);
+        let Some(position) = starts.chain(fetched.positions.values().copied()).min() else { continue };
+        let skipped = Vec::from_iter(retained(view, log).take_while(|record| record.offset < position));
+        let Some(first) = skipped.first().filter(|_| !view.shares_inputs()) else { continue };
+
+        let partition = view.logs[log].name();
+        let count = counted(skipped.len(), "record");
+        let claim = format!("{} skipped the first {count} of the added partition {partition}", view.name());
+        let mut story = vec![line(added_at, "", format!("{partition} is added"))];
+        story.push(line(first.write.at, "", format!("{} is written; nobody fetches it", view.place(first))));
+        story.extend(fetched.stretches.first().map(|it| view.by(it.at, it.by, format!("begins at offset {position}"))));
+        findings.report("skipped", Evidence { claim, count: skipped.len(), at: added_at, story }.fix(OFFSET_RESET));
+    }
 }
 
 /// The rule that the group has violated if it moved its position past this offset.

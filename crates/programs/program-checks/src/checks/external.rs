@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::checks::undecodable;
 use crate::model::instances::{LastExit, OutputClaim};
 use crate::model::logs::LogId;
-use crate::model::parts::{digest, digest_in};
+use crate::model::parts::{digest, identify_item};
 use crate::model::records::RecordId;
 use crate::model::traffic::Traffic;
 use crate::view::ProgramView;
@@ -63,6 +63,9 @@ impl<'a> Items<'a> {
             let mut items = new(Medium::Http, Some(external));
             for (_, request) in view.program().http.iter().filter(|(own, _)| *own == direction) {
                 items.add(external, request);
+            }
+            if !is_input {
+                items.defect = view.describe_unreadable_calls().or(items.defect);
             }
             sources.push(items);
         }
@@ -148,26 +151,18 @@ impl<'a> Items<'a> {
 
     fn add(&mut self, external: &External, item: &'a OutputClaim) {
         let text = item.text.trim();
-        let json: Option<Value> = serde_json::from_str(text).ok();
 
         // Taken as a whole, a broken JSON object would identify no record, and so its input would seem lost.
         let wants_field = matches!(external.item_by.as_ref().unwrap_or(&external.by), Identity::Json(_));
-        if wants_field && json.is_none() && text.starts_with("{\"") {
-            self.defect = Some(format!("the {} `{}` cannot be decoded: it is not JSON", self.noun(), shown(text)));
-            return;
-        }
-
-        let part = |by: &Identity| digest_in(text.as_bytes(), json.as_ref(), by);
-        let identity = match (&external.item_by, &external.by) {
-            (Some(by), _) => part(by),
-            (None, by @ (Identity::Json(_) | Identity::Value)) if part(by).is_some() => part(by),
-            (None, _) => part(&Identity::Json("/id".to_owned())).or_else(|| part(&Identity::Value)),
+        let flaw = if wants_field && text.starts_with("{\"") && serde_json::from_str::<Value>(text).is_err() {
+            "cannot be decoded: it is not JSON"
+        } else if let Some(identity) = identify_item(external, text) {
+            return self.all.push((Name::Text(identity), item));
+        } else {
+            "lacks the part that `as` selects"
         };
-        match identity {
-            Some(identity) => self.all.push((Name::Text(identity), item)),
-            None => {
-                self.defect = Some(format!("the {} `{}` lacks the part that `as` selects", self.noun(), shown(text)))
-            }
+        if item.at < self.view.first_bad_input_at() {
+            self.defect = Some(format!("the {} `{}` {flaw}", self.noun(), shown(text)));
         }
     }
 

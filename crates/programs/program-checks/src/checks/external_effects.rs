@@ -8,6 +8,7 @@ use protocol::run_time::Time;
 use crate::checks::accepts::Accepted;
 use crate::checks::commits::rule_of_skip;
 use crate::checks::external::{Items, Medium, Name};
+use crate::checks::given_up;
 use crate::checks::guarantees::{self, Handled};
 use crate::checks::positions::{self, EARLY_POSITION};
 use crate::checks::reading::Reading;
@@ -25,7 +26,8 @@ history_checks::rules! {
         tags: [DataLoss];
     NO_EFFECT = "input-lost/no-effect",
         "Commit or accept a record only after its effect is durable; auto-commit does not wait for that. Retry an \
-         effect that fails, or exit. If the program drops inputs on purpose, set `filters = true`.", tags: [DataLoss];
+         effect that fails, or exit. If the program has a dead letter topic, set `dead_letters`. If it drops inputs on \
+         purpose, set `filters = true`.", tags: [DataLoss];
 }
 
 /// The evidence that a program has finished processing a record.
@@ -254,7 +256,6 @@ impl<'a> Effects<'a> {
             Some(Name::Text(_)) => view.records[record.id].value.is_some(),
             _ => true,
         };
-        let dead_letters = find_dead_letters(view);
         let mut names = SortedSet::new();
         let mut excused = 0;
         let mut checked = 0;
@@ -263,9 +264,6 @@ impl<'a> Effects<'a> {
             if let Some(name) = self.name_of(&input.record) {
                 checked += 1;
                 names.insert(name);
-            } else if view.records[input.record.id].value.is_some_and(|value| dead_letters.contains(&value)) {
-                excused += 1;
-                findings.count("inputs that went to a dead letter topic", 1);
             } else if !view.is_due(&input.record) {
                 excused += 1;
             } else if can_be_named(&input.record) {
@@ -277,6 +275,7 @@ impl<'a> Effects<'a> {
         if items.declared.is_some() && names.len() + lost.len() + excused < inputs.len() {
             findings.unchecked(items.slug(), "inputs whose `match` value is missing or not unique");
         }
+        checked -= given_up::remove(view, findings, &mut lost, |input| input.record);
         if items.has_guarantees() && view.subject().filters {
             return findings.count("inputs without an effect", lost.len());
         }
@@ -285,24 +284,6 @@ impl<'a> Effects<'a> {
             report_loss(items, findings, &lost, checked);
         }
     }
-}
-
-/// The digests of the values that the program has stored in dead letter topics. Those are the topics to which it wrote
-/// nothing before a dependency failed.
-fn find_dead_letters(view: ProgramView<'_>) -> SortedSet<u64> {
-    let mut values = SortedSet::new();
-    let Some(failed_at) = view.instances.dependency_failures.first() else { return values };
-
-    let mut usual_topics = SortedSet::new();
-    for send in view.own_sends() {
-        let topic = view.traffic.logs[send.log].topic();
-        if send.at < *failed_at {
-            usual_topics.insert(topic);
-        } else if !usual_topics.contains(topic) && view.write_of(send).is_some_and(|(_, it)| it.is_visible()) {
-            values.extend(send.records.clone().filter_map(|id| view.records[id].value));
-        }
-    }
-    values
 }
 
 fn report_loss(items: &Items<'_>, findings: &mut Findings, lost: &[&Input<'_>], checked: usize) {

@@ -8,6 +8,7 @@ use wording::counted;
 use crate::checks::acked::successor;
 use crate::checks::commits::rule_of_skip;
 use crate::checks::copies::{Copies, visible};
+use crate::checks::given_up;
 use crate::checks::reading::Reading;
 use crate::checks::retries::why_failed;
 use crate::findings::Findings;
@@ -89,7 +90,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
         in_transit + with_shared_identity + lost.len() + early.len() <= checked,
         "an input is counted at most once"
     );
-    checked -= in_transit;
+    checked -= in_transit + given_up::remove(view, findings, &mut lost, |(_, input)| **input);
     if view.subject().filters {
         return findings.count("inputs without an output", lost.len());
     }

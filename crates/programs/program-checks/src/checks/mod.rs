@@ -9,6 +9,7 @@ pub(crate) mod exits;
 pub(crate) mod external;
 pub(crate) mod external_effects;
 pub(crate) mod external_inputs;
+pub(crate) mod given_up;
 pub(crate) mod guarantees;
 pub(crate) mod inputs;
 pub(crate) mod outputs;

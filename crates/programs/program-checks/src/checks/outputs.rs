@@ -85,12 +85,13 @@ pub(crate) fn unfounded(copies: &Copies<'_>, findings: &mut Findings) {
     let view = copies.view;
     let mut checked = 0;
     let mut unfounded = Vec::new();
+    let first_bad_input_at = view.first_bad_input_at();
     for family in copies.outputs.families() {
         let inputs = copies.inputs.with(family[0].0);
         let is_founded = inputs.iter().any(|(_, input)| !matches!(input.outcome, BatchOutcome::Aborted(_)));
         for (output, send) in copies.own(family) {
             checked += 1;
-            if !is_founded {
+            if !is_founded && (send.at < first_bad_input_at || !inputs.is_empty()) {
                 let aborted_input = inputs.first().map(|(_, input)| *input);
                 unfounded.push(OutputWithoutInput { output: Output { record: *output, send }, aborted_input });
             }

@@ -8,6 +8,7 @@ use protocol::run_time::Time;
 use wording::counted;
 
 use crate::checks::copies::Copies;
+use crate::checks::given_up;
 use crate::findings::Findings;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
@@ -67,7 +68,7 @@ pub(crate) fn has_reached(view: ProgramView<'_>, since: Time) -> bool {
 /// pass.
 pub(crate) fn check_tail(view: ProgramView<'_>, findings: &mut Findings, tail: &[StoredRecord<'_>]) {
     let (Some(first), Some(last)) = (tail.first(), tail.last()) else { return };
-    if last.write.at - first.write.at <= MAX_BATCH_SPAN || view.subject().filters {
+    if last.write.at - first.write.at <= MAX_BATCH_SPAN || view.subject().filters || view.has_stopped_on_purpose() {
         return;
     }
 
@@ -124,6 +125,7 @@ pub(crate) fn judge(copies: &Copies<'_>, findings: &mut Findings, has_caught_up:
         check_tail(view, findings, &passed_over.unwrap_or_default());
     }
 
+    checked -= given_up::remove(view, findings, &mut lost, |(input, _)| *input);
     if view.subject().filters {
         return findings.count("inputs without an output", lost.len());
     }

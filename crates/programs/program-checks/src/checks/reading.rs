@@ -187,15 +187,24 @@ fn required<'a>(view: ProgramView<'a>, findings: &mut Findings, reading: &Readin
     for record in view.visible(reading.log).filter(|record| reading.span.contains(&record.offset)) {
         let digest = &view.records[record.id];
         // If the log start offset has moved past a consumer, `auto.offset.reset` decides where the consumer resumes.
-        if let Some(gap) = reading.gap_with(record.offset)
-            && gap.start < log.start_at(reading.passing(record.offset).at)
-        {
+        let commit = reading.passing(record.offset);
+        let log_start = log.start_at(commit.at);
+        let is_skipped = reading.gap_with(record.offset).is_some_and(|gap| gap.start < log_start);
+        // An earlier process may have fetched the record without processing it.
+        let is_out_of_reach = || {
+            let mut stretches = view.fetched(reading.log).into_iter().flat_map(|fetched| &fetched.stretches);
+            !stretches.any(|it| Some(it.by) == commit.committer.map(|it| it.by) && it.offsets.contains(&record.offset))
+        };
+        if is_skipped || record.offset < log_start && is_out_of_reach() {
             deleted_before_read += 1;
         } else if record.offset >= log.cleaned || digest.value.is_some() && last_of_key[&digest.key] == record.offset {
             required.push(record);
         }
     }
-    if deleted_before_read > 0 {
+    // The case `expired-offset` deletes records on purpose.
+    if !view.program().cases.is_empty() {
+        findings.count("inputs that were deleted before they were read", deleted_before_read);
+    } else if deleted_before_read > 0 {
         findings.warn(format!(
             "the group {} never received {} of {}: retention or DeleteRecords removed them first",
             shown(reading.name),

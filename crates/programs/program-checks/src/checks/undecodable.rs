@@ -14,7 +14,8 @@ pub(crate) struct Undecodable<'a> {
     error: DecodeError,
 }
 
-/// The undecodable records of a topic. Aborted records are left out, because they are neither inputs nor outputs.
+/// The undecodable records of a topic. Aborted records are left out, because they are neither inputs nor outputs. So
+/// are bad inputs, and what the program may have made of them.
 pub(crate) fn find<'a>(view: ProgramView<'a>, topic: &str, by: &Identity) -> Vec<Undecodable<'a>> {
     let mut found = Vec::new();
     let errors = view.traffic.records.undecodable(topic, by);
@@ -22,9 +23,11 @@ pub(crate) fn find<'a>(view: ProgramView<'a>, topic: &str, by: &Identity) -> Vec
         return found;
     }
 
+    let first_bad_input_at = view.first_bad_input_at();
     for record in view.logs.of_topic(topic).flat_map(|log| view.written(log)) {
         if let Ok(index) = errors.binary_search_by_key(&record.id, |(id, _)| *id)
             && !matches!(record.outcome, BatchOutcome::Aborted(_))
+            && record.write.at < first_bad_input_at
         {
             found.push(Undecodable { record, error: errors[index].1 });
         }

@@ -260,8 +260,9 @@ impl Groups {
             if offset < 0
                 && error_code == 0
                 && let Some(log) = exchange.logs.find(topic, partition)
-                && let Some(group) = self.0.get_mut(group)
             {
+                // The group of a consumer that assigns its own partitions is not known before its first commit.
+                let group = self.0.entry(group.detached()).or_default();
                 group.shares.entry(log).or_default().unset_at.push(exchange.at);
             }
         };

@@ -12,6 +12,7 @@ use protocol::{ApiKey, Str};
 use report::{CaseRow, ProcessExit};
 use scenario::Life;
 
+use crate::model::parts::identify_item;
 use crate::model::requests::Requests;
 use crate::subject::Subject;
 use crate::words::{line, shown};
@@ -55,8 +56,17 @@ pub(crate) struct LastExit {
     pub last_lines: String,
 }
 
-/// A time in which the cluster served without one of its brokers, and the program did not work.
+/// A fault that a program should have worked through.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum StandstillCause {
+    /// The cluster served without one of its brokers.
+    BrokerDown,
+    SlowDependency,
+}
+
+/// A time in which the program made no progress, although it could have.
 pub(crate) struct Standstill {
+    pub cause: StandstillCause,
     pub since: Time,
     pub until: Time,
     /// Its last requests in that time.
@@ -84,6 +94,14 @@ pub(crate) struct Program {
     pub no_requests: SortedSet<String>,
     /// How often a connection ended at once behind a request of this API and version; `None` once one was answered.
     pub abandoned: SortedMap<(ApiKey, i16), Option<u32>>,
+    /// The requests that it has sent in versions that Wavetank's broker lacks.
+    pub other_versions: SortedSet<(ApiKey, i16)>,
+    /// The identities of the inputs whose calls the endpoint refuses for good, each with the time of the first refusal.
+    pub refused_inputs: SortedMap<u64, Time>,
+    /// The status of each call that the endpoint could not read, with the time of the first such call.
+    pub unreadable_calls: SortedMap<String, Time>,
+    /// Whether a case has waited in vain for it to get past the last bad input.
+    pub is_held_by_bad_input: bool,
     pub created: SortedSet<String>,
     /// The topics that Metadata has called unknown.
     pub unknown_topics: SortedSet<Str>,
@@ -136,6 +154,10 @@ impl Instances {
                 asked_at: None,
                 no_requests: SortedSet::new(),
                 abandoned: SortedMap::new(),
+                other_versions: SortedSet::new(),
+                refused_inputs: SortedMap::new(),
+                unreadable_calls: SortedMap::new(),
+                is_held_by_bad_input: false,
                 created: SortedSet::new(),
                 unknown_topics: SortedSet::new(),
             });
@@ -228,6 +250,7 @@ impl Instances {
             Some(DependencyFault::Errors) => "gets 503 from the endpoint from now on",
             Some(DependencyFault::Resets) => "has its connections to dependencies reset from now on",
             Some(DependencyFault::Stalls) => "gets no responses from its dependencies from now on",
+            Some(DependencyFault::Slow) => "gets slow responses from its dependencies from now on",
             _ => return,
         };
         self.dependency_failures.push(at);
@@ -263,6 +286,13 @@ impl Instances {
             BridgeEvent::Http(direction, text) => {
                 program.http.push((*direction, OutputClaim { at, by, text: text.clone() }))
             }
+            BridgeEvent::RecordRefused(text) => {
+                let input = program.subject.effects.as_ref().and_then(|effects| identify_item(effects, text));
+                program.refused_inputs.extend(input.map(|input| (input, at)));
+                self.incidents.push(line(at, host, format!("gets 400 for `{}`, now and at each retry", shown(text))));
+            }
+            BridgeEvent::CallUnreadable(status) => _ = program.unreadable_calls.entry(shown(status)).or_insert(at),
+            BridgeEvent::SentOtherVersion(api, version) => _ = program.other_versions.insert((*api, *version)),
             BridgeEvent::SentNoRequest(why) => drop(program.no_requests.insert(shown(why))),
             BridgeEvent::Exited { exit, was_asked, last_lines } => {
                 if !was_asked {

@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use collections::SortedMap;
 use history::SEND_HEADER;
 use protocol::batch::Record;
-use scenario::{Avro, AvroDecodeError, Identity};
+use scenario::{Avro, AvroDecodeError, External, Identity};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use siphasher::sip::SipHasher13;
@@ -103,8 +103,20 @@ impl<'a> Parts<'a> {
     }
 }
 
+/// The digest by which a row or a request body identifies its record. `None` if it lacks the part that `as` selects.
+pub fn identify_item(external: &External, text: &str) -> Option<u64> {
+    let text = text.trim();
+    let json: Option<Value> = serde_json::from_str(text).ok();
+    let part = |by: &Identity| digest_in(text.as_bytes(), json.as_ref(), by);
+    match (&external.item_by, &external.by) {
+        (Some(by), _) => part(by),
+        (None, by @ (Identity::Json(_) | Identity::Value)) if part(by).is_some() => part(by),
+        (None, _) => part(&Identity::Json("/id".to_owned())).or_else(|| part(&Identity::Value)),
+    }
+}
+
 /// The digest of a part of a record's value, a row or a request body. `json` is the parsed `text`.
-pub(crate) fn digest_in(text: &[u8], json: Option<&Value>, by: &Identity) -> Option<u64> {
+fn digest_in(text: &[u8], json: Option<&Value>, by: &Identity) -> Option<u64> {
     match by {
         Identity::Value => Some(digest(text)),
         Identity::Number(place) => {

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use collections::SortedMap;
 use protocol::batch::Batch;
-use scenario::{Avro, Copies, Identity};
+use scenario::{Avro, BadRecord, Copies, Identity};
 
 use crate::model::parts::{DecodeError, Parts, digest, digest_part};
 use crate::words::shown;
@@ -66,10 +66,12 @@ pub(crate) type Sample = SortedMap<Identity, u64>;
 
 #[derive(Default)]
 pub(crate) struct Records {
-    /// The first records of each topic. `None` unless it is to be found out what a program copies.
+    /// The first records of each topic. They show what a service copies, and where. `None` without a service.
     pub samples: Option<SortedMap<String, SortedMap<RecordId, Sample>>>,
     /// By topic.
     pub schemas: SortedMap<String, Avro>,
+    /// The flaws of the records that were made bad on purpose, and of copies that have kept their headers.
+    pub flaws: SortedMap<RecordId, String>,
     all: Vec<Digest>,
     fields: Vec<Field>,
 }
@@ -116,6 +118,11 @@ impl Records {
                 }
                 samples.entry(topic.to_owned()).or_default().insert(self.all.len(), sample);
             }
+            if let Some(flaw) = record.headers.iter().find(|header| header.key == BadRecord::HEADER) {
+                let flaw = String::from_utf8_lossy(flaw.value.as_deref().unwrap_or_default());
+                self.flaws.insert(self.all.len(), shown(&flaw));
+            }
+
             let key_bytes = record.key.as_deref().unwrap_or_default();
             let key = (!key_bytes.is_empty()).then(|| digest(key_bytes));
             let value = record.value.as_deref().map(digest);
@@ -139,6 +146,7 @@ impl Records {
     pub fn truncate(&mut self, first: RecordId) {
         assert!(first <= self.all.len(), "only records that were added are taken back");
         self.all.truncate(first);
+        self.flaws.split_off(&first);
         for of_topic in self.samples.iter_mut().flat_map(SortedMap::values_mut) {
             of_topic.split_off(&first);
         }

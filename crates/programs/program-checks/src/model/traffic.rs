@@ -26,6 +26,7 @@ use crate::model::queues::Queues;
 use crate::model::records::Records;
 use crate::model::sends::Sends;
 use crate::subject::Subject;
+use crate::words::line;
 
 /// A connection that ends so soon after a broker has read a request may have been closed because of it.
 const AT_ONCE: Duration = Duration::from_millis(20);
@@ -70,7 +71,12 @@ impl Traffic {
                 }
             }
         }
-        if subject.pipeline.is_none() && subject.life == Life::Service && !subject.is_guest {
+        if is_new && let Some((topics, by)) = subject.dead_letters() {
+            for topic in topics {
+                self.records.keep(&topic.value, by);
+            }
+        }
+        if subject.life == Life::Service && !subject.is_guest {
             self.records.samples.get_or_insert_default();
         }
         self.instances.add(subject, host);
@@ -316,6 +322,12 @@ impl Traffic {
                 if let Some(send) = write.send {
                     self.records.truncate(write.records.start);
                     write.records = self.sends.all[send].records.clone();
+                } else {
+                    for (record, flaw) in self.records.flaws.range(write.records.clone()) {
+                        let offset = base + (record - write.records.start) as i64;
+                        let text = format!("{} offset {offset} {flaw}", log.name());
+                        self.instances.incidents.push(line(at, "fault", text));
+                    }
                 }
             }
         }

@@ -40,6 +40,8 @@ const POLLS_MIN: u64 = 3;
 const FIRST_COMMIT: Duration = Duration::from_secs(6);
 /// A group that reads a record so often during the wait goes in a circle.
 const CIRCLE: usize = 3;
+/// So many exits without a commit show that a program will not recover.
+pub const HOPELESS_EXITS: usize = 6;
 /// The default of `max.poll.records`.
 const POLL_RECORDS: i64 = 500;
 
@@ -291,7 +293,10 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let left = backlog.size();
     let (request_at, has_left) = group.last_request;
     let was_calm = view.ending.faults.iter().all(|fault| Time(fault.start_ns) > request_at);
-    if has_left && !has_guarantee && (was_calm || is_in_another_group(view, group)) {
+    // Its other partitions may go on, and what waits behind a bad input would then look like its last records.
+    let is_held =
+        view.holding_input().is_some_and(|it| backlog.firsts.get(&it.log).is_some_and(|first| *first <= it.offset + 1));
+    if has_left && !has_guarantee && !is_held && (was_calm || is_in_another_group(view, group)) {
         return Some(State::Unclear(format!(
             "the program left the group {name} with {left} remaining; it may have finished"
         )));
@@ -305,6 +310,7 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     // A program that commits every so many records leaves the last ones. Until its commits show how many that are, only
     // records without an effect are known to be left undone.
     let is_little = match times.len() {
+        _ if is_held => false,
         COMMITS_MIN.. => backlog.uncommitted <= 2 * backlog.step,
         1.. if has_guarantee => backlog.unprocessed <= 2 * backlog.step,
         _ => true,
@@ -330,10 +336,13 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
             None => State::Unclear(undone),
         });
     }
-    if !is_due {
+    let half = wait.length() / 2;
+    // Each start costs real time, and more of them would not get the program past its bad input.
+    let exits = view.program().exits.iter().filter(|exit| Time(exit.at_ns) > wait.now - quiet).count();
+    let is_hopeless = is_held && exits >= HOPELESS_EXITS && quiet >= half.max(2 * interval);
+    if !is_due && !is_hopeless {
         return Some(State::Waiting);
     }
-    let half = wait.length() / 2;
     let works = view.last_effect_at() > Some(wait.now - half);
     // A member that was killed in a rebalance can hold its group up for two sessions.
     let is_occupied = works

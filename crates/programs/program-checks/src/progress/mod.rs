@@ -7,19 +7,23 @@ pub(crate) mod library;
 pub(crate) mod outsider;
 pub(crate) mod queue;
 pub(crate) mod reader;
+pub(crate) mod unread;
 pub(crate) mod watched;
 pub(crate) mod writer;
 
 use std::time::Duration;
 
 use collections::StableSort;
+use history_checks::Violation;
+use program_host::DependencyFault;
 use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
 use report::CaseEnd;
 use scenario::{FaultKind, Life};
 
+use crate::bad_inputs::BadInput;
 use crate::findings::Findings;
-use crate::model::instances::Standstill;
+use crate::model::instances::{Standstill, StandstillCause};
 use crate::model::traffic::Traffic;
 use crate::progress::watched::{State, Wait, Watched};
 use crate::view::{Ending, ProgramView};
@@ -29,6 +33,15 @@ history_checks::rules! {
     WAITS_FOR_BROKER = "stalled/waits-for-broker",
         "The program is waiting for a broker that is down. List several brokers in `bootstrap.servers`. After a \
          lost connection, refresh metadata and find the coordinator again.";
+    SLOW_DEPENDENCY = "stalled/slow-dependency",
+        "A poll returns more records than the program can process before the group removes it. Lower max.poll.records, \
+         raise max.poll.interval.ms, or send heartbeats during a batch.";
+    BAD_RECORD = "stalled/bad-record",
+        "Skip a record that cannot be processed, or send it to a dead letter topic. If the program stops on purpose, \
+         set `bad_records = \"stop\"` in [program.{}].";
+    UNSUPPORTED_VERSION = "stalled/unsupported-version",
+        "Upgrade the client library, or set its Kafka version to 2.1 or later. To test against an older Kafka, use \
+         --broker.";
 }
 
 const SLUG: &str = "stalled";
@@ -51,7 +64,11 @@ impl Standing {
             let is_due = wait.length() >= view.subject().patience.saturating_add(session + backoff(ending, wait));
             let watched = Watched { view, wait, is_due };
             let mut states = Vec::new();
-            if view.subject().life == Life::Service {
+            if view.has_stopped_on_purpose() {
+                states.push(State::CaughtUp(Some(
+                    "the program stopped at a bad record, as `bad_records` permits".into(),
+                )));
+            } else if view.subject().life == Life::Service {
                 if view.keeps_offsets_elsewhere() {
                     states.extend(reader::state(watched));
                 } else {
@@ -63,6 +80,7 @@ impl Standing {
                         states.extend(queue::state(watched, name, queue));
                     }
                 }
+                states.extend(unread::state(watched));
                 states.extend(writer::state(watched));
             }
             programs.push((wait, states));
@@ -109,9 +127,29 @@ impl Standing {
                         format!("{}, but the machine was busy: the cluster fell {behind} behind", violation.claim),
                     );
                 }
-                State::Stalled(violation) => findings.report(SLUG, (**violation).clone()),
+                State::Stalled(violation) => report_stall(view, findings, violation),
             }
         }
+    }
+}
+
+/// Reports a stall by its cause, if the run has shown one.
+fn report_stall(view: ProgramView<'_>, findings: &mut Findings, stall: &Violation) {
+    let evidence = |cause: String| Evidence {
+        claim: format!("{cause}: {}", stall.claim),
+        count: 1,
+        at: Time(stall.at_ns.unwrap_or(0)),
+        story: stall.story.clone(),
+    };
+    if let Some(BadInput { log, offset, flaw, .. }) = view.holding_input() {
+        let cause = format!("{} stopped at {} offset {offset}, which {flaw}", view.name(), view.logs[log].name());
+        findings.report(SLUG, evidence(cause).fix_naming(BAD_RECORD, &[&view.name()]));
+    } else if let Some(versions) = view.describe_refused_versions() {
+        findings.report(SLUG, evidence(versions).fix(UNSUPPORTED_VERSION));
+    } else if let Some(calls) = view.describe_unreadable_calls() {
+        findings.mark_inconclusive(SLUG, format!("{calls}, and {}", stall.claim));
+    } else {
+        findings.report(SLUG, stall.clone());
     }
 }
 
@@ -128,22 +166,35 @@ fn backoff(ending: Ending<'_>, wait: Wait) -> Duration {
     until - wait.since
 }
 
-fn check_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill { since, until, story }: &Standstill) {
-    let length = duration(*until - *since);
-    let claim = format!(
-        "{} made no progress for {length} while one broker was down and the others were available",
-        view.name()
-    );
-    if !has_kept_pace(view, Wait { since: *since, now: *until }, *since) {
+fn check_standstill(view: ProgramView<'_>, findings: &mut Findings, standstill: &Standstill) {
+    let Standstill { cause, since, until, ref story } = *standstill;
+    let (situation, beginning, end) = match cause {
+        StandstillCause::BrokerDown => (
+            "one broker was down and the others were available".to_owned(),
+            "the other brokers have taken over as leaders and coordinators",
+            "the broker restarts",
+        ),
+        StandstillCause::SlowDependency => (
+            format!("each call took {}, and kept rereading the same records", duration(DependencyFault::DELAY)),
+            "the program works on its backlog",
+            "the dependency is fast again",
+        ),
+    };
+    let claim = format!("{} made no progress for {} while {situation}", view.name(), duration(until - since));
+    if !has_kept_pace(view, Wait { since, now: until }, since) {
         findings.was_machine_busy = true;
         return findings.mark_inconclusive(SLUG, format!("{claim}, but the machine was busy"));
     }
-    let mut lines =
-        view.with_incidents(vec![line(*since, "", "the other brokers have taken over as leaders and coordinators")]);
+
+    let mut lines = view.with_incidents(vec![line(since, "", beginning)]);
     lines.extend_from_slice(story);
-    lines.push(line(*until, "", "the broker restarts, and later the program catches up"));
+    lines.push(line(until, "", format!("{end}, and later the program catches up")));
     lines.stable_sort_by_key(|line| line.at_ns);
-    findings.report(SLUG, Evidence { claim, count: 1, at: *since, story: lines }.fix(WAITS_FOR_BROKER));
+    let evidence = Evidence { claim, count: 1, at: since, story: lines };
+    match cause {
+        StandstillCause::BrokerDown => findings.report(SLUG, evidence.fix(WAITS_FOR_BROKER)),
+        StandstillCause::SlowDependency => findings.report(SLUG, evidence.fix(SLOW_DEPENDENCY)),
+    }
 }
 
 /// Whether the world kept pace with the wall clock for a third of the wait at a stretch, after a stall had begun.

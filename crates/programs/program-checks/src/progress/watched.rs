@@ -71,6 +71,11 @@ impl Watched<'_> {
             claim += &format!("; a thread of {} is in a busy loop", busy.host);
         }
 
+        let exits = self.view.program().exits.iter().filter(|it| it.is_success && Time(it.at_ns) >= self.wait.since);
+        if exits.count() > 1 {
+            claim += "; the program keeps exiting with code 0";
+        }
+
         let at = story.iter().map(|line| Time(line.at_ns)).max().unwrap_or(self.wait.since);
         let next =
             self.view.instances.incidents.iter().find(|it| Time(it.at_ns) > at && Time(it.at_ns) < self.wait.since);

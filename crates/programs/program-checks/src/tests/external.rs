@@ -1,6 +1,6 @@
 //! Inputs and effects outside Kafka.
 
-use program_host::{BridgeEvent, DependencyFault, Direction};
+use program_host::{BridgeEvent, Direction};
 use protocol::run_time::Time;
 
 use crate::count_missing_effects;
@@ -171,18 +171,48 @@ fn a_missing_row_may_come_with_a_later_listing() {
 }
 
 #[test]
-fn an_input_in_a_dead_letter_topic_is_not_lost_but_one_in_a_usual_topic_is() {
-    let with_copy = |is_usual_topic| {
-        let mut lab = sink(HTTP, "", "1 3");
-        if is_usual_topic {
-            lab.send("invoices", "k=1", Acked);
-        }
-        lab.note(&BridgeEvent::Dependencies(Some(DependencyFault::Errors)));
-        lab.send("invoices", "k=2", Acked);
+fn an_input_is_not_lost_in_a_declared_dead_letter_topic_and_another_topic_is_proposed() {
+    let with_letters = |keys: &str, letters: &str| {
+        let mut lab = sink(HTTP, keys, "1 3");
+        lab.send("invoices", letters, Acked);
         lab
     };
-    with_copy(false).assert_clean("(inputs that went to a dead letter topic, 1)");
-    with_copy(true).assert_broken("input-lost/no-effect", "1 of 3");
+    let wrapped = r#"k={"error":"no","payload":"2"}"#;
+    for (keys, letter) in [("{ topic = 'invoices' }", "k=2"), ("{ topic = 'invoices', as = 'json:/payload' }", wrapped)]
+    {
+        let lab = with_letters(&format!("dead_letters = {keys}"), letter);
+        lab.assert_clean("(inputs that went to a dead letter topic, 1)");
+        assert!(lab.verdict().obstacles.is_empty());
+    }
+
+    for (letter, keys) in
+        [("k=2", r#"{ topic = "invoices" }"#), (wrapped, r#"{ topic = "invoices", as = "json:/payload" }"#)]
+    {
+        let obstacles = with_letters("", letter).verdict().obstacles;
+        assert!(obstacles[0].ends_with(&format!("dead_letters = {keys}")), "{obstacles:?}");
+    }
+
+    with_letters("", "k=1 k=2 k=3").assert_broken("input-lost/no-effect", "1 of 3");
+    with_letters("dead_letters = { topic = 'invoices' }", "k=9").assert_broken("input-lost/no-effect", "1 of 3");
+}
+
+#[test]
+fn only_the_input_that_the_endpoint_refuses_may_be_given_up() {
+    let with_refusal = |effects| {
+        let mut lab = sink(HTTP, "", effects);
+        lab.note(&BridgeEvent::RecordRefused("2".to_owned()));
+        lab
+    };
+    with_refusal("1 3").assert_clean("(input-lost, 2)");
+    with_refusal("1").assert_broken("input-lost/no-effect", "offset 3");
+}
+
+#[test]
+fn a_call_that_the_endpoint_cannot_read_is_no_loss_and_prevents_a_pass() {
+    let mut lab = sink(HTTP, "", "1 3");
+    lab.note(&BridgeEvent::CallUnreadable("413 Content Too Large".to_owned()));
+    lab.assert_clean("refused calls of app with 413");
+    assert_eq!(lab.verdict().obstacles.len(), 1);
 }
 
 #[test]

@@ -361,7 +361,7 @@ fn a_standstill_without_one_broker_counts_if_the_program_works_again_with_it() {
         let mut lab = writer();
         let since = Time(lab.now);
         lab.pass(60_000);
-        lab.traffic.note_standstill("app", since, Time(lab.now));
+        lab.traffic.note_standstill("app", crate::StandstillCause::BrokerDown, since, Time(lab.now));
         lab.wait(meanwhile);
         lab
     };

@@ -1,9 +1,10 @@
-//! What the run tells its clients: to pause, to rest and to end.
+//! What the run tells its clients: to pause, to rest, to send a bad record and to end.
 
 use client::ClientConfig;
 use collections::SortedSet;
 use history::ClientId;
 use protocol::run_time::Time;
+use scenario::BadRecord;
 
 use crate::record::state::Recorder;
 
@@ -23,6 +24,15 @@ impl Recorder {
     /// Makes exactly these clients rest.
     pub fn set_resting(&self, clients: SortedSet<ClientId>) {
         self.with(|state| state.resting = clients);
+    }
+
+    /// Replaces the next record of a load with the bad value that has this index among those of its kind.
+    pub fn order_bad_record(&self, load: u16, kind: BadRecord, index: usize) {
+        self.with(|state| state.bad_records.insert(load, (kind, index)));
+    }
+
+    pub(crate) fn take_bad_record(&self, load: u16) -> Option<(BadRecord, usize)> {
+        self.with(|state| state.bad_records.remove(&load))
     }
 
     /// The next processes of a client read from replicas in this rack.

@@ -55,6 +55,8 @@ pub(super) struct RecorderState {
     pub paused: Vec<bool>,
     /// Clients that rest.
     pub resting: SortedSet<ClientId>,
+    /// By load: the kind of bad record that it is to send next, and which of the kind's values.
+    pub bad_records: SortedMap<u16, (scenario::BadRecord, usize)>,
     /// The `client.rack` of the readers that have moved to another rack.
     pub moved_readers: SortedMap<ClientId, String>,
     /// Clients that their group is not to have at present.

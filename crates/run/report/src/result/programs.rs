@@ -54,6 +54,9 @@ pub struct CaseRow {
     pub name: String,
     pub start_ns: u64,
     pub end: CaseEnd,
+    /// Why the case had no effect, if it had none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub why: String,
 }
 
 /// How a fault case has ended. Whether the case did harm is decided separately, by the checks.

@@ -134,6 +134,17 @@ pub enum Incident {
     DependencyResetsThenKilled,
     DependencyStallsThenKilled,
     KilledBeforeFirstCommit,
+    BadRecordBytes,
+    BadRecordMissingField,
+    BadRecordTombstone,
+    BadRecordOddText,
+    BadRecordRefused,
+    DependencyResetsThenStopped,
+    DependencyResetsThenRebalance,
+    DependencySlow,
+    ExpiredOffset,
+    AddedPartition,
+    StartBeforeKafka,
 }
 
 impl Incident {
@@ -178,6 +189,17 @@ impl Incident {
         ("dependency-resets-then-killed", Self::DependencyResetsThenKilled),
         ("dependency-stalls-then-killed", Self::DependencyStallsThenKilled),
         ("killed-before-first-commit", Self::KilledBeforeFirstCommit),
+        ("bad-record-bytes", Self::BadRecordBytes),
+        ("bad-record-missing-field", Self::BadRecordMissingField),
+        ("bad-record-tombstone", Self::BadRecordTombstone),
+        ("bad-record-odd-text", Self::BadRecordOddText),
+        ("bad-record-refused", Self::BadRecordRefused),
+        ("dependency-resets-then-stopped", Self::DependencyResetsThenStopped),
+        ("dependency-resets-then-rebalance", Self::DependencyResetsThenRebalance),
+        ("dependency-slow", Self::DependencySlow),
+        ("expired-offset", Self::ExpiredOffset),
+        ("added-partition", Self::AddedPartition),
+        ("start-before-kafka", Self::StartBeforeKafka),
     ];
 }
 

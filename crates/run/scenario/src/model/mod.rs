@@ -6,6 +6,7 @@
 pub mod assignment;
 pub mod autoscale;
 pub mod avro;
+pub mod bad_record;
 pub mod case;
 pub mod chaos;
 pub mod content;
@@ -465,5 +466,10 @@ impl Scenario {
     /// Whether `[expect] allow` names this.
     pub fn allows(&self, what: &str) -> bool {
         self.expect.allow.iter().any(|allow| allow.what == what)
+    }
+
+    /// Whether `allow` names a test case, which is then left out.
+    pub fn allows_case(&self, case: case::Case) -> bool {
+        self.expect.allow.iter().any(|allow| allow.what.eq_ignore_ascii_case(&case.to_string()))
     }
 }

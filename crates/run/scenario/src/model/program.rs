@@ -32,6 +32,11 @@ pub struct Program {
     pub inputs: Option<External>,
     /// `effects`: what it must do outside Kafka for each record that it reads.
     pub effects: Option<External>,
+    pub dead_letters: Option<DeadLetters>,
+    /// `partitions`: those that it reads of each input topic. Empty means all.
+    pub partitions: Vec<i32>,
+    /// `bad_records = "stop"`: it stops on purpose at a record that it cannot process.
+    pub stops_at_bad_records: bool,
     /// `driver`: it only feeds another program, and need not use Kafka.
     pub is_driver: bool,
     /// `progress_only`: it may pass although none of its effects is checked.
@@ -147,6 +152,14 @@ impl External {
     pub fn is_listed_by(&self, program: &str) -> bool {
         self.rows.as_ref().is_some_and(|lister| lister.value == program)
     }
+}
+
+/// `dead_letters`: where the program stores the inputs that it gives up.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct DeadLetters {
+    pub topics: Vec<Spanned<String>>,
+    /// `as`: where a dead letter has the `match` value of its input, or the input's whole value.
+    pub by: Option<Identity>,
 }
 
 /// What an output has in common with its input.

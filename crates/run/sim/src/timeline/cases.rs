@@ -61,6 +61,22 @@ impl Observed for Moment<'_, '_> {
     fn has_worked_since(&self, since: Time, with_commit: bool) -> bool {
         self.program.has_worked_since(since, with_commit)
     }
+
+    fn has_committed_since(&self, since: Time) -> bool {
+        self.program.last_commit_at() > Some(since)
+    }
+
+    fn count_exits_since(&self, since: Time) -> usize {
+        self.program.count_exits_since(since)
+    }
+
+    fn count_rereads_since(&self, since: Time) -> usize {
+        self.program.count_rereads_since(since)
+    }
+
+    fn has_passed_bad_input(&self, since: Time) -> Option<bool> {
+        self.program.has_passed_bad_input(since)
+    }
 }
 
 impl<'a> Driver<'a> {
@@ -119,12 +135,11 @@ impl<'a> Driver<'a> {
                     break;
                 }
                 let faults = self.timeline.current_plan.faults.len();
-                phase.trial = Trial::new(self.profile(traffic, program), case, now, end, faults);
-                let row = CaseRow {
-                    name: case.to_string(),
-                    start_ns: now.0,
-                    end: if phase.trial.is_some() { CaseEnd::CutShort } else { CaseEnd::NoEffect },
-                };
+                let mut row = CaseRow { name: case.to_string(), start_ns: now.0, ..CaseRow::default() };
+                match Trial::new(self.profile(traffic, program), case, now, end, faults) {
+                    Ok(trial) => phase.trial = Some(trial),
+                    Err(why) => (row.end, row.why) = (CaseEnd::NoEffect, why.to_owned()),
+                }
                 lock(traffic).cases(name).push(row);
                 continue;
             };
@@ -144,7 +159,7 @@ impl<'a> Driver<'a> {
                     Ok(fault) => _ = self.faults_of_cases.insert(fault.label),
                     Err(error) => {
                         self.note(format!("a case is given up: {error}"));
-                        trial.give_up();
+                        trial.give_up("one of its faults could not begin; see the notes of the run");
                     }
                 },
                 Next::Heal(labels) => faults::heal_labels(self, &labels),
@@ -153,9 +168,13 @@ impl<'a> Driver<'a> {
                         bridge.set_dependency_fault(now, host, fault);
                     }
                 }
-                Next::Standstill(since) => lock(traffic).note_standstill(name, since, now),
+                Next::BadRecord { load, kind, index } => self.recorder.order_bad_record(load, kind, index),
+                Next::Held => lock(traffic).note_held(name, now),
+                Next::Standstill(cause, since) => lock(traffic).note_standstill(name, cause, since, now),
                 Next::Done(end) => {
-                    lock(traffic).cases(name).last_mut().expect("the case has begun").end = end;
+                    let mut traffic = lock(traffic);
+                    let row = traffic.cases(name).last_mut().expect("the case has begun");
+                    (row.end, row.why) = (end, std::mem::take(&mut trial.why));
                     phase.trial = None;
                     if end == CaseEnd::NotRecovered {
                         break;
@@ -175,6 +194,7 @@ impl<'a> Driver<'a> {
             return named.clone().into();
         }
         let mut all = fitting(profile);
+        all.retain(|case| !self.scenario.allows_case(*case));
         if *cases == Cases::Random {
             let mut rng = self.rng("cases");
             all.sort_by_cached_key(|_| rng.random::<u64>());

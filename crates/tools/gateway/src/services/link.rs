@@ -1,15 +1,14 @@
 //! A connection from an instance to one of its dependencies, and what a fault does to it.
 
-use program_host::{DependencyFault, Direction, Input};
-use transport::http::{Request, parse_request};
+use program_host::{DependencyFault, Input, Time};
 
+use crate::services::endpoint::{Call, Refusals};
 use crate::services::stream::Stream;
 
 pub(super) enum Peer {
     /// Our connection to a supporting program.
     Server(Stream),
-    /// The gateway answers one HTTP request. Those below `prefix` are effects.
-    Endpoint { prefix: Option<String>, has_responded: bool },
+    Endpoint(Call),
 }
 
 pub(super) struct Link {
@@ -17,6 +16,8 @@ pub(super) struct Link {
     pub host: String,
     pub client: Stream,
     pub peer: Peer,
+    /// When a slow dependency gets what the client has sent.
+    pub held_until: Option<Time>,
 }
 
 /// What became of a link when it was served.
@@ -33,7 +34,13 @@ impl Link {
     }
 
     /// Moves the bytes that the fault lets through.
-    pub fn serve(&mut self, fault: Option<DependencyFault>, inputs: &mut Vec<Input>) -> Served {
+    pub fn serve(
+        &mut self,
+        now: Time,
+        fault: Option<DependencyFault>,
+        refusals: &mut Refusals,
+        inputs: &mut Vec<Input>,
+    ) -> Served {
         if fault == Some(DependencyFault::Resets) {
             for stream in self.streams() {
                 stream.reset_on_close();
@@ -53,54 +60,28 @@ impl Link {
             return Served { is_open: !self.client.has_ended, is_disturbed: !self.client.received.is_empty() };
         }
 
+        if fault == Some(DependencyFault::Slow)
+            && !self.client.received.is_empty()
+            && now < *self.held_until.get_or_insert(now + DependencyFault::DELAY)
+        {
+            return Served { is_open: true, is_disturbed: true };
+        }
+        self.held_until = None;
+
         match &mut self.peer {
             Peer::Server(server) => {
                 self.client.forward(server);
                 server.forward(&mut self.client);
                 Served { is_open: !(server.is_shut_down && self.client.is_shut_down), is_disturbed: false }
             }
-            Peer::Endpoint { prefix, has_responded } => {
-                let is_refusing = fault == Some(DependencyFault::Errors);
-                if !*has_responded && let Some(request) = parse_request(&self.client.received).transpose() {
-                    let status = match &request {
-                        Err(error) => error.to_string(),
-                        Ok(_) if is_refusing => "503 Service Unavailable".to_owned(),
-                        Ok(_) => "200 OK".to_owned(),
-                    };
-                    // Only a call that succeeds is an effect. So a program may repeat one that got no response.
-                    if let Ok(request) = &request
-                        && !is_refusing
-                        && prefix.as_ref().is_some_and(|prefix| request.path.starts_with(prefix))
-                    {
-                        let text = text_of(request);
-                        inputs.push(Input::Http { host: self.host.clone(), direction: Direction::Effect, text });
-                    }
+            Peer::Endpoint(call) => {
+                inputs.extend(call.serve((&self.host, &mut self.client), fault, refusals));
+                self.client.write();
 
-                    self.client.unsent = response(&status, request.is_ok_and(|request| request.method == "HEAD"));
-                    self.client.write();
-                    *has_responded = true;
-                }
-
-                let is_open = if *has_responded { !self.client.unsent.is_empty() } else { !self.client.has_ended };
-                Served { is_open, is_disturbed: is_refusing && *has_responded }
+                let is_open = if call.has_responded { !self.client.unsent.is_empty() } else { !self.client.has_ended };
+                Served { is_open, is_disturbed: fault == Some(DependencyFault::Errors) && call.has_responded }
             }
         }
-    }
-}
-
-fn response(status: &str, omits_body: bool) -> Vec<u8> {
-    let headers = "Content-Length: 2\r\nContent-Type: application/json\r\nConnection: close";
-    format!("HTTP/1.1 {status}\r\n{headers}\r\n\r\n{}", if omits_body { "" } else { "{}" }).into_bytes()
-}
-
-/// What identifies the input for which a call was made.
-fn text_of(request: &Request) -> String {
-    if !request.body.is_empty() {
-        String::from_utf8_lossy(&request.body).into_owned()
-    } else if request.query.is_empty() {
-        request.path.clone()
-    } else {
-        format!("{}?{}", request.path, request.query)
     }
 }
 
@@ -109,6 +90,8 @@ mod tests {
     use std::io::{Read, Write};
     use std::os::fd::OwnedFd;
     use std::os::unix::net::UnixStream;
+
+    use scenario::External;
 
     use super::*;
     use crate::connection::Transport;
@@ -125,8 +108,9 @@ mod tests {
     /// Serves a call with each of these faults in turn. Returns the status of the response, and the number of effects.
     fn call(faults: &[Option<DependencyFault>], gives_up: bool) -> (String, usize) {
         let (mut program, client) = pair();
-        let peer = Peer::Endpoint { prefix: Some("/charges".to_owned()), has_responded: false };
-        let mut link = Link { host: "app-1".to_owned(), client, peer };
+        let peer =
+            Peer::Endpoint(Call::new(Some(External { http: Some("/charges".to_owned()), ..External::default() })));
+        let mut link = Link { host: "app-1".to_owned(), client, peer, held_until: None };
         program.write_all(CALL).unwrap();
         if gives_up {
             program.shutdown(std::net::Shutdown::Write).unwrap();
@@ -134,7 +118,7 @@ mod tests {
 
         let mut inputs = Vec::new();
         for fault in faults {
-            let served = link.serve(*fault, &mut inputs);
+            let served = link.serve(Time::ZERO, *fault, &mut Refusals::default(), &mut inputs);
             assert_eq!(served.is_disturbed, fault.is_some());
             if !served.is_open {
                 break;
@@ -161,20 +145,22 @@ mod tests {
     fn a_server_gets_stalled_bytes_later_and_may_respond_after_their_end() {
         let (mut program, client) = pair();
         let (mut database, server) = pair();
-        let mut link = Link { host: "app-1".to_owned(), client, peer: Peer::Server(server) };
+        let mut link = Link { host: "app-1".to_owned(), client, peer: Peer::Server(server), held_until: None };
+        let mut serve = |now, fault| link.serve(now, fault, &mut Refusals::default(), &mut Vec::new());
         database.set_nonblocking(true).unwrap();
 
         program.write_all(b"insert").unwrap();
-        assert!(link.serve(Some(DependencyFault::Stalls), &mut Vec::new()).is_disturbed);
+        assert!(serve(Time::ZERO, Some(DependencyFault::Stalls)).is_disturbed);
+        assert!(serve(Time::ZERO, Some(DependencyFault::Slow)).is_disturbed);
         assert!(database.read(&mut [0]).is_err());
 
         program.shutdown(std::net::Shutdown::Write).unwrap();
-        assert!(link.serve(None, &mut Vec::new()).is_open);
+        assert!(serve(Time::ZERO + DependencyFault::DELAY, Some(DependencyFault::Slow)).is_open);
         assert_eq!(std::io::read_to_string(&database).unwrap(), "insert");
 
         database.write_all(b"done").unwrap();
         database.shutdown(std::net::Shutdown::Write).unwrap();
-        assert!(!link.serve(None, &mut Vec::new()).is_open);
+        assert!(!serve(Time::ZERO, None).is_open);
         assert_eq!(std::io::read_to_string(program).unwrap(), "done");
     }
 }

@@ -5,6 +5,7 @@
 //! passwords, and never enter the world or its journal.
 
 mod driver;
+mod endpoint;
 mod link;
 mod server;
 mod stream;
@@ -18,11 +19,13 @@ use std::time::Duration;
 use collections::{SortedMap, SortedSet};
 use program_host::{DependencyFault, Input, Time};
 use rustix::event::PollFlags;
+use scenario::External;
 use tracer::{ConnectionAttempt, Listener};
 
 use crate::connection::Transport;
 use crate::port::Port;
 use driver::Driver;
+use endpoint::{Call, Refusals};
 use link::{Link, Peer};
 use server::{Server, loopback};
 use stream::Stream;
@@ -35,8 +38,8 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 enum Target {
     /// With the host of the program.
     Server(String),
-    /// With the path below which calls are effects, if any are.
-    Endpoint(Option<String>),
+    /// With the program's `effects`.
+    Endpoint(Option<External>),
 }
 
 /// The address at which one instance reaches one dependency.
@@ -72,6 +75,9 @@ pub struct Services {
     faults: SortedMap<String, DependencyFault>,
     /// The hosts whose fault has had no effect yet.
     undisturbed: SortedSet<String>,
+    refusals: Refusals,
+    /// The time of the last poll.
+    now: Time,
 }
 
 impl Services {
@@ -85,10 +91,9 @@ impl Services {
         self.add_server(host)
     }
 
-    /// Posts requests with these ids to the instance on `host`. Returns the port at which it must listen.
-    pub fn add_driver(&mut self, host: &str, path: &str, body: &str, ids: Range<u32>) -> io::Result<u16> {
+    /// Posts requests with these ids to the server of the instance on `host`.
+    pub fn add_driver(&mut self, host: &str, path: &str, body: &str, ids: Range<u32>) {
         self.drivers.push(Driver::new(host, path, body, ids));
-        self.add_server(host)
     }
 
     /// Returns the port at which the instance on `host` reaches the supporting program on `server`.
@@ -96,12 +101,13 @@ impl Services {
         self.add_route(host, Target::Server(server.to_owned()), self.servers[server].port())
     }
 
-    /// Returns the port of an endpoint that reports the calls below `prefix` as effects of the instance on `host`.
-    pub fn route_to_endpoint(&mut self, host: &str, prefix: Option<&str>) -> io::Result<u16> {
-        self.add_route(host, Target::Endpoint(prefix.map(str::to_owned)), ENDPOINT_PORT)
+    /// Returns the port of an endpoint that reports the `effects` of the instance on `host`.
+    pub fn route_to_endpoint(&mut self, host: &str, effects: Option<External>) -> io::Result<u16> {
+        self.add_route(host, Target::Endpoint(effects), ENDPOINT_PORT)
     }
 
-    fn add_server(&mut self, host: &str) -> io::Result<u16> {
+    /// Returns a port at which the instance on `host` may listen.
+    pub fn add_server(&mut self, host: &str) -> io::Result<u16> {
         let server = if self.is_simulated {
             let port = ENDPOINT_PORT + 1 + self.servers.len() as u16;
             // The tracer simulates only the ports to which an instance has a route.
@@ -152,6 +158,12 @@ impl Services {
 
     /// Does what is due by now.
     pub(crate) fn advance(&mut self, now: Time, inputs: &mut Vec<Input>) {
+        self.now = now;
+        let due = self.links.iter().filter(|(_, link)| link.held_until.is_some_and(|until| until <= now));
+        for id in Vec::from_iter(due.map(|(id, _)| *id)) {
+            self.serve_link(id, inputs);
+        }
+
         for driver in &mut self.drivers {
             driver.post(&self.servers[&driver.host], now);
         }
@@ -201,13 +213,13 @@ impl Services {
     fn connect(&self, route: usize) -> Option<Peer> {
         Some(match &self.routes[route].target {
             Target::Server(host) => Peer::Server(Stream::new(self.servers[host].connect()?)),
-            Target::Endpoint(prefix) => Peer::Endpoint { prefix: prefix.clone(), has_responded: false },
+            Target::Endpoint(effects) => Peer::Endpoint(Call::new(effects.clone())),
         })
     }
 
     fn add_link(&mut self, route: usize, client: Transport, peer: Peer, inputs: &mut Vec<Input>) {
         self.last_link += 1;
-        let link = Link { host: self.routes[route].host.clone(), client: Stream::new(client), peer };
+        let link = Link { host: self.routes[route].host.clone(), client: Stream::new(client), peer, held_until: None };
         self.links.insert(self.last_link, link);
         self.serve_link(self.last_link, inputs);
     }
@@ -230,7 +242,7 @@ impl Services {
 
     fn serve_link(&mut self, id: u64, inputs: &mut Vec<Input>) {
         let Some(link) = self.links.get_mut(&id) else { return };
-        let served = link.serve(self.faults.get(&link.host).copied(), inputs);
+        let served = link.serve(self.now, self.faults.get(&link.host).copied(), &mut self.refusals, inputs);
         if served.is_disturbed && self.undisturbed.remove(&link.host) {
             inputs.push(Input::Disturbed { host: link.host.clone() });
         }
@@ -243,6 +255,7 @@ impl Services {
         self.faults.remove(host);
         self.faults.extend(fault.map(|fault| (host.to_owned(), fault)));
         self.undisturbed.insert(host.to_owned());
+        self.refusals.wants_record = fault == Some(DependencyFault::RefusesRecord);
         for id in Vec::from_iter(self.links.keys().copied()) {
             self.serve_link(id, inputs);
         }

@@ -58,8 +58,12 @@ pub(crate) enum SchemaError {
 
 impl Schema {
     pub fn parse(text: &str) -> Result<Self, SchemaError> {
+        // Java's parser accepts comments. Blanks replace them, so that errors keep their positions.
+        let mut text = text.to_owned();
+        json_strip_comments::strip(&mut text).map_err(serde_json::Error::io)?;
+
         let mut parser = Parser::default();
-        let root = parser.parse(&serde_json::from_str(text)?, "")?;
+        let root = parser.parse(&serde_json::from_str(&text)?, "")?;
 
         for name in parser.references {
             if !parser.named.contains_key(&name) {
@@ -100,7 +104,7 @@ impl Parser {
             _ => match attribute(json, "type", Value::as_str)? {
                 "array" => Ok(Type::Array(Box::new(self.parse(attribute(json, "items", Some)?, namespace)?))),
                 "map" => Ok(Type::Map(Box::new(self.parse(attribute(json, "values", Some)?, namespace)?))),
-                "record" | "enum" | "fixed" => self.define(json, namespace),
+                "record" | "error" | "enum" | "fixed" => self.define(json, namespace),
                 name => Ok(with_logical_type(self.by_name(name, namespace), json)),
             },
         }
@@ -131,7 +135,7 @@ impl Parser {
         let (namespace, _) = name.rsplit_once('.').unwrap_or_default();
 
         let definition = match json["type"].as_str() {
-            Some("record") => Type::Record(self.fields(json, namespace)?),
+            Some("record" | "error") => Type::Record(self.fields(json, namespace)?),
             Some("enum") => Type::Enum(attribute(json, "symbols", |list| serde_json::from_value(list.clone()).ok())?),
             _ => with_logical_type(Type::Fixed(attribute(json, "size", unsigned)?), json),
         };

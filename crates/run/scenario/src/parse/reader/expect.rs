@@ -6,6 +6,7 @@ use history::Keep;
 use history_checks::NAMES;
 
 use crate::derived::requirements::Requirement;
+use crate::model::case::Case;
 use crate::model::program_checks::{LIBRARY_BUGS, PROGRAM_CHECKS};
 use crate::model::{Allow, Expect, Reach};
 use crate::parse::key::context::Context;
@@ -43,7 +44,8 @@ keys! {
 
     /// The name of a check, `"slo"`, `"quorum-loss"` (a majority of the controllers is down at some time),
     /// `"work(NAME)"` of a load or program, `"effect(LABEL)"` of a fault, or the rule of a known library bug. See
-    /// [work](docs/reference/reports.md#work).
+    /// [work](docs/reference/reports.md#work). The name of a [case](docs/reference/generated/cases.md) leaves that case
+    /// out.
     "what": custom("text", read_allowed, |what| quoted(&what)) => field!(what), required;
     /// Why the expectation may be missed.
     "why": string() => field!(why), required;
@@ -118,6 +120,7 @@ fn read_allowed(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>
     if matches!(what.value, "quorum-loss" | "slo")
         || LIBRARY_BUGS.contains(&what.value)
         || Requirement::read(what.value).is_some()
+        || Case::read(what.value).is_ok()
     {
         return Some(what.value.to_owned());
     }
@@ -139,7 +142,7 @@ fn read_allowed(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>
         cx.problems
             .list
             .last_mut()?
-            .note("`allow` also accepts `slo`, `quorum-loss`, `work(NAME)` and `effect(LABEL)`");
+            .note("`allow` also accepts `slo`, `quorum-loss`, `work(NAME)`, `effect(LABEL)` and test cases");
     }
     check
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use regex_lite::Regex;
 
-use crate::model::program::{Copies, External, Guarantee, Identity, Life, Pattern, Program, Says};
+use crate::model::program::{Copies, DeadLetters, External, Guarantee, Identity, Life, Pattern, Program, Says};
 use crate::parse::key::context::Context;
 use crate::parse::key::declaration::{Place, field};
 use crate::parse::key::format::{Format, boolean, custom, duration, integer, list_of, parsed, string, words};
@@ -50,6 +50,13 @@ keys! {
     "inputs": nested(&EXTERNAL, read_external).optional() => field!(inputs);
     /// The program has one [effect outside Kafka](docs/guides/effects.md) for each record that it reads.
     "effects": nested(&EXTERNAL, read_external).optional() => field!(effects);
+    /// The topics in which the program stores the [inputs that it gives up](docs/guides/effects.md#dead-letters).
+    "dead_letters": nested(&DEAD_LETTERS, |fields, _, cx| DEAD_LETTERS.read_all(DeadLetters::default(), fields, cx))
+        .optional() => field!(dead_letters);
+    /// Whether the program continues after a [bad record](docs/guides/programs.md#bad-records), or stops on purpose.
+    "bad_records": words(&[("continue", false), ("stop", true)]) => field!(stops_at_bad_records), default("continue");
+    /// The partitions that the program reads of each input topic, such as `[0, 1]`.
+    "partitions": list_of(read_partition, |index| index.to_string()) => field!(partitions), unset("all");
     /// The program only feeds another program, and need not connect to Kafka.
     "driver": boolean() => field!(is_driver), default(false);
     /// Whether a consumer may pass its test cases although none of its effects is checked.
@@ -89,6 +96,16 @@ keys! {
     /// Where the `match` value is in the output record, if it differs from the input.
     "as": parsed("text", identity, |it| it.to_string()) => field!(output_by), derived("as in `match`"),
         written_if(|copies| copies.output_by != copies.by);
+}
+
+keys! {
+    static DEAD_LETTERS: DeadLetters = "Dead letters";
+
+    /// The dead letter topic, or a list of them. Do not list a retry topic.
+    "topic": topics() => field!(topics), required;
+    /// The part of a dead letter that has the `match` value of its input, or the input's whole value.
+    "as": parsed("text", identity, |it| it.to_string()).optional() => field!(by),
+        derived("as in `match`, else `\"value\"`");
 }
 
 keys! {
@@ -318,6 +335,16 @@ fn read_promise(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Guar
         problem.suggest(value, "promises", Guarantee::WORDS.iter().map(|(word, _)| *word));
     }
     known.map(|(_, guarantee)| *guarantee)
+}
+
+fn read_partition(node: &TomlNode, _: &str, cx: &mut Context<'_>) -> Option<i32> {
+    if let TomlValue::Integer(index @ 0..) = node.value
+        && let Ok(index) = i32::try_from(index)
+    {
+        return Some(index);
+    }
+    cx.problems.error(code::OUT_OF_RANGE, node.span.clone(), "this is not a partition number").label("for example `0`");
+    None
 }
 
 fn line_pattern() -> Format<Option<Pattern>> {

@@ -1,5 +1,6 @@
 """Services and their database for the tests of `simctl test`. The first argument says what this one does."""
 
+import gzip
 import os
 import re
 import socket
@@ -19,13 +20,18 @@ def orders() -> Iterator[list[bytes]]:
     ask(broker, *METADATA)
     while True:
         fetch = struct.pack(">iiiib", -1, 200, 1, 1 << 20, 0) + TOPIC + struct.pack(">iiqi", 1, 0, offset, 1 << 20)
-        ids = re.findall(rb"order (\d+);", ask(broker, 1, 4, fetch))
+        ids = re.findall(rb"order (\d+);", ask(broker, 1, 3 if "old" in sys.argv else 4, fetch))
         offset += len(ids)
         yield ids
 
 
 def charge(order: bytes) -> None:
-    urllib.request.urlopen(os.environ["WAVETANK_ENDPOINT"], order, timeout=5).close()
+    """With `chunks`, the body is compressed and chunked. With `brotli`, it claims an encoding that the endpoint lacks."""
+    request = urllib.request.Request(os.environ["WAVETANK_ENDPOINT"], order)
+    if "chunks" in sys.argv:
+        request.data = [gzip.compress(order)]
+        request.add_header("Content-Encoding", "br" if "brotli" in sys.argv else "gzip")
+    urllib.request.urlopen(request, timeout=5).close()
 
 
 def query(row: bytes) -> bytes:

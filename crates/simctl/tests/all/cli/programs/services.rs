@@ -116,3 +116,46 @@ fn an_http_service_gets_its_inputs_in_simulated_time() {
     workdir.run("test s.toml -- python3 service.py web", 0, "input-lost");
     assert_eq!(latest_trace(&workdir), first);
 }
+
+#[test]
+fn a_compressed_and_chunked_call_is_an_effect_and_a_refused_one_is_reported_with_its_status() {
+    let workdir = workdir(&format!(r#"{CALLS}, patience = "5s""#), "");
+    workdir.run("test s.toml -- python3 service.py charges chunks", 0, "input-lost");
+    workdir.run("test s.toml -- python3 service.py charges chunks brotli", 4, "415 Unsupported");
+}
+
+#[test]
+fn every_partition_must_be_read_unless_the_program_lists_its_own() {
+    let workdir = workdir(&format!(r#"{CALLS}, patience = "5s""#), "");
+    let test = |set: &str| format!("test s.toml --set topics.orders.partitions=3 {set}-- python3 service.py charges");
+    workdir.run(&test(""), 1, "never fetched orders/1, orders/2");
+    workdir.run(&test("--set program.app.partitions=[0] "), 0, "input-lost");
+}
+
+#[test]
+fn an_added_partition_must_be_read_and_allow_leaves_a_case_out() {
+    let workdir = workdir(CALLS, "");
+    remove_timeline(&workdir);
+    workdir.run("test s.toml --case added-partition -- python3 service.py charges", 1, "never fetched orders/1");
+
+    let allow = "expect.allow = [{ what = 'added-partition', why = 'the topic never grows' }]";
+    workdir.write("s.toml", &format!("{}\n{allow}", workdir.read("s.toml")));
+    workdir.run("test s.toml --budget 1s -- python3 service.py charges", 0, "runs only with --case");
+    assert!(!workdir.read("results/runs/cases.json").contains("added-partition"));
+}
+
+#[test]
+fn a_service_gets_a_port_without_inputs() {
+    let workdir = workdir(&format!(r#"{CALLS}, env = {{ HEALTH = "{{port}}" }}"#), "");
+    workdir.write("start.sh", "test $HEALTH = $WAVETANK_PORT && exec python3 service.py charges");
+    workdir.run("test s.toml --listen 127.0.0.1:1 --jobs 2 -- sh start.sh", 2, "remove --jobs");
+    workdir.run("test s.toml -- sh start.sh", 0, "input-lost");
+}
+
+#[test]
+fn a_request_that_kafka_4_has_dropped_is_named_in_the_headline() {
+    let workdir = workdir(&format!(r#"{CALLS}, patience = "5s""#), "");
+    let printed = workdir.run("test s.toml -- python3 service.py charges old", 4, "INCONCLUSIVE");
+    let headline = printed.lines().find(|line| line.starts_with("INCONCLUSIVE")).unwrap();
+    assert!(headline.contains("Fetch v3"), "{printed}");
+}
