@@ -90,12 +90,16 @@ const fn describe_incident(incident: Incident) -> &'static str {
         }
         Incident::BadRecordBytes => "One input lacks its last byte, one is not UTF-8, and one is empty.",
         Incident::BadRecordMissingField => {
-            "For up to eight fields of a JSON value, one input lacks that field. With Avro, only optional fields."
+            "For each field of a JSON value, one input lacks that field. With Avro, only optional fields."
         }
         Incident::BadRecordTombstone => "One input has a null value.",
         Incident::BadRecordOddText => {
-            "For up to four text fields, one input has a NUL character in it, and one has quotes and an emoji."
+            "For each text field, one input has a NUL character in it, and one has quotes and an emoji."
         }
+        Incident::BadRecordLargeField => {
+            "For each text field, one input has 5,000 more letters in it. For each number, one has 2^52."
+        }
+        Incident::BadRecordHugeValue => "One input is 1,040,000 letters, which a dead letter topic may not take.",
         Incident::BadRecordRefused => "The endpoint of `effects` responds with 400 to every call for one input.",
         Incident::DependencyResetsThenStopped => {
             "Connections to dependencies are reset, and the program receives SIGTERM while it retries."

@@ -14,13 +14,13 @@ pub const CORE: &[Case] = &[
     Case::Incident(Incident::BadRecordMissingField),
     Case::Incident(Incident::BadRecordTombstone),
     Case::Incident(Incident::BadRecordOddText),
+    Case::Incident(Incident::BadRecordLargeField),
     Case::Incident(Incident::BadRecordRefused),
     // A record is dropped when the database or an HTTP call fails.
     Case::Incident(Incident::DependencyResets),
     Case::Incident(Incident::DependencyErrors),
     Case::Incident(Incident::DependencyStalls),
     Case::Incident(Incident::DependencyRestarts),
-    Case::Incident(Incident::DependencyResetsThenKilled),
     Case::Incident(Incident::DependencyStallsThenKilled),
     Case::Incident(Incident::DependencyResetsThenStopped),
     Case::Incident(Incident::DependencyResetsThenRebalance),
@@ -49,9 +49,6 @@ pub const CORE: &[Case] = &[
     // The program depends on one broker, or gives up during an outage.
     Case::Incident(Incident::KilledSource),
     Case::Incident(Incident::KilledDestination),
-    Case::Incident(Incident::KilledCoordinator),
-    Case::Incident(Incident::RollingRestart),
-    Case::Incident(Incident::NetworkOutage),
     Case::Incident(Incident::ClusterRestart),
     // An error or an aborted record reaches the application.
     Case::Incident(Incident::LostCommit),

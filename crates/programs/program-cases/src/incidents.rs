@@ -102,6 +102,8 @@ pub const fn about(incident: Incident) -> &'static str {
         Incident::BadRecordMissingField => "One input lacks a field",
         Incident::BadRecordTombstone => "One input has a null value",
         Incident::BadRecordOddText => "One input has a NUL character, or quotes and an emoji",
+        Incident::BadRecordLargeField => "One input has a very long text or a very large number",
+        Incident::BadRecordHugeValue => "One input is 1 MB of letters",
         Incident::BadRecordRefused => "The HTTP endpoint responds with 400 for one input",
         Incident::DependencyResetsThenStopped => "The program's dependencies fail, and then it gets SIGTERM",
         Incident::DependencyResetsThenRebalance => "The program's dependencies fail, and then its group rebalances",

@@ -32,6 +32,8 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
         Incident::BadRecordMissingField => send_bad_records(profile, BadRecord::MissingField)?,
         Incident::BadRecordTombstone => send_bad_records(profile, BadRecord::Tombstone)?,
         Incident::BadRecordOddText => send_bad_records(profile, BadRecord::OddText)?,
+        Incident::BadRecordLargeField => send_bad_records(profile, BadRecord::LargeField)?,
+        Incident::BadRecordHugeValue => send_bad_records(profile, BadRecord::HugeValue)?,
         // Only the calls that are effects tell the endpoint which record they are for.
         Incident::BadRecordRefused if profile.program.effects.as_ref().is_some_and(|it| it.http.is_some()) => {
             vec![Step::Dependencies(DependencyFault::RefusesRecord), Step::AwaitPassed]

@@ -23,7 +23,7 @@ pub use declared_faults::{add_early_kill, add_partition};
 pub use fitting::fitting;
 pub use incidents::{Needs, about, needs, takes_minutes};
 pub use profile::Profile;
-pub use trial::{Next, Observed, Trial};
+pub use trial::{Next, Observed, Trial, Unfit};
 
 #[cfg(test)]
 mod tests;

@@ -78,6 +78,21 @@ pub enum Next {
     Done(CaseEnd),
 }
 
+/// Why a case cannot have an effect in a run.
+#[derive(Debug, thiserror::Error)]
+pub enum Unfit {
+    #[error("it needs a run of its own, which `simctl test --case` makes")]
+    UndeclaredFaults,
+    #[error("it needs `instances = 2`")]
+    OneInstance,
+    #[error("no load aborts transactions")]
+    NoAborts,
+    #[error("it needs a phase of 20 minutes, and so simulated time")]
+    ShortPhase,
+    #[error("it does not apply to what the program did before it")]
+    Behaviour,
+}
+
 pub struct Trial {
     case: Case,
     profile: Profile,
@@ -99,18 +114,18 @@ pub struct Trial {
 }
 
 impl Trial {
-    /// `faults`: how many the run has had. The error says why the case cannot have an effect in this run.
-    pub fn new(profile: Profile, case: Case, now: Time, phase_end: Time, faults: usize) -> Result<Self, &'static str> {
+    /// `faults`: how many the run has had.
+    pub fn new(profile: Profile, case: Case, now: Time, phase_end: Time, faults: usize) -> Result<Self, Unfit> {
         let mut labels = Vec::new();
         match needs(case) {
             Needs::EarlyKill | Needs::AddedPartition if profile.fault_labels.contains(&case.label(1)) => {
                 labels.push(case.label(1));
             }
-            Needs::EarlyKill | Needs::AddedPartition => return Err("its faults must be in the scenario"),
-            Needs::SecondInstance if profile.program.instances < 2 => return Err("it needs `instances = 2`"),
-            Needs::AbortedInputs if !profile.has_aborted_inputs => return Err("no load aborts transactions"),
+            Needs::EarlyKill | Needs::AddedPartition => return Err(Unfit::UndeclaredFaults),
+            Needs::SecondInstance if profile.program.instances < 2 => return Err(Unfit::OneInstance),
+            Needs::AbortedInputs if !profile.has_aborted_inputs => return Err(Unfit::NoAborts),
             Needs::Time if takes_minutes(case) && phase_end - now < SLOW_COMMIT_MAX => {
-                return Err("it needs a phase of 20 minutes, and so simulated time");
+                return Err(Unfit::ShortPhase);
             }
             _ => {}
         }
@@ -119,7 +134,7 @@ impl Trial {
             Case::Incident(incident) => incidents::script(&profile, incident),
             Case::Request { api, fault, state } => requests::script(&profile, api, fault, state),
         };
-        let mut steps = steps.ok_or("it does not apply to what the program did before it")?;
+        let mut steps = steps.ok_or(Unfit::Behaviour)?;
         steps.extend(CLOSING);
         Ok(Self {
             case,
@@ -197,7 +212,7 @@ impl Trial {
             }
             Step::AwaitDisturbance if run.is_disturbed() => {}
             Step::AwaitDisturbance if self.is_late(now, RECOVERY) => {
-                self.give_up("the program did not use the endpoint or a supporting program");
+                self.give_up("the program sent nothing to the dependency that was to fail");
             }
             &Step::BadRecord { load, kind, index } => {
                 self.fault_at = now;

@@ -19,7 +19,8 @@ pub(crate) struct BadInput<'a> {
 impl<'a> ProgramView<'a> {
     /// This needs no outcomes of batches, so it works while the run goes on.
     pub fn bad_inputs(self) -> Vec<BadInput<'a>> {
-        let (records, refused) = (&self.traffic.records, &self.program().refused_inputs);
+        let records = &self.traffic.records;
+        let refused = &self.program().refused_inputs;
         let mut inputs = Vec::new();
         if records.flaws.is_empty() && refused.is_empty() {
             return inputs;

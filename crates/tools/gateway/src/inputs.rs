@@ -5,7 +5,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
 use local_machine::interrupt;
-use program_host::{Input, Time};
+use program_host::{Input, Signal, Time};
 use protocol::run_time::nanos;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
@@ -168,7 +168,13 @@ impl Gateway {
                     link.read(inputs);
                 }
             }
-            Source::Process(index, which) => self.processes[index].read(which, inputs),
+            Source::Process(index, which) => {
+                let process = &mut self.processes[index];
+                process.read(which, inputs);
+                if !process.has_ended() && process.take_flood() {
+                    self.clock.signal(process, Signal::Kill).map_err(GatewayError::Trace)?;
+                }
+            }
         }
         Ok(())
     }

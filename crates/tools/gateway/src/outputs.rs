@@ -110,9 +110,11 @@ impl Gateway {
 
     fn signal(&mut self, id: &ProcessId, signal: Signal) {
         let signal = if self.has_given_up && signal == Signal::Terminate { Signal::Kill } else { signal };
-        if let Some(process) = self.processes.iter_mut().find(|process| process.id == *id)
-            && let Err(error) = self.clock.signal(process, signal)
-        {
+        let Some(process) = self.processes.iter_mut().find(|process| process.id == *id) else { return };
+        if signal == Signal::Terminate && process.supervisor.is_none() {
+            process.last_output = Some(0);
+        }
+        if let Err(error) = self.clock.signal(process, signal) {
             self.give_up(&GatewayError::Trace(error));
         }
     }

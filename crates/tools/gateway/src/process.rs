@@ -22,6 +22,8 @@ use crate::supervisor::Supervisor;
 const LINE_MAX: usize = 16 << 10;
 /// A pipe holds no more than so many reads take.
 const PIPE_READS: usize = 65;
+/// A process that prints more after SIGTERM is logging in a loop. Simulating its grace period would take minutes.
+const LAST_OUTPUT_MAX: usize = 1 << 20;
 
 /// How the processes of an instance are started.
 pub struct Launch {
@@ -73,6 +75,8 @@ pub struct Process {
     /// Standard output and standard error, each until its end.
     streams: [Option<OutputPipe>; 2],
     last_lines: LastLines,
+    /// How many bytes it has printed since SIGTERM. `None` before that signal, and on the wall clock.
+    pub last_output: Option<usize>,
     has_ended: bool,
 }
 
@@ -92,12 +96,22 @@ impl Process {
             input: None,
             streams: [Some(stdout), Some(stderr)],
             last_lines: LastLines::default(),
+            last_output: None,
             has_ended: false,
         })
     }
 
     pub const fn has_ended(&self) -> bool {
         self.has_ended
+    }
+
+    /// Whether the process is to be killed before its grace period ends. It is true at most once.
+    pub fn take_flood(&mut self) -> bool {
+        let is_flooding = self.last_output.take_if(|bytes| *bytes > LAST_OUTPUT_MAX).is_some();
+        if is_flooding {
+            self.log.borrow_mut().add(b"[simctl] the process keeps printing after SIGTERM, and gets SIGKILL\n");
+        }
+        is_flooding
     }
 
     pub fn last_lines(&self) -> Vec<String> {
@@ -170,6 +184,7 @@ impl Process {
             }
         };
 
+        self.last_output = self.last_output.map(|bytes| bytes + lines.len());
         let lines = self.without_secret(lines);
         self.log.borrow_mut().add(&lines);
         let lines = String::from_utf8_lossy(&lines);

@@ -180,7 +180,10 @@ fn conclude(test: &Test<'_>, tested: TestRun, terminal: &mut Terminal) -> Result
     } else if activity.writes.is_empty() && activity.reads.iter().all(|read| read.records == 0) {
         advise("neither writes nor reads", needs_setup)
     } else if is_inconclusive && activity.writes.is_empty() && activity.last_commit_ns.is_none() {
-        advise("reads, but neither writes nor commits", "subscribes by pattern, or needs other records")
+        advise(
+            "reads, but neither writes nor commits",
+            "stores its own offsets, subscribes by pattern, or needs other records",
+        )
     } else if is_inconclusive
         && let Some(row) = result.findings.programs.iter().find(|row| !row.activity.reads.is_empty())
     {

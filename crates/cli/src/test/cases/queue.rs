@@ -178,9 +178,12 @@ impl Queue {
         self.runs.get(entry.run?)
     }
 
-    /// Why a case has had no effect. Its run may not even have started, for example without a port for a second instance.
+    /// Why a case has had no effect. Its run may not even have started, as when a second instance gets no port.
     pub(crate) fn why_without_effect(&self, entry: &Entry) -> Option<&str> {
-        let run = self.run_of(entry).filter(|_| entry.outcome == Outcome::NoEffect)?;
+        if entry.outcome != Outcome::NoEffect {
+            return None;
+        }
+        let run = self.run_of(entry)?;
         let row = run.rows().iter().find(|row| row.name == entry.case.to_string() && !row.why.is_empty());
         Some(row.map_or(&run.record.why, |row| &row.why))
     }

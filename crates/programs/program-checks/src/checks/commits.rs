@@ -141,12 +141,15 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
 /// Reports the records that were written to an added partition before the program's first position in it. A program may
 /// begin anywhere in a topic that is new to it, but these records are as recent as those that it did read.
 pub(crate) fn skipped_in_added(view: ProgramView<'_>, findings: &mut Findings) {
+    if view.shares_inputs() {
+        return;
+    }
     for (log, fetched) in view.fetches.of(view.index) {
         let Some(added_at) = view.added_at(log) else { continue };
         let starts = fetched.stretches.iter().map(|stretch| stretch.offsets.start);
         let Some(position) = starts.chain(fetched.positions.values().copied()).min() else { continue };
         let skipped = Vec::from_iter(retained(view, log).take_while(|record| record.offset < position));
-        let Some(first) = skipped.first().filter(|_| !view.shares_inputs()) else { continue };
+        let Some(first) = skipped.first() else { continue };
 
         let partition = view.logs[log].name();
         let count = counted(skipped.len(), "record");

@@ -218,6 +218,13 @@ impl<'a> Items<'a> {
         texts.into_iter().flatten().map(Name::Text).chain(places)
     }
 
+    /// Whether the program's progress is taken from its commits, and it has made none.
+    fn has_no_commit(&self) -> bool {
+        let view = self.view;
+        let mut groups = view.groups.of(view.index).peekable();
+        groups.peek().is_some() && groups.all(|(_, group)| group.advances.is_empty()) && !view.keeps_offsets_elsewhere()
+    }
+
     /// The hint for the user when no item identifies any record.
     pub fn why_unmatched(&self) -> String {
         let name = self.view.name();
@@ -234,6 +241,10 @@ impl<'a> Items<'a> {
                 format!("{name} accepted no HTTP request: it must listen on $WAVETANK_PORT, and answer `body` with 2xx")
             }
             (None, Medium::Http) => format!("{name} never called the `http` path at $WAVETANK_ENDPOINT"),
+            _ if !is_input && self.has_no_commit() => format!(
+                "{name} never commits, so each restart repeats or skips records. If it stores its own offsets, set \
+                 `offsets = \"elsewhere\"`"
+            ),
             (Some(text), Medium::Lines) => {
                 format!("no line like `{text}` names a record that {name} has {verb}: see `{says}`")
             }

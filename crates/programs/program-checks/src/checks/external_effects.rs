@@ -26,7 +26,7 @@ history_checks::rules! {
         tags: [DataLoss];
     NO_EFFECT = "input-lost/no-effect",
         "Commit or accept a record only after its effect is durable; auto-commit does not wait for that. Retry an \
-         effect that fails, or exit. If the program has a dead letter topic, set `dead_letters`. If it drops inputs on \
+         effect that fails, or exit. A dead letter topic must be in `dead_letters`. If the program drops inputs on \
          purpose, set `filters = true`.", tags: [DataLoss];
 }
 

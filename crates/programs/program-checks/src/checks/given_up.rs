@@ -81,8 +81,8 @@ struct Candidate<'a> {
     inputs: usize,
 }
 
-/// Finds a topic that mostly holds lost inputs. A topic that the program reads is a retry topic, and one that also holds
-/// the other inputs is a log.
+/// Finds a topic that mostly holds lost inputs. A topic that the program reads is a retry topic, and one that also
+/// holds the other inputs is a log.
 fn find_undeclared<'a>(view: ProgramView<'a>, lost: &[StoredRecord<'_>], bad_inputs: usize) -> Option<Candidate<'a>> {
     let mut best: Option<Candidate<'a>> = None;
     for (topic, samples) in view.traffic.records.samples.iter().flatten() {

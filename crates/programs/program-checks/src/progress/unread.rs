@@ -49,7 +49,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
     })
 }
 
-/// The partitions that the program must read and has never fetched, each with its number of records from before `until`.
+/// The partitions that the program must read and has never fetched, each with its records from before `until`.
 fn find_unread(view: ProgramView<'_>, until: Time) -> Vec<(LogId, usize)> {
     let subject = view.subject();
     let fetched = SortedSet::from_iter(view.fetches.of(view.index).map(|(log, _)| view.traffic.logs[log].topic()));

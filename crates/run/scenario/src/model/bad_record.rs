@@ -1,6 +1,6 @@
 //! Derives bad records from a load's own values, so that each is one step away from what the program expects.
 
-use rand::SeedableRng;
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
@@ -9,10 +9,17 @@ use crate::model::content::{TemplateFields, Values};
 use crate::model::shape::Shape;
 
 /// At most this many bad values of one kind are derived.
-const VALUES_MAX: usize = 8;
+const VALUES_MAX: usize = 32;
 
 /// What is appended to a text, with its description. A line break would split the rows that a command lists.
 const ODD_TEXTS: [(&str, &str); 2] = [("\0", "a NUL character"), (" '\"\\%é😀", "quotes and an emoji")];
+
+/// More than a column or an index entry of a database usually takes.
+const LONG_TEXT: usize = 5_000;
+/// It fits into 64 bits, but not into 32.
+const LARGE_NUMBER: u64 = 1 << 52;
+/// A broker accepts this by default, but a dead letter with the same value is too large for most clients.
+const HUGE_VALUE: usize = 1_040_000;
 
 /// A kind of bad record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,6 +28,8 @@ pub enum BadRecord {
     MissingField,
     Tombstone,
     OddText,
+    LargeField,
+    HugeValue,
 }
 
 #[derive(Debug)]
@@ -56,6 +65,10 @@ impl BadRecord {
             Self::Tombstone => return vec![BadValue { bytes: None, flaw: "has a null value".to_owned() }],
             _ if text.is_empty() => Vec::new(),
             Self::InvalidBytes => return encode(text).map_or_default(|valid| corrupt(&valid)),
+            Self::HugeValue => {
+                return vec![BadValue { bytes: Some(vec![b'x'; HUGE_VALUE]), flaw: "is 1 MB of letters".to_owned() }];
+            }
+            Self::LargeField => enlarge_fields(text),
             Self::MissingField => remove_fields(text),
             Self::OddText => append_odd_texts(text),
         };
@@ -108,6 +121,23 @@ fn append_odd_texts(text: &[u8]) -> Vec<(Vec<u8>, String)> {
     candidates
 }
 
+fn enlarge_fields(text: &[u8]) -> Vec<(Vec<u8>, String)> {
+    let Ok(json) = serde_json::from_slice::<Value>(text) else { return Vec::new() };
+    let mut rng = ChaCha8Rng::seed_from_u64(0);
+    let mut candidates = Vec::new();
+    for pointer in list_pointers(&json) {
+        let mut changed = json.clone();
+        match changed.pointer_mut(&pointer) {
+            // A database compresses a repeated letter.
+            Some(Value::String(field)) => field.extend((0..LONG_TEXT).map(|_| rng.random_range('a'..='z'))),
+            Some(Value::Number(field)) => *field = LARGE_NUMBER.into(),
+            _ => continue,
+        }
+        candidates.push((changed.to_string().into_bytes(), format!("has a very large value in the field {pointer}")));
+    }
+    candidates
+}
+
 /// The JSON pointers to the parts of a value, the outer parts first. The first item of a list stands for all.
 fn list_pointers(json: &Value) -> Vec<String> {
     /// A large value is not searched to its end.
@@ -145,6 +175,8 @@ mod tests {
         let missing = [r#"{"buyer":{"a/b":"Ann"}}"#, r#"{"id":7}"#, r#"{"id":7,"buyer":{}}"#];
         assert_eq!(texts(BadRecord::MissingField, ORDER), missing);
         assert_eq!(texts(BadRecord::OddText, ORDER)[0], r#"{"id":7,"buyer":{"a/b":"Ann\u0000"}}"#);
+        let [number, text] = &texts(BadRecord::LargeField, ORDER)[..] else { panic!("the order has two values") };
+        assert!(number.starts_with(r#"{"id":4503599627370496,"#) && text.len() > LONG_TEXT);
         for value in BadRecord::InvalidBytes.derive(ORDER, None) {
             assert!(serde_json::from_slice::<Value>(&value.bytes.unwrap()).is_err());
         }

@@ -138,7 +138,7 @@ impl<'a> Driver<'a> {
                 let mut row = CaseRow { name: case.to_string(), start_ns: now.0, ..CaseRow::default() };
                 match Trial::new(self.profile(traffic, program), case, now, end, faults) {
                     Ok(trial) => phase.trial = Some(trial),
-                    Err(why) => (row.end, row.why) = (CaseEnd::NoEffect, why.to_owned()),
+                    Err(why) => row = CaseRow { end: CaseEnd::NoEffect, why: why.to_string(), ..row },
                 }
                 lock(traffic).cases(name).push(row);
                 continue;
@@ -174,7 +174,8 @@ impl<'a> Driver<'a> {
                 Next::Done(end) => {
                     let mut traffic = lock(traffic);
                     let row = traffic.cases(name).last_mut().expect("the case has begun");
-                    (row.end, row.why) = (end, std::mem::take(&mut trial.why));
+                    row.end = end;
+                    row.why.clone_from(&trial.why);
                     phase.trial = None;
                     if end == CaseEnd::NotRecovered {
                         break;

@@ -25,7 +25,7 @@ pub fn key_reference() -> String {
     page.extend([section(&load::TRANSACT), section(&avro::AVRO)]);
     page.extend([section(&handling::SLOW_RECORD), section(&handling::POISON), section(&handling::AUTOSCALE)]);
     page.extend([section(&program::PROGRAM), section(&program::COPIES), section(&program::SAYS)]);
-    page.push(section(&program::EXTERNAL));
+    page.extend([section(&program::EXTERNAL), section(&program::DEAD_LETTERS)]);
     page.extend([section(&timeline::TIMELINE), section(&timeline::PHASE), section(&chaos::CHAOS)]);
     page.extend([section(&expect::EXPECT), section(&expect::ALLOW)]);
     page.join("\n")

@@ -85,7 +85,7 @@ fn a_port_that_is_in_use_is_named() {
 
 #[test]
 fn what_no_api_allows_is_named() {
-    for (mode, words) in [("http", "HTTP"), ("unknown", "Metadata supports versions 0 to")] {
+    for (mode, words) in [("http", "HTTP"), ("unknown", "Metadata v99, which Kafka 4 does not have")] {
         workdir("once = true", "").run(&format!("test s.toml -- python3 client.py {mode} 1"), 0, words);
     }
 }

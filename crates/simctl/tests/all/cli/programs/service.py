@@ -3,6 +3,7 @@
 import gzip
 import os
 import re
+import signal
 import socket
 import struct
 import sys
@@ -93,6 +94,13 @@ def web() -> None:
     HTTPServer(("127.0.0.1", int(os.environ["WAVETANK_PORT"])), Orders).serve_forever()
 
 
+def flood(*_: object) -> None:
+    while True:
+        print("cannot read " * 100)
+
+
+if "floods" in sys.argv:
+    signal.signal(signal.SIGTERM, flood)
 if sys.argv[1] == "charges":
     sink(charge)
 elif sys.argv[1] == "books":

@@ -139,9 +139,10 @@ fn an_added_partition_must_be_read_and_allow_leaves_a_case_out() {
     workdir.run("test s.toml --case added-partition -- python3 service.py charges", 1, "never fetched orders/1");
 
     let allow = "expect.allow = [{ what = 'added-partition', why = 'the topic never grows' }]";
-    workdir.write("s.toml", &format!("{}\n{allow}", workdir.read("s.toml")));
-    workdir.run("test s.toml --budget 1s -- python3 service.py charges", 0, "runs only with --case");
-    assert!(!workdir.read("results/runs/cases.json").contains("added-partition"));
+    workdir.write("s.toml", &workdir.read("s.toml").replace(r#"expect.safety = "all""#, allow));
+    workdir.run("test s.toml --budget 1s --jobs 1 -- python3 service.py charges", 0, "runs only with --case");
+    let cases = workdir.read("results/runs/cases.json");
+    assert!(cases.contains("start-before-kafka") && !cases.contains("added-partition"), "{cases}");
 }
 
 #[test]
@@ -158,4 +159,11 @@ fn a_request_that_kafka_4_has_dropped_is_named_in_the_headline() {
     let printed = workdir.run("test s.toml -- python3 service.py charges old", 4, "INCONCLUSIVE");
     let headline = printed.lines().find(|line| line.starts_with("INCONCLUSIVE")).unwrap();
     assert!(headline.contains("Fetch v3"), "{printed}");
+}
+
+#[test]
+fn a_program_that_floods_its_log_after_sigterm_is_killed_early() {
+    let workdir = workdir(CALLS, "");
+    workdir.run("test s.toml -- python3 service.py charges floods", 0, "input-lost");
+    assert!(workdir.read("results/runs/latest/app-1.log").contains("keeps printing after SIGTERM"));
 }
