@@ -20,6 +20,11 @@ while not stopping.is_set():
     record = consumer.poll(0.5)
     if record is None or record.error():
         continue
-    database.execute(BOOK_ONCE if FIXED else BOOK, [json.loads(record.value() or b"")["id"]])
+    try:
+        order_id = json.loads(record.value() or b"")["id"]
+    except (ValueError, KeyError) as error:
+        print(f"skipped offset {record.offset()} of partition {record.partition()}: {error!r}")
+    else:
+        database.execute(BOOK_ONCE if FIXED else BOOK, [order_id])
     consumer.store_offsets(record)
 consumer.close()
