@@ -16,7 +16,7 @@ func main() { service.Run(copyOrders) }
 func copyOrders(ctx context.Context, brokers []string) error {
 	reader := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: brokers, GroupID: "billing", Topic: "orders", IsolationLevel: kafka.ReadCommitted,
-		ErrorLogger: log.Default(),
+		ErrorLogger: log.Default(), WatchPartitionChanges: true,
 	})
 	defer reader.Close()
 	writer := &kafka.Writer{
