@@ -15,6 +15,7 @@ use super::effects;
 use crate::arguments::test::TestArguments;
 use crate::program_run::one::{Test, TestRun};
 use crate::shared::error::CommandError;
+use crate::shared::named_brokers;
 use crate::shared::terminal::Terminal;
 use crate::test::prepare::prepare;
 
@@ -142,7 +143,7 @@ fn run(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<TestRun> {
         }
     }
     let file = &save(&test.arguments.out, &scenario)?;
-    let arguments = &TestArguments { sets: Vec::new(), ..test.arguments.clone() };
+    let arguments = &TestArguments { sets: named_brokers::sets_of(&scenario), ..test.arguments.clone() };
     Test { arguments, file, scenario, commands: test.commands.clone() }.run(terminal)
 }
 

@@ -25,6 +25,7 @@ use super::{description, observations};
 use crate::arguments::test::TestArguments;
 use crate::program_run::one::INPUTS_FILE;
 use crate::shared::clocks::describe_clocks;
+use crate::shared::named_brokers;
 use crate::shared::terminal::Terminal;
 
 /// A violated rule, with the first run that violated it.
@@ -154,8 +155,9 @@ fn core_gap(queue: &Queue) -> String {
 }
 
 /// The files of a run, and the command that repeats it.
-fn links(arguments: &TestArguments, run: &Run) -> [(&'static str, String); 3] {
-    let folder = arguments.out.join(&run.name).join(arguments.seed.to_string());
+fn links(arguments: &TestArguments, calm: &Calm, run: &Run) -> [(&'static str, String); 3] {
+    let name = folder::run_name(arguments.seed, None, &named_brokers::sets_of(&calm.scenario), None);
+    let folder = arguments.out.join(&run.name).join(name);
     let inputs = format!("; {INPUTS_FILE} lists the affected inputs");
     let inputs = if folder.join(INPUTS_FILE).exists() { &inputs } else { "" };
     let folder = folder.display();
@@ -235,7 +237,7 @@ fn document(
 
     document.add(Block::gap());
     match first_run {
-        Some(run) => document.add_all(links(arguments, run).map(|(label, text)| Block::command(label, text))),
+        Some(run) => document.add_all(links(arguments, calm, run).map(|(label, text)| Block::command(label, text))),
         None => document.add(Block::command("next", command(arguments, calm))),
     }
     document
@@ -255,7 +257,7 @@ fn full_report(arguments: &TestArguments, calm: &Calm, queue: &Queue, code: u8, 
             None => lines.push(format!("{}   {}", if find.is_certain() { "also" } else { "once" }, find.why())),
         }
         lines.push(format!("cases  {}", find.cases()));
-        lines.push(links(arguments, run).map(|(label, text)| format!("{label:<7}{text}\n")).concat());
+        lines.push(links(arguments, calm, run).map(|(label, text)| format!("{label:<7}{text}\n")).concat());
     }
     lines.push(format!("clock  {}", clocks(calm, queue)));
     lines.extend(describe_cases_without_effect(queue).iter().map(|gap| format!("note   {gap}")));

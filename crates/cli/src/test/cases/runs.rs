@@ -22,6 +22,7 @@ use super::queue::{CaseBatch, Entry, MIN_PARALLEL_RUNS, Outcome, Queue, Run};
 use crate::arguments::commands::ClockOption;
 use crate::arguments::test::TestArguments;
 use crate::program_run::state::shares_state;
+use crate::shared::named_brokers;
 use crate::shared::terminal::Terminal;
 
 /// New cases start only within this share of the budget. The rest is for finishing them and for repeating suspects.
@@ -125,6 +126,7 @@ impl Jobs for Runs<'_> {
         let TestArguments { out, seed, .. } = self.arguments;
         let child = ChildRun {
             out: out.clone(),
+            sets: named_brokers::sets_of(&scenario),
             // A run that passes must replace the report of an earlier run that failed.
             report: Report::Always,
             commands: Some(self.arguments.child_words()),

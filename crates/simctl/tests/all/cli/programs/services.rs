@@ -167,3 +167,16 @@ fn a_program_that_floods_its_log_after_sigterm_is_killed_early() {
     workdir.run("test s.toml -- python3 service.py charges floods", 0, "input-lost");
     assert!(workdir.read("results/runs/latest/app-1.log").contains("keeps printing after SIGTERM"));
 }
+
+#[test]
+fn the_cases_run_on_a_broker_that_the_command_line_names() {
+    let workdir = workdir(CALLS, "");
+    remove_timeline(&workdir);
+    let start = format!(r#"exec "{}" serve --config "$WAVETANK_PROPERTIES_FILE""#, env!("CARGO_BIN_EXE_simctl"));
+    workdir.write("broker.toml", &format!("name = 'another'\nstart = '''{start}'''"));
+    workdir.run(
+        "test s.toml --broker broker.toml --case bad-record-bytes -- python3 service.py charges",
+        0,
+        "1 passed",
+    );
+}
