@@ -207,7 +207,7 @@ fn only_dependencies_that_simctl_has_started_fail_and_each_is_healed() {
 /// A scenario in which a consumer calls the endpoint for values like this.
 fn service(value: &str) -> (Scenario, Profile) {
     let scenario = scenario::good(&format!(
-        "topics.in = {{}}\nprogram.app.effects = {{ topic = 'in', match = 'key', http = '/' }}\n\
+        "topics = {{ in = {{}}, 'a.b' = {{}} }}\nprogram.app.effects = {{ topic = 'in', match = 'key', http = '/' }}\n\
          load.shop = {{ produce = 'in', rate = '25/s', value = '{value}' }}"
     ));
     let profile = Profile::new(&scenario, &scenario.programs[0], pipeline().activity);

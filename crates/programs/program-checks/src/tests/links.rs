@@ -68,7 +68,9 @@ fn a_second_topic_is_a_route_unless_it_repeats_the_outputs() {
     let any = "copies = { from = 'orders', to = ['invoices', '*'], match = 'key' }";
     with_second_topic(any, "k503=review other").assert_clean("(input-lost, 8)");
     let one = "copies = { from = 'orders', to = 'invoices', match = 'key' }";
-    with_second_topic(one, "k503=review").assert_broken("input-lost/early-position", "1 of 8");
+    with_second_topic(one, "k502=audit k503=audit").assert_broken("input-lost/early-position", "1 of 8");
+    let obstacles = with_second_topic(one, "k503=review").verdict().obstacles;
+    assert!(obstacles[0].ends_with(r#"dead_letters = { topic = "stage" }"#), "{obstacles:?}");
 }
 
 #[test]
