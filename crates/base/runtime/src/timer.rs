@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 
 use protocol::Monotonic;
 
@@ -15,11 +15,11 @@ pub struct Sleep(pub(crate) Inner);
 
 pub(crate) enum Inner {
     Os(timer::Sleep),
-    /// `set` is the registration with the host, and the waker in it.
+    /// `set` is the registration with the host, and the addresses of the waker in it. The host keeps that waker alive.
     Sim {
         host: Arc<dyn Host>,
         at: Monotonic,
-        set: Option<(TimerId, Waker)>,
+        set: Option<(TimerId, [usize; 2])>,
     },
 }
 
@@ -36,10 +36,12 @@ impl Future for Sleep {
                     }
                     return Poll::Ready(());
                 }
-                if set.as_ref().is_none_or(|(_, waker)| !waker.will_wake(cx.waker())) {
+
+                let addresses = [cx.waker().data().addr(), std::ptr::from_ref(cx.waker().vtable()).addr()];
+                if set.is_none_or(|(_, registered)| registered != addresses) {
                     let mut slot = set.take().map(|(id, _)| id);
                     host.timer(*at, cx.waker(), &mut slot);
-                    *set = slot.map(|id| (id, cx.waker().clone()));
+                    *set = slot.map(|id| (id, addresses));
                 }
                 Poll::Pending
             }

@@ -8,7 +8,7 @@ use protocol::run_time::Time;
 use runtime::cause::{self, Cause};
 
 use crate::disk::event::DiskEvent;
-use crate::hardware::cores::Step;
+use crate::hardware::cores::{LaneId, Step};
 use crate::ids::{FaultId, HostId};
 use crate::net::ids::{AttemptId, ConnId, ConnectOutcome, PipeId};
 
@@ -47,7 +47,7 @@ pub(crate) enum Scheduled {
     /// One of a process's own pauses, such as a garbage collection, ends.
     PauseEnds(HostId),
     /// The job that woke this lane ends.
-    JobEnds(u64),
+    JobEnds(LaneId),
 }
 
 /// The event that caused a future event to be scheduled, and the time at which it was scheduled.
@@ -80,12 +80,33 @@ pub(crate) struct Heap {
     pub cause: Option<Cause>,
 }
 
-/// An event's position in the queue. The sequence number orders the events of one instant.
+/// An event's position in the queue: its time, the sequence number that orders the events of one instant, and its slot.
+/// As one number, positions are compared without a branch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Position {
-    at: u64,
-    seq: u64,
-    slot: usize,
+struct Position(u128);
+
+impl Position {
+    const SLOT_BITS: u32 = 24;
+
+    fn new(at: u64, seq: u64, slot: usize) -> Self {
+        assert!(
+            slot >> Self::SLOT_BITS == 0 && seq.leading_zeros() >= Self::SLOT_BITS,
+            "the world has too many events"
+        );
+        Self(u128::from(at) << u64::BITS | u128::from(seq << Self::SLOT_BITS | slot as u64))
+    }
+
+    const fn at(self) -> u64 {
+        (self.0 >> u64::BITS) as u64
+    }
+
+    const fn seq(self) -> u64 {
+        self.0 as u64 >> Self::SLOT_BITS
+    }
+
+    const fn slot(self) -> usize {
+        self.0 as usize % (1 << Self::SLOT_BITS)
+    }
 }
 
 struct Entry {
@@ -97,7 +118,7 @@ struct Entry {
 
 impl Entry {
     fn is_at(&self, position: &Position) -> bool {
-        (self.at, self.seq) == (position.at, position.seq)
+        (self.at, self.seq) == (position.at(), position.seq())
     }
 }
 
@@ -116,7 +137,7 @@ impl Heap {
             Some(empty) => *empty = entry,
             None => self.slots.push(entry),
         }
-        self.queue.push(Reverse(Position { at, seq, slot }));
+        self.queue.push(Reverse(Position::new(at, seq, slot)));
         (slot as u64, seq)
     }
 
@@ -135,7 +156,7 @@ impl Heap {
 
     /// The time of the next event.
     pub fn next(&self) -> Option<u64> {
-        self.queue.peek().map(|Reverse(position)| position.at)
+        self.queue.peek().map(|Reverse(position)| position.at())
     }
 
     /// Removes and returns the next event, if it is due at `now`.
@@ -144,8 +165,8 @@ impl Heap {
             return None;
         }
         let Reverse(position) = self.queue.pop()?;
-        let entry = self.slots[position.slot].take().expect("the first turn is that of an event");
-        self.free.push(position.slot);
+        let entry = self.slots[position.slot()].take().expect("the first turn is that of an event");
+        self.free.push(position.slot());
         self.drop_stale_positions();
         Some((entry.origin, entry.event))
     }
@@ -157,7 +178,7 @@ impl Heap {
                 && *owner == host
             {
                 *at = time(*mono);
-                self.queue.push(Reverse(Position { at: *at, seq: *seq, slot }));
+                self.queue.push(Reverse(Position::new(*at, *seq, slot)));
             }
         }
         self.drop_stale_positions();
@@ -190,7 +211,7 @@ impl Heap {
 /// Whether a position still belongs to an event that has been neither cancelled nor moved.
 #[inline]
 fn is_current(slots: &[Option<Entry>], position: &Position) -> bool {
-    slots[position.slot].as_ref().is_some_and(|entry| entry.is_at(position))
+    slots[position.slot()].as_ref().is_some_and(|entry| entry.is_at(position))
 }
 
 #[cfg(test)]

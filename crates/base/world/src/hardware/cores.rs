@@ -39,7 +39,7 @@ pub(crate) struct Cores {
 #[derive(Default)]
 pub(crate) struct Threads {
     /// The lanes that are [`LaneState::Ready`], each with the time at which it became ready. Some may have ended since.
-    pub ready: VecDeque<(u64, u64)>,
+    pub ready: VecDeque<(LaneId, u64)>,
     /// How many threads have a core.
     pub running: u32,
     /// The number of threads, or `None` for one per core.
@@ -61,8 +61,15 @@ pub(crate) struct Threads {
     pub codec_prices: SortedMap<(Work, Codec), Price>,
 }
 
+slotmap::new_key_type! {
+    /// It finds no lane once its task has ended.
+    pub(crate) struct LaneId;
+}
+
 /// A task that needs a core in order to run. It uses one core at a time.
 pub(crate) struct Lane {
+    /// Tasks are numbered in the order in which they started.
+    pub number: u64,
     pub host: HostId,
     pub name: &'static str,
     /// The task's usage of the cores. Each poll counts as a job.
@@ -73,7 +80,7 @@ pub(crate) struct Lane {
     /// The first event that has woken the task since its last poll began.
     pub woken_by: Option<u64>,
     /// The lanes that the current poll has woken. They become ready when the poll's CPU time has passed.
-    pub wakes: Vec<u64>,
+    pub wakes: Vec<LaneId>,
     /// Whether the task has ended while it had a core.
     pub has_ended: bool,
     pub role: LaneRole,
@@ -110,5 +117,5 @@ pub(crate) struct Step {
     /// When the thread got its core.
     pub since: u64,
     /// The lane that the thread has polled, or `None` if it has just woken up.
-    pub lane: Option<u64>,
+    pub lane: Option<LaneId>,
 }

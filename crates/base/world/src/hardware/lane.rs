@@ -7,13 +7,14 @@ use std::task::{Context, Poll, Wake, Waker};
 use runtime::cause;
 
 use crate::executor::BoxFuture;
+use crate::hardware::cores::LaneId;
 use crate::ids::HostId;
 use crate::world::World;
 
 /// Wakes a lane, which then asks for a core.
 struct LaneWaker {
     world: World,
-    lane: u64,
+    lane: LaneId,
 }
 
 impl Wake for LaneWaker {

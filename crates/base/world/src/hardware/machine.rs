@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use collections::SortedMap;
 use runtime::{ThreadPools, Work, WorkPlace};
+use slotmap::SlotMap;
 
-use crate::hardware::cores::{Cores, Lane, LaneRole, Threads};
+use crate::hardware::cores::{Cores, Lane, LaneId, LaneRole, Threads};
 use crate::hardware::data_scale::DataScale;
 use crate::hardware::drive::Drive;
 use crate::hardware::pools::{Booking, CoreBookings, Job, Pools};
@@ -86,7 +87,7 @@ impl Machine {
 
 /// The poll that is in progress.
 pub(crate) struct Polling {
-    pub lane: u64,
+    pub lane: LaneId,
     pub host: HostId,
     began: u64,
     /// The poll's CPU time so far, excluding that of its jobs.
@@ -104,7 +105,7 @@ pub(crate) struct Polling {
 }
 
 impl Polling {
-    pub fn new(lane: u64, host: HostId, began: u64, jobs_start: u64) -> Self {
+    pub fn new(lane: LaneId, host: HostId, began: u64, jobs_start: u64) -> Self {
         let booking = Booking::default();
         Self { lane, host, began, cpu_ns: 0, spent: 0, booking, job: None, jobs_start, jobs_end: began, jobs_cpu_ns: 0 }
     }
@@ -115,8 +116,8 @@ pub(crate) struct Hardware {
     pub machines: Vec<Machine>,
     /// The index of each host's machine and the host's threads, indexed by host.
     pub places: Vec<Option<(usize, Threads)>>,
-    pub lanes: SortedMap<u64, Lane>,
-    pub next_lane: u64,
+    pub lanes: SlotMap<LaneId, Lane>,
+    pub started_lanes: u64,
     pub polling: Option<Polling>,
     pub totals: Totals,
     pub data_scale: DataScale,
@@ -192,7 +193,7 @@ impl Hardware {
         polling.job = Job::at(place, polling.job.take(), polling.jobs_start.max(polling.began + polling.spent));
 
         if matches!(place, WorkPlace::NetworkThread | WorkPlace::IoThread)
-            && let Some(lane @ Lane { role: LaneRole::Independent, .. }) = self.lanes.get_mut(&polling.lane)
+            && let Some(lane @ Lane { role: LaneRole::Independent, .. }) = self.lanes.get_mut(polling.lane)
         {
             lane.role = match place {
                 WorkPlace::NetworkThread => LaneRole::Connection(pools.assign_connection()),

@@ -145,9 +145,11 @@ impl World {
     /// The usage of each task that runs on cores, ordered by task number. A task uses one core at a time, so it can be
     /// the bottleneck of a machine that has idle cores.
     pub fn task_accounts(&self) -> Vec<(u64, HostId, &'static str, Account)> {
-        self.with(|inner| {
-            inner.hardware.lanes.iter().map(|(id, lane)| (*id, lane.host, lane.name, lane.account)).collect()
-        })
+        let mut tasks: Vec<_> = self.with(|inner| {
+            inner.hardware.lanes.values().map(|lane| (lane.number, lane.host, lane.name, lane.account)).collect()
+        });
+        tasks.sort_unstable_by_key(|(number, ..)| *number);
+        tasks
     }
 
     /// The work that the cores have done for a host so far, in the order of [`Work::WORDS`].

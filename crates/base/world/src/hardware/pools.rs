@@ -19,6 +19,8 @@ use collections::SortedMap;
 use protocol::{NodeId, TopicIdPartition};
 use runtime::{ThreadPools, WorkPlace};
 
+use crate::hardware::cores::LaneId;
+
 /// The time at which each core of a machine finishes the work booked on it. Empty on a machine without pools.
 #[derive(Default)]
 pub(crate) struct CoreBookings(pub Vec<u64>);
@@ -56,9 +58,9 @@ pub(crate) struct Server {
 #[derive(Clone, Default)]
 pub(crate) struct NetworkThread {
     /// The lane that is using this thread. Invariant: if there is none, `waiting` is empty.
-    pub holder: Option<u64>,
+    pub holder: Option<LaneId>,
     /// The waiting lanes, each with the time at which it started to wait. Some may have ended since.
-    pub waiting: VecDeque<(u64, u64)>,
+    pub waiting: VecDeque<(LaneId, u64)>,
     pub busy_ns: u64,
 }
 

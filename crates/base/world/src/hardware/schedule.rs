@@ -9,7 +9,7 @@ use std::task::Waker;
 
 use runtime::Work;
 
-use crate::hardware::cores::{Cores, Lane, LaneRole, LaneState, Step, Threads};
+use crate::hardware::cores::{Cores, Lane, LaneId, LaneRole, LaneState, Step, Threads};
 use crate::hardware::machine::Polling;
 use crate::hardware::pools::Booking;
 use crate::hardware::station::Account;
@@ -34,10 +34,11 @@ impl Inner {
     }
 
     /// Adds a sleeping lane, and returns its id.
-    pub fn add_lane(&mut self, host: HostId, name: &'static str, waker: Waker) -> u64 {
-        self.hardware.next_lane += 1;
+    pub fn add_lane(&mut self, host: HostId, name: &'static str, waker: Waker) -> LaneId {
+        self.hardware.started_lanes += 1;
         let account = Account { servers: 1, ..Account::default() };
-        let lane = Lane {
+        self.hardware.lanes.insert(Lane {
+            number: self.hardware.started_lanes,
             host,
             name,
             account,
@@ -48,14 +49,12 @@ impl Inner {
             has_ended: false,
             role: LaneRole::Independent,
             not_before: 0,
-        };
-        self.hardware.lanes.insert(self.hardware.next_lane, lane);
-        self.hardware.next_lane
+        })
     }
 
-    pub fn wake_lane(&mut self, id: u64, cause: u64) {
+    pub fn wake_lane(&mut self, id: LaneId, cause: u64) {
         let effective_at = self.now + self.hardware.spent();
-        let Some(lane) = self.hardware.lanes.get_mut(&id).filter(|lane| lane.woken_by.is_none()) else { return };
+        let Some(lane) = self.hardware.lanes.get_mut(id).filter(|lane| lane.woken_by.is_none()) else { return };
         lane.woken_by = Some(cause);
         let host = lane.host;
 
@@ -65,7 +64,7 @@ impl Inner {
                 lane.not_before = effective_at;
             }
             if !is_dispatcher {
-                return self.hardware.lanes.get_mut(&polling.lane).expect("it is being polled").wakes.push(id);
+                return self.hardware.lanes.get_mut(polling.lane).expect("it is being polled").wakes.push(id);
             }
         }
         self.make_ready(id);
@@ -73,9 +72,9 @@ impl Inner {
     }
 
     /// Queues a lane that is asleep and has been woken, unless it must first wait for a job or for its network thread.
-    fn make_ready(&mut self, id: u64) {
+    fn make_ready(&mut self, id: LaneId) {
         let now = self.now;
-        let Some(lane @ Lane { state: LaneState::Asleep, woken_by: Some(_), .. }) = self.hardware.lanes.get_mut(&id)
+        let Some(lane @ Lane { state: LaneState::Asleep, woken_by: Some(_), .. }) = self.hardware.lanes.get_mut(id)
         else {
             return;
         };
@@ -101,8 +100,8 @@ impl Inner {
     }
 
     /// Continues a lane, because the job that woke it has ended.
-    pub fn on_job_end(&mut self, id: u64) {
-        let Some(lane) = self.hardware.lanes.get_mut(&id) else { return };
+    pub fn on_job_end(&mut self, id: LaneId) {
+        let Some(lane) = self.hardware.lanes.get_mut(id) else { return };
         assert_eq!(std::mem::replace(&mut lane.state, LaneState::Asleep), LaneState::Held);
         let host = lane.host;
         self.make_ready(id);
@@ -110,7 +109,7 @@ impl Inner {
     }
 
     /// Passes a network thread on to the next waiting connection, if the lane `id` holds it.
-    fn release_network_thread(&mut self, host: HostId, index: usize, id: u64) {
+    fn release_network_thread(&mut self, host: HostId, index: usize, id: LaneId) {
         let Some((_, Threads { pools: Some(pools), ready, .. })) = &mut self.hardware.places[host.index()] else {
             return;
         };
@@ -121,7 +120,7 @@ impl Inner {
 
         thread.holder = None;
         while let Some((next, since)) = thread.waiting.pop_front() {
-            if let Some(lane) = self.hardware.lanes.get_mut(&next) {
+            if let Some(lane) = self.hardware.lanes.get_mut(next) {
                 lane.state = LaneState::Ready;
                 thread.holder = Some(next);
                 return ready.push_back((next, since));
@@ -191,7 +190,7 @@ impl Inner {
     /// Lets the executor poll the first ready task of a host. Returns whether there is one.
     fn choose_lane(&mut self, host: HostId, since: u64) -> bool {
         while let Some((id, ready_since)) = self.cpu(host).1.ready.pop_front() {
-            let Some(lane) = self.hardware.lanes.get_mut(&id) else { continue };
+            let Some(lane) = self.hardware.lanes.get_mut(id) else { continue };
             assert_eq!(std::mem::replace(&mut lane.state, LaneState::Chosen(since)), LaneState::Ready);
             self.out.wakes.push((lane.woken_by.unwrap_or_default(), lane.waker.clone()));
             let waited = self.now - ready_since;
@@ -205,8 +204,8 @@ impl Inner {
 
     /// Starts a poll if the task has a thread, and returns whether it has. If so, [`Self::end_poll`] or
     /// [`Self::end_lane`] must follow.
-    pub fn begin_poll(&mut self, id: u64) -> bool {
-        let Some(lane @ Lane { state: LaneState::Chosen(_), .. }) = self.hardware.lanes.get_mut(&id) else {
+    pub fn begin_poll(&mut self, id: LaneId) -> bool {
+        let Some(lane @ Lane { state: LaneState::Chosen(_), .. }) = self.hardware.lanes.get_mut(id) else {
             return false;
         };
         lane.woken_by = None;
@@ -219,8 +218,8 @@ impl Inner {
 
     /// Ends a poll, and keeps the thread busy for the CPU time that the poll was charged. Does nothing if the lane has
     /// no thread.
-    pub fn end_poll(&mut self, id: u64) {
-        let Some(lane) = self.hardware.lanes.get_mut(&id) else { return };
+    pub fn end_poll(&mut self, id: LaneId) {
+        let Some(lane) = self.hardware.lanes.get_mut(id) else { return };
         let (host, LaneState::Chosen(since)) = (lane.host, lane.state) else { return };
         lane.state = LaneState::Working;
         let polling = self.hardware.polling.take_if(|polling| polling.lane == id);
@@ -248,8 +247,8 @@ impl Inner {
     }
 
     /// Called when the CPU time of a poll has passed. Frees its network thread, and queues the lanes that it has woken.
-    fn finish_poll_time(&mut self, id: u64) {
-        let lane = self.hardware.lanes.get_mut(&id).expect("a lane stays while it works");
+    fn finish_poll_time(&mut self, id: LaneId) {
+        let lane = self.hardware.lanes.get_mut(id).expect("a lane stays while it works");
         assert_eq!(std::mem::replace(&mut lane.state, LaneState::Asleep), LaneState::Working);
         let wakes = std::mem::take(&mut lane.wakes);
         let Lane { host, role, has_ended, .. } = *lane;
@@ -266,12 +265,12 @@ impl Inner {
 
     /// Removes the lane of a task that has ended, possibly during its poll. A working lane stays until its CPU time has
     /// passed.
-    pub fn end_lane(&mut self, id: u64) {
+    pub fn end_lane(&mut self, id: LaneId) {
         self.end_poll(id);
-        match self.hardware.lanes.get_mut(&id) {
+        match self.hardware.lanes.get_mut(id) {
             Some(lane) if lane.state == LaneState::Working => lane.has_ended = true,
             _ => {
-                let Some(lane) = self.hardware.lanes.remove(&id) else { return };
+                let Some(lane) = self.hardware.lanes.remove(id) else { return };
                 self.out.garbage.push(Garbage::Waker(lane.waker));
                 if let LaneRole::Connection(index) = lane.role {
                     self.release_network_thread(lane.host, index, id);
