@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use protocol::Offset;
 
 use crate::ids::{ClientId, PartitionIndex};
-use crate::load_index::LoadIndex;
+use crate::row_index::RowIndex;
 use crate::sends::Value;
 use crate::table::Table;
 
@@ -39,8 +39,9 @@ impl Read {
 #[derive(Clone, Default)]
 pub struct Reads {
     rows: Table<COLUMNS>,
-    /// Built on first use, and discarded by each change.
-    by_load: OnceLock<LoadIndex>,
+    /// The indexes are built on first use, and discarded by each change.
+    by_load: OnceLock<RowIndex>,
+    by_partition: OnceLock<RowIndex>,
 }
 
 impl Reads {
@@ -63,17 +64,25 @@ impl Reads {
 
     /// The reads of the wanted loads, in order and with their indexes.
     pub fn of_loads<'a>(&'a self, is_wanted: &dyn Fn(u16) -> bool) -> impl Iterator<Item = (usize, Read)> + use<'a> {
-        let by_load = self.by_load.get_or_init(|| LoadIndex::new(self.iter().map(|read| read.load)));
+        let by_load = self.by_load.get_or_init(|| RowIndex::new(self.iter().map(|read| read.load.into())));
         by_load.rows(is_wanted).map(move |index| (index, self.at(index)))
+    }
+
+    /// The reads from one partition, in order.
+    pub fn of_partition(&self, partition: u32) -> impl Iterator<Item = Read> {
+        let by_partition = self.by_partition.get_or_init(|| RowIndex::new(self.iter().map(|it| it.partition as usize)));
+        by_partition.rows_of(partition as usize).map(|index| self.at(index))
     }
 
     pub fn push(&mut self, read: Read) {
         self.by_load.take();
+        self.by_partition.take();
         self.rows.push(&to_row(&read));
     }
 
     pub fn change_all(&mut self, mut change: impl FnMut(&mut Read)) {
         self.by_load.take();
+        self.by_partition.take();
         for index in 0..self.len() {
             let mut read = self.at(index);
             change(&mut read);

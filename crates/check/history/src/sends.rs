@@ -10,7 +10,7 @@ use collections::SortedMap;
 use protocol::{ErrorCode, ErrorName, NodeId, Offset, Timestamp, TopicPartition};
 
 use crate::ids::ClientId;
-use crate::load_index::LoadIndex;
+use crate::row_index::RowIndex;
 use crate::table::Table;
 
 /// The value of `acks` in a Produce request that means `acks=all`.
@@ -136,7 +136,7 @@ pub struct Sends {
     partitions: Vec<TopicPartition>,
     indexes: SortedMap<TopicPartition, usize>,
     /// Built on first use, and discarded by each change.
-    by_load: OnceLock<LoadIndex>,
+    by_load: OnceLock<RowIndex>,
 }
 
 impl Sends {
@@ -168,8 +168,8 @@ impl Sends {
 
     /// The sends of one load, with their indexes.
     pub fn of_load(&self, load: usize) -> impl Iterator<Item = (usize, SendRef<'_>)> {
-        let by_load = self.by_load.get_or_init(|| LoadIndex::new(self.iter().map(|send| send.load)));
-        by_load.rows(&|other| usize::from(other) == load).map(move |index| (index, self.at(index)))
+        let by_load = self.by_load.get_or_init(|| RowIndex::new(self.iter().map(|send| send.load.into())));
+        by_load.rows_of(load).map(move |index| (index, self.at(index)))
     }
 
     pub fn push(&mut self, send: Send) {

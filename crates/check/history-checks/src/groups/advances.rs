@@ -124,7 +124,8 @@ impl<'a> GroupProgress<'a> {
     fn gather_positions(&self) -> Vec<GroupPosition> {
         let history = &*self.run.history;
         let steps = Vec::from_iter(history.groups.iter().filter(|step| self.is_of_group(step.load)));
-        let reads = history.reads.iter().filter(|read| self.is_of_group(read.load)).map(|read| GroupPosition {
+        let reads = history.reads.of_partition(self.partition_index).filter(|read| self.is_of_group(read.load));
+        let reads = reads.map(|read| GroupPosition {
             at: Time(read.at_ns),
             partition: read.partition,
             offset: read.offset,

@@ -228,8 +228,8 @@ fn check_reads_have_owners(history: &History, group: &str, steps: &[&GroupStep],
     // For each partition, its current owners and the time at which an owner last released it.
     let mut owners: Vec<(SortedSet<ClientId>, Option<Time>)> = vec![Default::default(); history.partitions.len()];
     let mut steps = steps.iter().peekable();
-    let reads = history.reads.iter();
-    for read in reads.filter(|read| is_of_group[usize::from(read.load)] && is_tracked[read.partition as usize]) {
+    let reads = history.reads.of_loads(&|load| is_of_group[usize::from(load)]);
+    for (_, read) in reads.filter(|(_, read)| is_tracked[read.partition as usize]) {
         // Apply the members' steps up to the time of this read.
         while let Some(step) = steps.next_if(|step| step.at_ns <= read.at_ns) {
             let release = |(owners, released_at): &mut (SortedSet<ClientId>, Option<Time>)| {

@@ -101,6 +101,10 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
+    pub(crate) fn processed<'a>(&self, history: &'a History) -> impl Iterator<Item = Read> + use<'a> {
+        history.processed_by(&|load| self.loads.contains(&usize::from(load)))
+    }
+
     /// The reader's lag at the end of a bin.
     pub(crate) fn lag_in(&self, bin: usize) -> u64 {
         self.lag.values().map(|lag| lag[bin]).sum()

@@ -199,9 +199,9 @@ impl ReaderRow {
 /// The times at which a group processed a record that it had processed before.
 fn repeated_reads(reader: &Reader, input: &Input<'_>) -> Vec<Time> {
     let mut is_read = vec![false; input.history.sends.len()];
-    let own = input.history.processed().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
+    let own = reader.processed(input.history);
     let mut repeats = Vec::new();
-    for read in own {
+    for read in own.filter(|read| read.at_ns <= input.end_ns) {
         if let Some(send) = input.history.index_of(read.value)
             && std::mem::replace(&mut is_read[send], true)
         {

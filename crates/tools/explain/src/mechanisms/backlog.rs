@@ -23,8 +23,8 @@ const NOTABLE_SHARE: f64 = 0.25;
 #[derive(Default)]
 pub(super) struct Backlogs {
     written: SortedMap<NodeId, Vec<u64>>,
-    /// By leader, and by the name of the consumer.
-    read: SortedMap<(NodeId, String), OldBytes>,
+    /// By leader: the consumers, in order of their names.
+    read: SortedMap<NodeId, Vec<(String, OldBytes)>>,
 }
 
 #[derive(Default)]
@@ -74,8 +74,9 @@ impl Backlogs {
                 }
             }
         }
-        backlogs.read =
-            old_reads.into_iter().map(|((leader, reader), old)| ((leader, reader.to_owned()), old)).collect();
+        for ((leader, reader), old) in old_reads {
+            backlogs.read.entry(leader).or_default().push((reader.to_owned(), old));
+        }
         backlogs
     }
 
@@ -87,12 +88,10 @@ impl Backlogs {
         let sum = |bytes: &[u64]| within(bytes, &around).iter().sum::<u64>();
         let written = self.written.get(&broker).map_or(0, |bytes| sum(bytes)) as f64;
 
-        let readers = self.read.iter().filter(|((leader, _), old)| {
-            *leader == broker
-                && (sum(&old.all) as f64 > CATCH_UP_FACTOR * written
-                    || sum(&old.inherited) as f64 > NOTABLE_SHARE * written)
+        let readers = self.read.get(&broker)?.iter().filter(|(_, old)| {
+            sum(&old.all) as f64 > CATCH_UP_FACTOR * written || sum(&old.inherited) as f64 > NOTABLE_SHARE * written
         });
-        let ((_, reader), old) = readers.max_by_key(|(_, old)| sum(&old.all))?;
+        let (reader, old) = readers.max_by_key(|(_, old)| sum(&old.all))?;
 
         let bytes = within(&old.all, &((phase.start / SECOND) as usize..phase.end.div_ceil(SECOND) as usize));
         let seconds = (bytes.iter().rposition(|it| *it > 0)? + 1 - bytes.iter().position(|it| *it > 0)?) as u64;
@@ -120,9 +119,8 @@ mod tests {
         let series = |bytes| [vec![0; 20], vec![bytes; 10]].concat();
         let mut backlogs = Backlogs::default();
         backlogs.written.insert(NodeId(1), vec![100; 60]);
-        backlogs
-            .read
-            .insert((NodeId(1), "spark".to_owned()), OldBytes { all: series(all), inherited: series(inherited) });
+        let old = OldBytes { all: series(all), inherited: series(inherited) };
+        backlogs.read.insert(NodeId(1), vec![("spark".to_owned(), old)]);
         backlogs.find(NodeId(broker), at_s * SECOND, &(0..60 * SECOND)).map(|it| (it.bytes_per_second, it.length_ns))
     }
 

@@ -25,7 +25,7 @@ pub(super) fn check_consumed_records(input: &ConsistencyInput<'_>) -> Result<(),
 
         // Count each record once, even if it was consumed repeatedly.
         let mut is_read = vec![false; history.sends.len()];
-        let own = history.processed().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
+        let own = reader.processed(history).filter(|read| read.at_ns <= input.end_ns);
         for send in own.filter_map(|read| history.send_of(read.value)) {
             is_read[send.id as usize] = matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns < input.end_ns;
         }
