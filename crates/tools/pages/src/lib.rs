@@ -8,5 +8,6 @@
 pub mod curves;
 pub mod figure;
 pub mod odds;
+mod outliers;
 pub mod page;
 pub mod plot;

@@ -60,7 +60,8 @@ pub fn bytes(bytes: u64) -> String {
         0..10_000 => format!("{bytes} B"),
         10_000..10_000_000 => format!("{:.0} kB", bytes as f64 / 1e3),
         10_000_000..10_000_000_000 => format!("{:.0} MB", bytes as f64 / 1e6),
-        10_000_000_000..10_000_000_000_000 => format!("{:.1} GB", bytes as f64 / 1e9),
+        10_000_000_000..1_000_000_000_000 => format!("{:.1} GB", bytes as f64 / 1e9),
+        1_000_000_000_000..10_000_000_000_000 => format!("{:.2} TB", bytes as f64 / 1e12),
         _ => format!("{:.1} TB", bytes as f64 / 1e12),
     }
 }

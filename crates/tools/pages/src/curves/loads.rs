@@ -1,13 +1,11 @@
 //! The plot of each load and of each consumer group of a run, and the names of their files.
 
-use std::cmp::Reverse;
-
 use collections::{SortedMap, SortedSet};
 use report::RunResult;
 use report::chart::{Chart, Curve, Panel, Part, Run, Series};
-use report::families::{Family, fold};
-use report::measure::Bin;
 use report::svg::{BAD, IDLE, SERIES};
+
+use crate::outliers::{busiest_loads, slowest_groups};
 
 /// The maximum number of plots for each of these: producer workloads, groups, and consumers without a group.
 const MAX_FILES: usize = 24;
@@ -35,19 +33,10 @@ pub fn of_loads(result: &RunResult) -> Vec<PlotFile> {
         }
     };
 
-    let mut loads: Vec<&[Bin]> = run.bins.chunk_by(|one, next| one.load == next.load).collect();
-    loads.retain(|bins| bins.iter().any(|bin| bin.offered > 0));
-    let worst_p99 = |bins: &&[Bin]| bins.iter().map(|bin| bin.latency.p99_us).max().unwrap_or(0);
-    let mut loads = Vec::from_iter(fold(loads, |bins| &bins[0].load, &[&worst_p99]).iter().map(Family::worst));
-    loads.sort_by_cached_key(|bins| Reverse(bins.iter().map(|bin| bin.offered).sum::<u64>()));
-    for bins in loads.iter().take(MAX_FILES) {
+    for bins in busiest_loads(run.bins).iter().take(MAX_FILES) {
         add("load", &bins[0].load, producer_panels(&run, Part::Load(&bins[0].load)));
     }
-
-    let groups = fold(Vec::from_iter(run.groups), |row| &row.group, &[&|row| row.lag_max()]);
-    let mut groups = Vec::from_iter(groups.iter().map(Family::worst));
-    groups.sort_by_cached_key(|row| Reverse(row.lag_max()));
-    for row in groups.iter().take(MAX_FILES) {
+    for row in slowest_groups(run.groups).iter().take(MAX_FILES) {
         let panels = [Series::Lag, Series::Consumers].map(|series| single_curve(&run, series, Part::Group(&row.group)));
         add("group", &row.group, panels.into());
     }

@@ -14,6 +14,8 @@ use runtime::observation::{ProcessEnd, ReplicaRole};
 use serde::Serialize;
 use wording::counted;
 
+use crate::outliers;
+
 /// The maximum number of states and marks in all lanes together.
 const MAX_ITEMS: usize = 8_000;
 /// The maximum number of points in the curve of a high watermark.
@@ -87,17 +89,19 @@ pub fn lanes(played: &RecordedRun, failure: Option<&ViolationRow>) -> (Vec<Lane>
     }
     lanes.add_high_watermarks(played);
 
-    // Within a section, internal topics come last, and names are in natural order: `b2` comes before `b10`.
+    // Within a section, similar groups and internal topics come last. Names are in natural order: `b2` before `b10`.
     let failed = failure.and_then(|failure| failure.partition.as_ref());
     let busiest = &played.result.measurements.delivery.partitions;
     let hot: Vec<&str> = busiest.iter().filter(|row| row.is_hot).map(|row| row.partition.as_str()).collect();
+    let [_, similar_groups] = outliers::left_out(&played.result.measurements.measured);
     let all = lanes.list.len();
     let mut list = lanes.list;
     list.sort_by_cached_key(|lane| {
         let stem = lane.name.trim_end_matches(|letter: char| letter.is_ascii_digit()).to_owned();
         let urgency =
             (Some(&lane.name) != failed, hot.iter().position(|name| *name == lane.name).unwrap_or(usize::MAX));
-        (lane.section, urgency, stem.starts_with("__"), stem, lane.name.len(), lane.name.clone())
+        let is_similar = lane.section == Section::Groups && similar_groups.contains(lane.name.as_str());
+        (lane.section, urgency, is_similar, stem.starts_with("__"), stem, lane.name.len(), lane.name.clone())
     });
 
     // Each section keeps only its first lanes.

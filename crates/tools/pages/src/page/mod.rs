@@ -17,7 +17,7 @@ use report::operations::BrokerUsage;
 use report::{Headline, LowerBounds, RunResult, StepLoad, StoredResult, svg};
 use serde_json::{Value, json};
 
-use crate::plot;
+use crate::{outliers, plot};
 pub use timeline::timeline;
 
 /// The maximum number of rows of a table on a page.
@@ -64,6 +64,9 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     truncate_arrays(&mut data["bounds"]);
     data["timeline"] = timeline.clone();
     data["smoothed"] = timeline::smoothed(timeline, &measured.faults);
+    data["limits"] = timeline::limits(result);
+    let [loads, groups] = outliers::left_out(measured);
+    data["left_out"] = json!({ "loads": loads, "groups": groups });
     data["capacities"] = measured.ramps.iter().map(RampRow::range).collect();
     data["plots"] = plot::of_last_ramp(result).into();
     data["cluster_plots"] = report::cluster_plot(result).into_iter().collect();

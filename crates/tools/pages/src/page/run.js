@@ -11,6 +11,14 @@ const marked = (ns, isBound) => (isBound ? `> ${duration(ns)}` : duration(ns));
 /** Gives each row what says which of its figures are lower bounds. @type {(rows: Row[], bounds: Row[]) => Row[]} */
 const bounded = (rows, bounds) => Array.from(rows, (row, index) => ({ ...row, bound: bounds[index] }));
 
+/**
+ * A table that shows the worst of similar workloads or groups, and all rows on request.
+ * @type {(title: string, rows: Row[], isLeftOut: (row: Row) => boolean, texts: number, columns: Column[]) => Child}
+ */
+const shortTable = (title, rows, isLeftOut, texts, columns) => rows.length > 0 && html("div", {},
+  table(title, rows.filter((row) => !isLeftOut(row)), texts, columns),
+  rows.some(isLeftOut) && folded(`Of similar rows, only the worst are shown. All ${count(rows.length)} rows`, table("", rows, texts, columns)));
+
 /** @param {Row} result @returns {Child[]} */
 function numbers(result) {
   /** @type {(of: string, key: string) => (row: Row) => string} */
@@ -26,8 +34,9 @@ function numbers(result) {
   const busiest = Math.max(...delivery.partitions.map((row) => row.records));
   /** @type {(share: number) => string} */
   const percent = (share) => `${(100 * share).toFixed(1)} %`;
+  const { loads, groups } = data.left_out;
   return [
-    table("Phases", phases.filter((row) => row.latency.samples > 0), 2, [
+    shortTable("Phases", phases.filter((row) => row.latency.samples > 0), (row) => loads.includes(row.load), 2, [
       ["phase", "A part of the scenario's timeline", (row) => (row.measured ? row.phase : toned(`${row.phase} (not measured)`, "dim"))],
       ["workload", "The producer workload", (row) => row.load],
       ["offered", "Records per second that the workload was scheduled to send", perSecond("offered")],
@@ -96,7 +105,7 @@ function numbers(result) {
       ["wait", "The mean time that a job waited for the resource", (row) => duration(row.wait_ns)],
       ["jobs", "The number of task executions, transfers or fsyncs", (row) => count(row.jobs)],
     ]),
-    table("Records by consumer", bounded(delivery.readers, data.bounds.readers), 2, [
+    shortTable("Records by consumer", bounded(delivery.readers, data.bounds.readers), (row) => groups.includes(row.reader) && row.acked === row.read + row.lag, 2, [
       ["consumer", "A consumer group, or a consumer workload without a group", (row) => row.reader],
       ["topic", "The consumed topic", (row) => row.topic],
       ["acknowledged", "Records that were acknowledged before the workloads ended", (row) => count(row.acked)],
@@ -106,7 +115,7 @@ function numbers(result) {
       ["lag", "Records not yet consumed when the workloads ended", (row) => count(row.lag)],
       ["e2e p99", "The consumer processed 99 % of the records within this time, in its worst measured phase", (row) => (row.e2e.samples > 0 ? marked(row.e2e.p99_us * 1e3, row.bound) : "-")],
     ]),
-    table("Consumer groups", bounded(data.timeline.groups, data.bounds.groups), 1, [
+    shortTable("Consumer groups", bounded(data.timeline.groups, data.bounds.groups), (row) => groups.includes(row.group), 1, [
       ["group", "The group.id", (row) => row.group],
       ["lag max", "The highest number of acknowledged records that the group had not yet consumed", (row) => count(row.lag_max)],
       ["rebalances", "The number of rebalances, including the initial assignment", (row) => count(row.rebalances)],

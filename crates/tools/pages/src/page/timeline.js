@@ -167,11 +167,24 @@ class Drawing {
         stroke(path(values.map((value, at) => (bounds.has(at) ? value : null))), colour, { "stroke-dasharray": "4 4" }));
     }
     this.body.append(...stripes);
+    for (const { name, value, periods } of data.limits[title] ?? []) {
+      if (share(value) >= 0 && share(value) <= 1) this.limit(name, periods, y(value));
+    }
     this.advance(height + 18, (ns) => curves.map(([values, name, , lowerBounds]) => {
       const value = values[Math.floor(ns / step)] ?? null;
       const mark = lowerBounds?.includes(Math.floor(ns / step)) ? "> " : "";
       return `${name}: ${value === null ? "-" : mark + show(value)}`;
     }));
+  }
+
+  /** The line of an SLO in the periods to which it applies, which are in seconds. @param {string} name @param {Row[]} periods @param {number} y */
+  limit(name, periods, y) {
+    const placed = this.placed(periods.map(({ start, end }) => ({ from: start * 1e9, to: end * 1e9, tone: "bad", text: name })));
+    if (placed.length === 0) return;
+
+    const text = `SLO ${name}`;
+    this.body.append(stroke(placed.map(([, x, width]) => `M${x} ${y}h${width}`).join(""), "bad", { "stroke-dasharray": "6 4" }),
+      label(Math.min(placed[0][1] + 3, this.width - LETTER * text.length), y - 4, text, { class: "halo", color: "var(--bad)" }));
   }
 
   /** The scales fit the window. An overview has only the throughput. @param {Span[]} faults */
@@ -320,7 +333,9 @@ function timeline() {
   const faults = faultSpans();
   const effective = faults.filter((span) => span.tone === "warn");
   const partitions = [...new Set(lanes.filter((lane) => lane.section === "partitions").map((lane) => lane.name))];
-  let hidden = partitions.slice(4).filter((name) => name !== failure?.partition);
+  // Any group may have a part in a failure.
+  const groups = lanes.filter((lane) => !failure && lane.section === "groups" && data.left_out.groups.includes(lane.name)).map((lane) => lane.name);
+  let hidden = [...partitions.slice(4).filter((name) => name !== failure?.partition), ...new Set(groups)];
   const [holder, tip] = [html("div"), html("div", { class: "tip", hidden: "" })];
   let [shownFrom, shownTo] = [0, end];
 
@@ -347,7 +362,7 @@ function timeline() {
     follow(plot, drawing, cursor, tip, show);
   };
   addEventListener("resize", () => show(shownFrom, shownTo));
-  const more = button(`Show ${plural(hidden.length, "more partition")}`, () => {
+  const more = button(groups.length > 0 ? "Show more partitions and groups" : `Show ${plural(hidden.length, "more partition")}`, () => {
     hidden = [];
     more.remove();
     show(shownFrom, shownTo);

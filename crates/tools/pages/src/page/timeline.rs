@@ -1,11 +1,10 @@
 //! `timeline.json`: what the page of a run draws over time. Its size is bounded, however long the run was.
 
-use std::cmp::Reverse;
-
 use explain::diagnosis::Diagnosis;
 use explain::played::RecordedRun;
 use protocol::run_time::Time;
 use report::RunResult;
+use report::chart::{Limit, Part, Run, Series};
 use report::measure::{BIN_NS, Bin, FaultRow, GroupRow, GroupSize, Latency};
 use report::smooth::smooth;
 use report::svg::SERIES;
@@ -14,6 +13,7 @@ use serde_json::{Value, json};
 use super::lanes::lanes;
 use super::messages::traffic_near_failure;
 use super::replica_logs::replica_logs;
+use crate::outliers::{busiest_loads, slowest_groups};
 
 /// The maximum number of points of a curve. In a longer run, one point combines several time bins.
 const MAX_POINTS: u64 = 2_000;
@@ -42,10 +42,11 @@ fn series(result: &RunResult) -> Value {
     let grid = Grid { step_ns: BIN_NS * bins_per_point, points: count.div_ceil(bins_per_point) as usize };
     let all = grid.group_by_point(bins.iter().map(|bin| (Time(bin.at_ns), bin)));
 
-    let mut loads: Vec<&[Bin]> = bins.chunk_by(|one, next| one.load == next.load).collect();
-    let all_loads = loads.len();
-    loads.sort_by_cached_key(|bins| Reverse(bins.iter().map(|bin| bin.offered).sum::<u64>()));
-    let loads = loads.iter().take(SERIES.len()).map(|bins| {
+    let all_loads = bins.chunk_by(|one, next| one.load == next.load).count();
+    let mut loads = busiest_loads(bins);
+    loads.truncate(SERIES.len());
+    let other_loads = all_loads - loads.len();
+    let loads = loads.iter().map(|bins| {
         let points = grid.group_by_point(bins.iter().map(|bin| (Time(bin.at_ns), bin)));
         json!({
             "name": bins[0].load,
@@ -60,8 +61,9 @@ fn series(result: &RunResult) -> Value {
         let lag = grid.group_by_point(bins.iter().map(|bin| Time(bin.at_ns)).zip(&row.lag_by_bin));
         json!({ "name": row.label(), "lag": worst(&lag, |records| Some(*records)) })
     });
-    let groups = slowest_groups(result)
+    let groups = slowest_groups(&result.measurements.measured.groups)
         .into_iter()
+        .take(SERIES.len())
         .map(|row| json!({ "name": row.group, "members": grid.members(&row.group, &delivery.group_sizes) }));
     json!({
         "step_ns": grid.step_ns,
@@ -79,7 +81,7 @@ fn series(result: &RunResult) -> Value {
         "loads": loads.collect::<Value>(),
         "readers": readers.collect::<Value>(),
         "groups": groups.collect::<Value>(),
-        "curves_left_out": all_loads.saturating_sub(SERIES.len()) + delivery.readers.len().saturating_sub(SERIES.len()),
+        "curves_left_out": other_loads + delivery.readers.len().saturating_sub(SERIES.len()),
     })
 }
 
@@ -88,12 +90,16 @@ fn find_lower_bounds(points: &[Vec<&Bin>], latency: fn(&Bin) -> &Latency) -> Vec
     (0..points.len()).filter(|index| points[*index].iter().any(|bin| latency(bin).censored > 0)).collect()
 }
 
-/// As many groups as there are colours, those with the highest lag first.
-fn slowest_groups(result: &RunResult) -> Vec<&GroupRow> {
-    let mut groups = Vec::from_iter(&result.measurements.measured.groups);
-    groups.sort_by_cached_key(|row| Reverse(row.lag_max()));
-    groups.truncate(SERIES.len());
-    groups
+/// The limits of the SLOs that the charts of a timeline can show, by the title of the chart.
+pub(super) fn limits(result: &RunResult) -> Value {
+    let run = Run::of(result);
+    let describe = |Limit { name, value, periods }| json!({ "name": name, "value": value, "periods": periods });
+    let of = |shown: &[Series]| Value::from_iter(run.limits(shown, Part::All).into_iter().map(describe));
+    json!({
+        "Throughput": of(&[Series::Throughput]),
+        "Latency": of(&[Series::P50, Series::P99, Series::Max, Series::E2eP99]),
+        "Consumer lag": of(&[Series::Lag]),
+    })
 }
 
 /// Smooths the rate curves of a timeline, and returns them under the same keys.

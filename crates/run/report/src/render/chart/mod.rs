@@ -23,7 +23,7 @@ mod style;
 pub use axis::{Tick, ValueAxis};
 pub use caption::{describe_hardware, describe_run, describe_scenario, describe_setup, describe_stored};
 pub(crate) use model::Highlight;
-pub use model::{Band, Chart, Curve, Panel, Span};
+pub use model::{Band, Chart, Curve, Limit, Panel, Span};
 pub use run::{Part, Run};
 pub use series::Series;
 pub use style::Style;

@@ -88,10 +88,17 @@ impl Panel {
         Self::new(series, grey.chain(coloured).collect()).titled(&title)
     }
 
-    /// Adds the limits of the SLOs on these series. A panel of one load or group lacks the SLOs that name something
-    /// else.
-    pub fn with_slos(mut self, run: &Run<'_>, shown: &[Series], part: Part<'_>) -> Self {
-        for row in run.slos {
+    /// Adds the limits of the SLOs on these series.
+    pub fn with_slos(self, run: &Run<'_>, shown: &[Series], part: Part<'_>) -> Self {
+        Self { limits: run.limits(shown, part), ..self }
+    }
+}
+
+impl Run<'_> {
+    /// The limits of the SLOs on these series. One load or group lacks the SLOs that name something else.
+    pub fn limits(&self, shown: &[Series], part: Part<'_>) -> Vec<Limit> {
+        let mut limits = Vec::new();
+        for row in self.slos {
             let (Ok(slo), Some(limit)) = (scenario::slo::read(&row.expr), row.limit_raw) else { continue };
             let Some(series) = shown.iter().find(|series| series.metric() == Some(slo.metric)) else { continue };
             let is_of_part = match (part, &slo.scope) {
@@ -101,7 +108,7 @@ impl Panel {
                 (Part::All | Part::Group(_), None) => true,
             };
 
-            let phases = run.windows.iter().filter(|phase| match &slo.when {
+            let phases = self.windows.iter().filter(|phase| match &slo.when {
                 When::Phase(name) => name.value == phase.name,
                 When::Run => phase.measured,
                 When::After(_) => false,
@@ -109,15 +116,15 @@ impl Panel {
             let periods = Vec::from_iter(phases.map(|it| Seconds(it.start_ns).as_f64()..Seconds(it.end_ns).as_f64()));
             if is_of_part && !periods.is_empty() {
                 let value = series.unit().convert_slo_value(limit);
-                self.limits.push(Limit { name: row.expr.clone(), value, periods });
+                limits.push(Limit { name: row.expr.clone(), value, periods });
             }
         }
-        self
+        limits
     }
 }
 
 /// The limit of an SLO, and the periods in seconds to which it applies.
-pub(crate) struct Limit {
+pub struct Limit {
     pub name: String,
     pub value: f64,
     pub periods: Vec<Range<f64>>,

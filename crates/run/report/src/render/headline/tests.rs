@@ -49,6 +49,18 @@ fn only_the_first_rebalance_of_a_group_causes_a_warning_when_it_overlaps_a_measu
 }
 
 #[test]
+fn many_warnings_of_one_kind_are_combined_into_the_most_important() {
+    let mut result = result();
+    for (group, end_ns) in [("a", 6 * S), ("b", 8 * S), ("c", 7 * S)] {
+        let rebalances = vec![Rebalance { start_ns: 0, end_ns, generation: 1, members: 2 }];
+        result.measurements.measured.groups.push(GroupRow { group: group.into(), rebalances, ..GroupRow::default() });
+    }
+
+    let [only] = &Headline::of(&result).warnings[..] else { panic!("one warning is expected") };
+    assert!(only.contains("rebalance of b ") && only.ends_with("likewise in 2 more cases"), "{only}");
+}
+
+#[test]
 fn a_warning_says_how_long_a_fault_or_its_recovery_affects_the_next_phase() {
     // The fault begins at 15 s, and the phase `after` lasts from 16 s to 20 s.
     let warnings = |hits, end_ns, recover_ns| {

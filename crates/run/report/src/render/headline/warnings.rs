@@ -19,6 +19,8 @@ use crate::verdict::work::OWES_ONE_IN;
 
 /// An event that affects a phase for less than this time gets no warning.
 const MIN_OVERLAP_NS: u64 = 100_000_000;
+/// More warnings of one kind about phases than this are combined.
+const MAX_SIMILAR: usize = 2;
 
 /// All warnings, in descending order of importance.
 pub(super) fn of(result: &RunResult) -> Vec<String> {
@@ -60,9 +62,17 @@ pub(crate) fn of_lower_bounds(result: &RunResult) -> Vec<String> {
     warnings
 }
 
+/// A warning about one phase, or about one load or group in it.
+struct PhaseWarning {
+    subject: String,
+    text: String,
+    /// Of warnings of the same kind, the one with the highest weight matters most.
+    weight: u64,
+}
+
 /// The warnings about metrics of a phase that are distorted by events outside of that phase.
 pub(crate) fn of_measurements(result: &RunResult) -> Vec<String> {
-    let mut warnings = Vec::new();
+    let [mut rebalances, mut earlier_faults, mut backlogs, mut later_faults] = [(); 4].map(|()| Vec::new());
     let Measured { phases: rows, groups, faults, .. } = &result.measurements.measured;
     let has_several_loads = rows.iter().any(|row| row.load != rows[0].load);
     for window in result.measurements.windows.iter().filter(|window| window.measured) {
@@ -70,19 +80,35 @@ pub(crate) fn of_measurements(result: &RunResult) -> Vec<String> {
         if !rows.iter().any(is_in_phase) {
             continue;
         }
-        let rebalances = groups.iter().filter_map(|group| warn_of_first_rebalance(group, window));
-        let texts = rebalances.chain(warn_of_earlier_fault(faults, window));
-        warnings.extend(texts.map(|text| format!("{}: {text}", window.name)));
-        for row in result.measurements.measured.phases.iter().filter(|row| is_in_phase(row)) {
-            let head = if has_several_loads { format!("{}, {}", row.phase, row.load) } else { row.phase.clone() };
-            let backlog = row.notable_backlog().map(|backlog| {
-                format!("the throughput includes a backlog of {} from earlier phases", counted(backlog, "record"))
-            });
-            let spill = row.delivery.spill.as_ref().and_then(|spill| warn_of_later_fault(row, spill));
-            warnings.extend([backlog, spill].into_iter().flatten().map(|text| format!("{head}: {text}")));
+        rebalances.extend(groups.iter().filter_map(|group| warn_of_first_rebalance(group, window)));
+        earlier_faults.extend(warn_of_earlier_fault(faults, window));
+
+        for row in rows.iter().filter(|row| is_in_phase(row)) {
+            let subject = if has_several_loads { format!("{}, {}", row.phase, row.load) } else { row.phase.clone() };
+            if let Some(weight) = row.notable_backlog() {
+                let text =
+                    format!("the throughput includes a backlog of {} from earlier phases", counted(weight, "record"));
+                backlogs.push(PhaseWarning { subject: subject.clone(), text, weight });
+            }
+            if let Some(spill) = &row.delivery.spill
+                && let Some(text) = warn_of_later_fault(row, spill)
+            {
+                later_faults.push(PhaseWarning { subject, text, weight: spill.records });
+            }
         }
     }
-    warnings
+    [rebalances, earlier_faults, backlogs, later_faults].iter().flat_map(|kind| combine(kind)).collect()
+}
+
+/// Of many warnings of one kind, only the most important is shown.
+fn combine(warnings: &[PhaseWarning]) -> Vec<String> {
+    let describe = |warning: &PhaseWarning| format!("{}: {}", warning.subject, warning.text);
+    match warnings.iter().max_by_key(|warning| warning.weight) {
+        Some(worst) if warnings.len() > MAX_SIMILAR => {
+            vec![format!("{}; likewise in {} more cases", describe(worst), warnings.len() - 1)]
+        }
+        _ => warnings.iter().map(describe).collect(),
+    }
 }
 
 fn warn_of_unfinished_records(result: &RunResult) -> Option<String> {
@@ -194,19 +220,22 @@ fn warn_of_ongoing_stalls(result: &RunResult) -> Option<String> {
 }
 
 /// Warns if the first rebalance of a group overlaps a phase, which means that the warm-up was too short.
-fn warn_of_first_rebalance(group: &GroupRow, window: &Window) -> Option<String> {
+fn warn_of_first_rebalance(group: &GroupRow, window: &Window) -> Option<PhaseWarning> {
     let first = group.rebalances.first()?;
     let overlap_ns = first.end_ns.min(window.end_ns).checked_sub(first.start_ns.max(window.start_ns))?;
     (overlap_ns >= MIN_OVERLAP_NS).then(|| {
         let overlap = duration(overlap_ns);
         let end = Seconds(first.end_ns);
-        format!("the first rebalance of {} inflates latency and lag for {overlap}; warm up until {end:.1}", group.group)
+        let name = &group.group;
+        let text =
+            format!("the first rebalance of {name} inflates latency and lag for {overlap}; warm up until {end:.1}");
+        PhaseWarning { subject: window.name.clone(), text, weight: first.end_ns }
     })
 }
 
 /// Warns of the fault from an earlier phase that affects this phase for the longest time. A fault that lasts through
 /// the whole phase counts only until the service has recovered, because the phase is meant to measure that fault.
-fn warn_of_earlier_fault(faults: &[FaultRow], window: &Window) -> Option<String> {
+fn warn_of_earlier_fault(faults: &[FaultRow], window: &Window) -> Option<PhaseWarning> {
     let affected_ns = |row: &FaultRow| {
         let span = &row.span;
         let recovered_ns = span.start_ns + row.recover_ns.or(row.recover_after_ns).unwrap_or(0);
@@ -226,7 +255,8 @@ fn warn_of_earlier_fault(faults: &[FaultRow], window: &Window) -> Option<String>
         }
         _ => format!("`{}`", row.span.label),
     };
-    Some(format!("the first {} of this phase are still affected by {cause}", duration(affected_ns(row))))
+    let text = format!("the first {} of this phase are still affected by {cause}", duration(affected_ns(row)));
+    Some(PhaseWarning { subject: window.name.clone(), text, weight: affected_ns(row) })
 }
 
 /// Warns of the metrics of a phase that rose because a fault in a later phase hit records that were still in flight.
