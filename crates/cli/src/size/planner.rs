@@ -11,7 +11,7 @@ use super::arguments::SizeArguments;
 use super::demand::remove_processing_time;
 use super::pace::{Measurement, Pace};
 use super::quota::ThrottledUser;
-use super::run::Run;
+use super::run::{DOWN_LABEL, Run};
 use super::subject::{Size, Subject};
 use super::surge::Surge;
 use super::trial::{Outcome, SurgeRun};
@@ -252,6 +252,6 @@ fn with_nodes_down(scenario: &Scenario, hosts: &[String]) -> Result<Scenario, Co
     }
     let stop = ProcessAction::Stop(hosts.iter().map(|host| Spanned::new(NodeTerm::Host(host.clone()), 0..0)).collect());
     let at = At::Absolute(nanos(DOWN_FROM));
-    plan.faults.push(FaultLine::new(at, Action::Process(stop), "with-broker-down".to_owned()));
+    plan.faults.push(FaultLine::new(at, Action::Process(stop), DOWN_LABEL.to_owned()));
     Ok(cluster::read_generated(&plan.name, &plan.resolved(), &[], false)?.scenario)
 }

@@ -21,13 +21,17 @@ pub struct Run {
     pub faulted_hosts: Vec<String>,
 }
 
+/// The label of the fault that keeps a broker or a zone down for a whole run.
+pub const DOWN_LABEL: &str = "with-broker-down";
+
 impl Run {
     pub fn of(finished: FinishedRun, result: &StoredResult) -> Self {
         let faults = &result.measured.faults;
         let of_nodes = result.usage.iter().flat_map(|usage| &usage.bottlenecks).filter(|it| !it.is_client);
+        let mut own_faults = faults.iter().filter(|row| row.span.label != DOWN_LABEL);
         Self {
             finished,
-            is_unrecovered: faults.iter().any(|row| row.recover_ns.is_none() && row.recover_after_ns.is_some()),
+            is_unrecovered: own_faults.any(|row| row.recover_ns.is_none() && row.recover_after_ns.is_some()),
             is_throttled: result.usage.iter().flat_map(|usage| &usage.users).any(|user| user.throttled > 0),
             overload: describe_overload(result),
             bottleneck: Bottleneck::worst(&Vec::from_iter(of_nodes.cloned())).cloned(),
