@@ -27,7 +27,7 @@ use sim::{Extras, Options, TraceOf, check_trace};
 
 use crate::arguments::run::RunArguments;
 use crate::shared::error::CommandError;
-use crate::shared::estimate::{self, seconds_per_run};
+use crate::shared::estimate;
 use crate::shared::injected_bug::plant;
 use crate::shared::load::{load, load_again, simulation_options};
 use crate::shared::other_broker;
@@ -200,10 +200,13 @@ fn simulate(
     terminal: &mut Terminal,
 ) -> Result<(RecordedRun, Cost), CommandError> {
     let seed = options.seed;
+    let mut total = 0.0;
     if shows_progress {
-        announce_cost(scenario, terminal);
+        let plan = scenario.derive(seed);
+        announce_cost(&plan, terminal);
+        total = max_simulated_time(&plan).as_secs_f64();
     }
-    let total = if shows_progress { max_simulated_time(&scenario.derive(seed)).as_secs_f64() } else { 0.0 };
+
     let meter = Meter::start_with_children();
     let mut last_second = 0;
     let mut is_in_windows = false;
@@ -247,8 +250,9 @@ fn simulate(
 
 /// Says what a long run is expected to cost.
 fn announce_cost(scenario: &Scenario, terminal: &mut Terminal) {
-    if seconds_per_run(scenario) >= LONG_RUN_CPU_SECONDS {
-        terminal.error(&format!("estimated cost: up to {}", estimate::describe(Estimate::of(scenario))));
+    let cost = Estimate::of(scenario);
+    if cost.seconds() >= LONG_RUN_CPU_SECONDS {
+        terminal.error(&format!("estimated cost: up to {}", estimate::describe(cost)));
         if let Some(advice) = estimate::scale_advice(scenario) {
             terminal.error(&advice);
         }

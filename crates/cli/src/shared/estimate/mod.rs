@@ -119,11 +119,13 @@ pub fn in_parallel(count: usize, bytes_each: u64, work: &(dyn Fn(usize) + Sync))
     let memory = LIMITS.get().map_or(cost::Limits::DEFAULT.memory, |limits| limits.max_run_memory);
     // The timeline keeps its share of the memory meanwhile.
     let room = (memory / bytes_each.max(1)).saturating_sub(1).max(1) as usize;
+    // Three windows that share two cores end sooner than two windows followed by a third.
+    let rounds = (count / pool::jobs(None)).max(1);
     let work = |index| {
         work(index);
         Ok(())
     };
-    pool::run(count, pool::jobs(None).min(room), &work, &mut |_| true).expect("the work has no errors");
+    pool::run(count, count.div_ceil(rounds).min(room), &work, &mut |_| true).expect("the work has no errors");
 }
 
 /// Sets the limits above which [`reduce`] scales a scenario down. Limits below the defaults are ignored here and only

@@ -14,7 +14,7 @@ use crate::model::content::Values;
 use crate::model::handling::SlowRecord;
 use crate::model::scale::ScaleChoice;
 use crate::model::shape::RateSource;
-use crate::model::{Keys, Load, Scenario, Work};
+use crate::model::{Keys, Load, Scenario, Timers, Work};
 use crate::syntax::diagnostic::{Problems, Spanned, code};
 
 /// Memory in bytes, and CPU time in seconds.
@@ -27,8 +27,11 @@ struct Price {
     extra_s: f64,
 }
 
-const RUN: Price = Price { bytes: 50e6, cpu_s: 0.02, extra_s: 0.25 };
+const RUN: Price = Price { bytes: 50e6, cpu_s: 0.02, extra_s: 0.05 };
 const HOST_SECOND: Price = Price { bytes: 5e3, cpu_s: 4e-4, extra_s: 0.0 };
+/// What the more frequent heartbeats and empty fetches of `timers = "fast"` add.
+const FAST_HOST_SECOND: Price = Price { bytes: 0.0, cpu_s: 0.0, extra_s: 4e-4 };
+const FAST_CONSUMER_SECOND: Price = Price { bytes: 0.0, cpu_s: 0.0, extra_s: 4e-3 };
 const REPLICA: Price = Price { bytes: 18e3, cpu_s: 1e-4, extra_s: 0.0 };
 const REPLICA_SECOND: Price = Price { bytes: 0.0, cpu_s: 4e-6, extra_s: 0.0 };
 const BATCH: Price = Price { bytes: 1_200.0, cpu_s: 1e-4, extra_s: 2.5e-4 };
@@ -170,7 +173,7 @@ impl Estimate {
         let (mut estimate, _) = Self::parts(scenario, Course::Longest);
         if scenario.scale.choice == ScaleChoice::Automatic && !scenario.factors().is_full() {
             // The full-size windows.
-            estimate.extra_s += Seconds(scenario.scale.budget).as_f64();
+            estimate.extra_s += Seconds(scenario.scale.window_budget()).as_f64();
         }
         estimate
     }
@@ -204,10 +207,14 @@ impl Estimate {
             |what: &str, name: &Spanned<String>| Spanned::new(format!("{what} `{}`", name.value), name.span.clone());
         let mut parts = Vec::new();
         let hosts = (plan.cluster.hosts().len() + plan.client_hosts().len()) as f64;
+        let consumers =
+            plan.loads.iter().filter(|it| it.consumed().is_some()).map(|it| f64::from(it.clients)).sum::<f64>();
         if let Some(longest) = plan.phases.iter().max_by_key(|phase| phase.length) {
             let traced = if plan.traced_broker().is_some() { plan.cluster.hosts().len() as f64 } else { 0.0 };
             let cost = Self::default().with(RUN, 1.0).with(HOST_SECOND, hosts * length_s);
             let cost = cost.with(TRACED_NODE, traced).with(TRACED_NODE_SECOND, traced * length_s);
+            let fast_s = if plan.cluster.timers == Timers::Fast { length_s } else { 0.0 };
+            let cost = cost.with(FAST_HOST_SECOND, hosts * fast_s).with(FAST_CONSUMER_SECOND, consumers * fast_s);
             parts.push((part("the phase", &longest.name), cost));
         }
         let index = Index::of(plan);
@@ -363,6 +370,13 @@ expect = {}
             "{on_slow_disks}"
         );
         assert!(refusal(&["load.w.rate=9TB/s"]).contains("`w` has the most"));
+    }
+
+    #[test]
+    fn a_small_budget_does_not_lower_the_estimate_of_the_windows() {
+        let scenario = read(&[r#"scale={ records = "auto", budget = "2s" }"#]).expect("a valid scenario").scenario;
+        let (timeline, _) = Estimate::parts(&scenario, Course::Longest);
+        assert!((Estimate::of(&scenario).seconds() - timeline.seconds() - 20.0).abs() < 1e-6);
     }
 
     #[test]

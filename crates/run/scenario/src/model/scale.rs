@@ -52,6 +52,12 @@ impl Scale {
         self.applied.as_deref()
     }
 
+    /// The CPU time in ns that the full-size windows should take. It has a minimum, so that a coarser timeline does not
+    /// make them less accurate. Repeating the windows that are not stable may take this time again.
+    pub fn window_budget(&self) -> u64 {
+        self.budget.max(Self::default().budget)
+    }
+
     /// Whether the scenario asks for every record and every broker.
     pub const fn is_full(&self) -> bool {
         self.records == 1 && self.brokers == 1 && !self.is_automatic()

@@ -38,9 +38,6 @@ const MIN_WINDOWS: usize = 2;
 const MAX_NEEDED_WINDOWS: usize = 5;
 /// A state that takes less than this share of its phase does not decide a p99.
 const MIN_DECIDING_SHARE: f64 = 0.01;
-/// The windows have at least this budget, so that a coarser timeline does not make them less accurate. Repeating the
-/// windows that are not stable may take the budget again.
-const MIN_BUDGET_S: f64 = 20.0;
 /// The selection counts no window as cheaper than this, which limits their number.
 const MIN_WINDOW_COST_S: f64 = 2.5;
 /// No window runs whose shortest form costs more than this many budgets.
@@ -67,7 +64,7 @@ pub(crate) fn run_windows(timeline: &Finished, runner: WindowRunner<'_>) -> Resu
         }
     }
 
-    let budget_s = Seconds(scenario.scale.budget).as_f64().max(MIN_BUDGET_S);
+    let budget_s = Seconds(scenario.scale.window_budget()).as_f64();
     let chosen = choose(scenario, &states, &find_needed(timeline, &states, &periods), budget_s);
     let mut measurer = Measurer {
         scenario,
