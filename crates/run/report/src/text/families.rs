@@ -71,12 +71,10 @@ pub fn fold<Row>(rows: Vec<Row>, name_of: fn(&Row) -> &str, measures: &[&dyn Fn(
     families
 }
 
-/// `app-*` for `app-7`. Other names stay as they are.
+/// `app-*` for `app-7`, and `w*` for `w07`. Other names stay as they are.
 fn stem_of(name: &str) -> String {
-    match name.rsplit_once('-') {
-        Some((stem, number)) if number.parse::<u32>().is_ok() => format!("{stem}-*"),
-        _ => name.to_owned(),
-    }
+    let stem = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
+    if stem.len() < name.len() { format!("{stem}*") } else { name.to_owned() }
 }
 
 /// Removes the members that exceed a median by the largest factors.
@@ -109,4 +107,5 @@ fn numbered_rows_are_combined_except_for_their_outliers() {
 
     assert_eq!(names(&rows), ["app-4: 500", "app-* (8): 19", "web-1: 5", "billing: 7"]);
     assert_eq!(names(&rows[..MAX_UNCOMBINED]).len(), MAX_UNCOMBINED);
+    assert_eq!(names(&Vec::from_iter((0..12).map(|number| (format!("w{number:02}"), 1)))), ["w* (12): 1"]);
 }

@@ -14,7 +14,7 @@ use scenario::{
 };
 use wording::counted;
 
-use crate::full_size::transfers::{self, Transfer};
+use crate::full_size::transfers::{self, Receiver, Transfer};
 use crate::outcome::Finished;
 
 /// A host that returns sooner has hardly been replaced by the others.
@@ -29,6 +29,11 @@ pub(super) enum Effect {
 }
 
 impl Effect {
+    /// The consumer that reads a backlog, if that is the effect.
+    pub fn reader(&self) -> Option<&str> {
+        if let Self::Transfer(Transfer { receiver: Receiver::Reader(reader), .. }) = self { Some(reader) } else { None }
+    }
+
     pub fn describe(&self, scenario: &Scenario) -> String {
         match self {
             Self::Down(hosts) => {

@@ -118,7 +118,10 @@ impl State {
             text += &format!(" at {}", report::rate(self.total_rate() as f64 / 1e3));
         }
         if !self.effects.is_empty() {
-            let mut effects = Vec::from_iter(self.effects.iter().map(|it| it.describe(scenario)));
+            let readers = Vec::from_iter(self.effects.iter().filter_map(Effect::reader));
+            let others = self.effects.iter().filter(|effect| effect.reader().is_none() || readers.len() == 1);
+            let mut effects = Vec::from_iter(others.map(|effect| effect.describe(scenario)));
+            effects.extend((readers.len() > 1).then(|| format!("{} reading backlogs", readers.join(", "))));
             effects.dedup();
             text += &format!(" with {}", effects.join(" and "));
         }

@@ -201,3 +201,31 @@ expect.slo = ["errors == 0"]
     workdir.run("replay latest --around 3s", 5, "the trace differs before 3.");
     workdir.run("why latest --slowest outage", 0, "the trace differs before");
 }
+
+#[test]
+fn a_page_keeps_the_outlier_of_similar_groups_and_has_slos_in_the_unit_of_its_curves() {
+    let workdir = Workdir::new();
+    let mut scenario = r#"schema = 2
+name = "similar"
+about = "Ten groups, of which one is too slow."
+cluster = { brokers = 3, timers = "fast" }
+topics.orders = { partitions = 1, replicas = 3 }
+load.writers = { produce = "orders", rate = "50/s" }
+timeline.phases = [{ name = "warmup", for = "3s", measure = false }, { name = "steady", for = "8s" }]
+expect.slo = ["p99 in steady <= 250ms"]
+"#
+    .to_owned();
+    for number in 0..10 {
+        let process = if number == 7 { "100ms" } else { "1ms" };
+        scenario += &format!("load.r{number} = {{ consume = 'orders', group = 'g{number}', process = '{process}' }}\n");
+    }
+    workdir.write("similar.toml", &scenario);
+    workdir.run("run similar.toml --seed 1 --out .", 0, "PASS");
+
+    let page = workdir.read("latest/report.html");
+    let data = page.split_once("id=\"data\">").unwrap().1.split_once("</script>").unwrap().0;
+    let data: serde_json::Value = serde_json::from_str(data).unwrap();
+    let left_out = data["left_out"]["groups"].as_array().unwrap();
+    assert!(left_out.len() >= 7 && !left_out.contains(&"g7".into()), "{left_out:?}");
+    assert_eq!(data["limits"]["Latency"][0]["value"], 250_000.0);
+}

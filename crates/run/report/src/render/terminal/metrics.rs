@@ -38,7 +38,7 @@ pub(super) fn key_metrics(metrics: &[KeyMetric], style: Style) -> Vec<Block> {
 
 /// Stands below a table that has combined rows.
 const COMBINED_ROWS: &str =
-    "  NAME-* (N) = N rows of the CSV files; rates and counts are sums, other values are the worst";
+    "  NAME* (N) = N rows of the CSV files; rates and counts are sums, other values are the worst";
 
 type BoundedRow<'a> = (&'a PhaseRow, &'a PhaseBounds);
 
