@@ -32,6 +32,7 @@ use scenario::Scenario;
 use crate::arguments::values::keys_of_sets;
 use crate::shared::answers::batch::{self, FinishedRun};
 use crate::shared::answers::cluster::{describe, describe_briefly};
+use crate::shared::answers::racks;
 use crate::shared::error::CommandError;
 use crate::shared::estimate;
 use crate::shared::load::load;
@@ -123,6 +124,7 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
                     .add(Block::sentence("Other broker counts spread the replicas evenly and ignore `assignment`."));
             }
         }
+        document.add_sentences(racks::warn_of_nodes_without_rack(&scenario.cluster).filter(|_| *zone_down));
         if let Some(surge) = &of_all {
             answer::add_other_readers(&mut document, surge)?;
         }

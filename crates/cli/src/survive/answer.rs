@@ -10,6 +10,7 @@ use scenario::Scenario;
 use wording::counted;
 
 use crate::shared::answers::batch::FinishedRun;
+use crate::shared::answers::racks;
 
 /// A longer list of stopped topics is replaced by their number.
 const MAX_TOPICS_WIDTH: usize = 24;
@@ -139,8 +140,13 @@ pub fn add(document: &mut Document, scenario: &Scenario, cases: &[Case<'_>], has
         document.add(Block::table(overview(scenario, &Vec::from_iter(*of_kind))?));
         survived.push(of_kind.iter().all(Case::is_survived));
     }
+
+    let mut conditions = scenario.availability_conditions();
     if scenario.cluster.racks().is_empty() {
         document.add(Block::sentence("Rack failures were not tested: set racks in [cluster] to define them."));
+    } else if let Some(warning) = racks::warn_of_nodes_without_rack(&scenario.cluster) {
+        document.add(Block::sentence(&warning));
+        conditions.extend(has_only_racks.then(|| "the racks of the nodes that have none".to_owned()));
     }
 
     let unit = if has_only_racks { "RACK" } else { "HOST" };
@@ -157,7 +163,6 @@ pub fn add(document: &mut Document, scenario: &Scenario, cases: &[Case<'_>], has
         _ if kinds[0].iter().all(|case| case.harm() < Harm::Writes) => stops("the controller quorum"),
         _ => stops("it"),
     };
-    let mut conditions = scenario.availability_conditions();
     let mut risks = cases.iter().flat_map(Case::runs).flat_map(|run| &run.line.kafka_risks);
     if risks.any(|risk| risk.hides_loss()) {
         conditions.push("a guard against data loss that Kafka lacks".to_owned());

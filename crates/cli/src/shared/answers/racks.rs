@@ -2,11 +2,13 @@
 
 use collections::SortedMap;
 use history::hosts::{is_broker, node_id};
+use report::layout::first_names;
 use report::shell_word;
 use scenario::{Cluster, Scenario, quoted};
 
 /// How long the rack stays down. This exceeds Kafka's default consumer session timeout and producer delivery timeout.
 const LOST_FOR: &str = "150s";
+const MAX_NAMED_NODES: usize = 5;
 
 /// Whether a majority of the controller quorum's voters remains if the hosts in `lost` fail.
 pub(crate) fn keeps_quorum(cluster: &Cluster, lost: &[String]) -> bool {
@@ -29,6 +31,15 @@ fn lost_rack_values(scenario: &Scenario) -> Option<[String; 2]> {
     // The rack may hold all replicas of a partition. The loss of their unsynced records is a separate question.
     let fault = format!(r#"timeline.faults=[{{at={}, power_off={target}, lose="nothing"}}]"#, quoted(phase));
     Some([format!("timeline.phases.{}.for={LOST_FOR}", scenario::toml_key(phase)), fault])
+}
+
+/// Warns of the nodes that no rack failure includes. `None` if all nodes have a rack.
+pub(crate) fn warn_of_nodes_without_rack(cluster: &Cluster) -> Option<String> {
+    let racks = cluster.racks();
+    let mut nodes = cluster.hosts();
+    nodes.retain(|node| racks.values().all(|hosts| !hosts.contains(node)));
+    let names = first_names(&nodes, MAX_NAMED_NODES);
+    (!nodes.is_empty()).then(|| format!("No rack failure includes {names}; add all nodes to `racks` in [cluster]."))
 }
 
 /// The racks that have brokers, each with all its nodes.
@@ -76,6 +87,9 @@ expect = {}
 "#;
         let scenario = of_text("uneven", text, &[]).expect("a valid scenario").scenario;
         let values = lost_rack_values(&scenario).expect("a rack");
+        assert_eq!(warn_of_nodes_without_rack(&scenario.cluster), None);
+        let with_controller = of_text("uneven", text, &["cluster.controllers=1".to_owned()]).expect("valid options");
+        assert!(warn_of_nodes_without_rack(&with_controller.scenario.cluster).is_some_and(|it| it.contains("c1")));
 
         let faults = of_text("uneven", text, &values).expect("valid options").scenario.resolved_faults();
         assert!(faults.contains("rack(west)") && faults.contains(r#"lose = "nothing""#), "{faults}");
