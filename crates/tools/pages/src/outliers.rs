@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use collections::SortedSet;
 use report::families::{Family, fold};
-use report::measure::{Bin, GroupRow, Measured};
+use report::measure::{Bin, GroupRow, PhaseRow};
 
 /// The bins of each chosen producing load, the busiest first.
 pub fn busiest_loads(bins: &[Bin]) -> Vec<&[Bin]> {
@@ -27,16 +27,17 @@ pub fn slowest_groups(groups: &[GroupRow]) -> Vec<&GroupRow> {
     groups
 }
 
-/// The names of the producing loads and of the groups that are not chosen.
-pub fn left_out(Measured { bins, groups, .. }: &Measured) -> [SortedSet<&str>; 2] {
-    let mut other_loads = SortedSet::from_iter(bins.iter().filter(|bin| bin.offered > 0).map(|bin| bin.load.as_str()));
-    for bins in busiest_loads(bins) {
-        other_loads.remove(bins[0].load.as_str());
-    }
+/// The phases and loads of the rows that a worse row represents.
+pub fn similar_rows(rows: &[PhaseRow]) -> Vec<[&str; 2]> {
+    let families = PhaseRow::fold(&Vec::from_iter(rows.iter().filter(|row| row.latency.samples > 0)), |row| row);
+    families.iter().flat_map(Family::others).map(|row| [row.phase.as_str(), row.load.as_str()]).collect()
+}
 
-    let mut other_groups = SortedSet::from_iter(groups.iter().map(|row| row.group.as_str()));
+/// The names of the groups that are not chosen.
+pub fn similar_groups(groups: &[GroupRow]) -> SortedSet<&str> {
+    let mut names = SortedSet::from_iter(groups.iter().map(|row| row.group.as_str()));
     for row in slowest_groups(groups) {
-        other_groups.remove(row.group.as_str());
+        names.remove(row.group.as_str());
     }
-    [other_loads, other_groups]
+    names
 }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::measure::buckets::Bucket;
 use crate::measure::fault_span::FaultSpan;
 use crate::measure::latency::{Latency, lower_bound_from_us};
+use crate::text::families::{Family, fold};
 
 /// A phase of the scenario, with the times at which it actually ran.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -84,6 +85,14 @@ pub struct PhaseRow {
 }
 
 impl PhaseRow {
+    /// Combines the similar loads of each phase. `row_of` finds the row in an item.
+    pub fn fold<Item: Clone>(items: &[Item], row_of: fn(&Item) -> &Self) -> Vec<Family<Item>> {
+        let measures: [&dyn Fn(&Item) -> u64; 3] =
+            [&|it| row_of(it).latency.p99_us, &|it| row_of(it).e2e.p99_us, &|it| row_of(it).errors()];
+        let of_phases = items.chunk_by(|one, next| row_of(one).phase == row_of(next).phase);
+        of_phases.flat_map(|items| fold(items.to_vec(), |it| &row_of(it).load, &measures)).collect()
+    }
+
     /// The length of the phase.
     pub fn seconds(&self) -> f64 {
         Seconds(self.end_ns - self.start_ns).as_f64()

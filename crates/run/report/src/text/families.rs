@@ -25,6 +25,11 @@ impl<Row: Copy> Family<Row> {
         self.members[0]
     }
 
+    /// All members but the worst.
+    pub fn others(&self) -> &[Row] {
+        &self.members[1..]
+    }
+
     pub(crate) fn worst_by(&self, measure: impl Fn(Row) -> u64) -> Row {
         *self.members.iter().max_by_key(|row| measure(**row)).expect("a family has members")
     }
@@ -39,7 +44,11 @@ impl<Row: Copy> Family<Row> {
 }
 
 /// Returns the families in the order of their first rows, each after its outliers. Higher measures are worse.
-pub fn fold<Row>(rows: Vec<Row>, name_of: fn(&Row) -> &str, measures: &[&dyn Fn(&Row) -> u64]) -> Vec<Family<Row>> {
+pub fn fold<Row>(
+    rows: Vec<Row>,
+    name_of: impl Fn(&Row) -> &str,
+    measures: &[&dyn Fn(&Row) -> u64],
+) -> Vec<Family<Row>> {
     let alone = |row: Row| Family { name: name_of(&row).to_owned(), members: vec![row] };
     if rows.len() <= MAX_UNCOMBINED {
         return rows.into_iter().map(alone).collect();

@@ -9,6 +9,7 @@ use history::hosts::{is_broker, node_name};
 use protocol::run_time::Time;
 use protocol::{GroupState, Offset, TopicPartition};
 use report::ViolationRow;
+use report::measure::OUTAGE_NS;
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
 use serde::Serialize;
@@ -74,8 +75,8 @@ struct Lanes {
 }
 
 /// Builds the lanes of a run, and returns them with the number of lanes that were left out. The lanes of the failure's
-/// partition come first, then those of hot partitions. A lane with too many items keeps the items nearest to the
-/// failure.
+/// partition come first, then those of hot or slow partitions. A lane with too many items keeps the items nearest to
+/// the failure.
 pub fn lanes(played: &RecordedRun, failure: Option<&ViolationRow>) -> (Vec<Lane>, usize) {
     let mut lanes = Lanes::default();
     for host in played.plan.cluster.hosts() {
@@ -92,14 +93,15 @@ pub fn lanes(played: &RecordedRun, failure: Option<&ViolationRow>) -> (Vec<Lane>
     // Within a section, similar groups and internal topics come last. Names are in natural order: `b2` before `b10`.
     let failed = failure.and_then(|failure| failure.partition.as_ref());
     let busiest = &played.result.measurements.delivery.partitions;
-    let hot: Vec<&str> = busiest.iter().filter(|row| row.is_hot).map(|row| row.partition.as_str()).collect();
-    let [_, similar_groups] = outliers::left_out(&played.result.measurements.measured);
+    let notable = busiest.iter().filter(|row| row.is_hot || row.p99_us * 1_000 > OUTAGE_NS);
+    let notable = Vec::from_iter(notable.map(|row| row.partition.as_str()));
+    let similar_groups = outliers::similar_groups(&played.result.measurements.measured.groups);
     let all = lanes.list.len();
     let mut list = lanes.list;
     list.sort_by_cached_key(|lane| {
         let stem = lane.name.trim_end_matches(|letter: char| letter.is_ascii_digit()).to_owned();
         let urgency =
-            (Some(&lane.name) != failed, hot.iter().position(|name| *name == lane.name).unwrap_or(usize::MAX));
+            (Some(&lane.name) != failed, notable.iter().position(|name| *name == lane.name).unwrap_or(usize::MAX));
         let is_similar = lane.section == Section::Groups && similar_groups.contains(lane.name.as_str());
         (lane.section, urgency, is_similar, stem.starts_with("__"), stem, lane.name.len(), lane.name.clone())
     });

@@ -65,8 +65,7 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     data["timeline"] = timeline.clone();
     data["smoothed"] = timeline::smoothed(timeline, &measured.faults);
     data["limits"] = timeline::limits(result);
-    let [loads, groups] = outliers::left_out(measured);
-    data["left_out"] = json!({ "loads": loads, "groups": groups });
+    data["left_out"] = json!({ "rows": outliers::similar_rows(&measured.phases), "groups": outliers::similar_groups(&measured.groups) });
     data["capacities"] = measured.ramps.iter().map(RampRow::range).collect();
     data["plots"] = plot::of_last_ramp(result).into();
     data["cluster_plots"] = report::cluster_plot(result).into_iter().collect();

@@ -34,9 +34,10 @@ function numbers(result) {
   const busiest = Math.max(...delivery.partitions.map((row) => row.records));
   /** @type {(share: number) => string} */
   const percent = (share) => `${(100 * share).toFixed(1)} %`;
-  const { loads, groups } = data.left_out;
+  const { groups } = data.left_out;
+  const similarRows = new Set(Array.from(data.left_out.rows, String));
   return [
-    shortTable("Phases", phases.filter((row) => row.latency.samples > 0), (row) => loads.includes(row.load), 2, [
+    shortTable("Phases", phases.filter((row) => row.latency.samples > 0), (row) => similarRows.has(String([row.phase, row.load])), 2, [
       ["phase", "A part of the scenario's timeline", (row) => (row.measured ? row.phase : toned(`${row.phase} (not measured)`, "dim"))],
       ["workload", "The producer workload", (row) => row.load],
       ["offered", "Records per second that the workload was scheduled to send", perSecond("offered")],

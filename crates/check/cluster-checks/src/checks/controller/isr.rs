@@ -391,7 +391,7 @@ impl IsrChecker {
                     self.tally.record_violation(|| {
                         let mut violation = Violation::of(rule)
                             .about_offsets([offset])
-                            .with("partition", format!("{}/{index} at offset {}", topic.name, offset.0))
+                            .with("partition", format!("{}/{index} at metadata offset {}", topic.name, offset.0))
                             .with(
                                 "state",
                                 format!(

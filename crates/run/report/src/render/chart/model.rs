@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
+use collections::StableSort;
 use history::Seconds;
 use plotters::style::RGBColor;
 use scenario::{Metric, When};
@@ -13,6 +14,7 @@ use super::series::Series;
 use crate::measure::FaultSpan;
 use crate::render::svg::{IDLE, SERIES, WARN};
 use crate::result::decided::RunResult;
+use crate::result::rows::SloVerdict;
 use crate::text::layout::clip;
 
 /// The width of a fault's name, in characters. The fault of a rack lists all its hosts.
@@ -98,7 +100,9 @@ impl Run<'_> {
     /// The limits of the SLOs on these series. One load or group lacks the SLOs that name something else.
     pub fn limits(&self, shown: &[Series], part: Part<'_>) -> Vec<Limit> {
         let mut limits = Vec::new();
-        for row in self.slos {
+        let mut rows = Vec::from_iter(self.slos);
+        rows.stable_sort_by_key(|row| row.verdict != SloVerdict::Missed);
+        for row in rows {
             let (Ok(slo), Some(limit)) = (scenario::slo::read(&row.expr), row.limit_raw) else { continue };
             let Some(series) = shown.iter().find(|series| series.metric() == Some(slo.metric)) else { continue };
             let is_of_part = match (part, &slo.scope) {
@@ -119,8 +123,23 @@ impl Run<'_> {
                 limits.push(Limit { name: row.expr.clone(), value, periods });
             }
         }
-        limits
+        merge_equal(limits)
     }
+}
+
+/// Limits that would be drawn on top of each other become one, with the name of the first.
+fn merge_equal(mut limits: Vec<Limit>) -> Vec<Limit> {
+    let mut merged = Vec::new();
+    while !limits.is_empty() {
+        let mut first = limits.remove(0);
+        let others =
+            limits.extract_if(.., |other| other.value == first.value && other.periods == first.periods).count();
+        if others > 0 {
+            first.name += &format!(" and {others} more");
+        }
+        merged.push(first);
+    }
+    merged
 }
 
 /// The limit of an SLO, and the periods in seconds to which it applies.

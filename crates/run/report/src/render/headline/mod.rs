@@ -206,7 +206,9 @@ fn lag_metric(Measurements { measured, windows, .. }: &Measurements, rows: &[&Ph
     let (peak, phase) = peaks.rev().max_by_key(|(peak, _)| *peak)?;
     let last_ns = bins.last()?.at_ns;
     let final_lag = count(lag_max(bins.iter().filter(|bin| bin.at_ns == last_ns))?);
-    Some(KeyMetric::new("lag max", count(peak), format!("in {phase}; {final_lag} at the end")).with_metric(Metric::Lag))
+    let whose = if bins.iter().any(|bin| bin.topic != bins[0].topic) { ", of all topics together" } else { "" };
+    let note = format!("in {phase}{whose}; {final_lag} at the end");
+    Some(KeyMetric::new("lag max", count(peak), note).with_metric(Metric::Lag))
 }
 
 /// The longest outage that overlaps a measured phase. A run with faults also reports that it had no such outage.

@@ -22,15 +22,17 @@ pub(super) fn key_metrics(operations: &Operations) -> Vec<KeyMetric> {
 
 fn time_until_in_sync(operations: &Operations) -> Option<KeyMetric> {
     let periods = operations.out_of_sync.iter().flatten();
-    let period = periods.filter(|it| it.catch_up_ns > NOTABLE_CATCH_UP_NS).max_by_key(|it| it.length_ns())?;
+    let period = periods.clone().filter(|it| it.catch_up_ns > NOTABLE_CATCH_UP_NS).max_by_key(|it| it.length_ns())?;
 
     let since = period.fault.clone().unwrap_or_else(|| format!("{:.1}", Seconds(period.start_ns)));
+    let is_longest = periods.into_iter().all(|other| other.length_ns() <= period.length_ns());
     let note = format!(
-        "{}after {since}; up to {} under-replicated{}{}",
+        "{}after {since}; up to {} under-replicated{}{}{}",
         in_minutes(period.length_ns()),
         counted(period.partitions, "partition"),
         if period.is_unfinished { ", some until the end" } else { "" },
-        describe_throttle(period.throttle)
+        describe_throttle(period.throttle),
+        if is_longest { "" } else { "; longer only while a fault lasted" }
     );
     Some(KeyMetric::new("in sync", marked(period.length_ns(), period.is_unfinished), note))
 }

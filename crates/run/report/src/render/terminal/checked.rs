@@ -8,6 +8,7 @@ use crate::document::{Block, Tone};
 use crate::render::terminal::page::{printed, story_time};
 use crate::result::decided::RunResult;
 use crate::result::rows::{RecoveryPhase, SloRow, SloVerdict, StoryRow, ViolationRow};
+use crate::text::families::MAX_UNCOMBINED;
 use crate::text::format::{count, duration, words_of};
 use crate::text::layout::paragraph;
 use crate::text::style::Style;
@@ -113,7 +114,26 @@ pub(super) fn slos(result: &RunResult, style: Style) -> Vec<Block> {
     }
     let met = rows.iter().filter(|row| row.verdict == SloVerdict::Met).count();
     let mut blocks = vec![Block::lines(format!("  slo      {met}/{} met", rows.len()))];
-    blocks.extend(rows.iter().map(|row| slo("", row, style)));
+
+    // An SLO on a family of loads or groups has a row for each member.
+    let without_digits = |row: &SloRow| row.expr.replace(|letter: char| letter.is_ascii_digit(), "");
+    let is_similar = |one: &SloRow, next: &SloRow| {
+        let is_of_family =
+            one.limit == next.limit && one.expr.contains('(') && without_digits(one) == without_digits(next);
+        match (one.verdict, next.verdict) {
+            (SloVerdict::Met, SloVerdict::Met) => is_of_family,
+            (SloVerdict::NotJudged, SloVerdict::NotJudged) => one.why == next.why,
+            _ => false,
+        }
+    };
+    for similar in rows.chunk_by(|one, next| rows.len() > MAX_UNCOMBINED && is_similar(one, next)) {
+        let margin = |row: &SloRow| row.margin.unwrap_or(0.0);
+        let closest = similar.iter().min_by(|one, other| margin(one).total_cmp(&margin(other))).expect("a row");
+        blocks.push(slo("", closest, style));
+        if similar.len() > 1 {
+            blocks.push(Block::lines(format!("             and {} more like it", similar.len() - 1)));
+        }
+    }
     blocks
 }
 

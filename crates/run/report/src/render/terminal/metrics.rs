@@ -43,17 +43,14 @@ const COMBINED_ROWS: &str =
 type BoundedRow<'a> = (&'a PhaseRow, &'a PhaseBounds);
 
 /// A row for each workload in each measured phase. Phases shorter than `min_seconds` are left out.
-pub(super) fn phases<'a>(result: &'a RunResult, bounds: &'a LowerBounds, style: Style, min_seconds: f64) -> Vec<Block> {
+pub(super) fn phases(result: &RunResult, bounds: &LowerBounds, style: Style, min_seconds: f64) -> Vec<Block> {
     let is_shown = |row: &PhaseRow| row.measured && row.latency.samples > 0 && row.seconds() >= min_seconds;
     let mut rows = Vec::from_iter(result.measurements.measured.phases.iter().zip(&bounds.phases));
     rows.retain(|(row, _)| is_shown(row));
     let Some((first, _)) = rows.first() else { return Vec::new() };
     let has_several_loads = rows.iter().any(|(row, _)| row.load != first.load);
 
-    let measures: [&dyn Fn(&BoundedRow<'a>) -> u64; 3] =
-        [&|(row, _)| row.latency.p99_us, &|(row, _)| row.e2e.p99_us, &|(row, _)| row.errors()];
-    let of_phases = rows.chunk_by(|(one, _), (next, _)| one.phase == next.phase);
-    let families = Vec::from_iter(of_phases.flat_map(|rows| fold(rows.to_vec(), |(row, _)| &row.load, &measures)));
+    let families = PhaseRow::fold(&rows, |(row, _)| row);
 
     let mut table = TableBuilder::new(&families);
     table.add("phase", |family| &family.worst().0.phase);
