@@ -168,7 +168,7 @@ class Drawing {
     }
     this.body.append(...stripes);
     for (const { name, value, periods } of data.limits[title] ?? []) {
-      if (share(value) >= 0 && share(value) <= 1) this.limit(name, periods, y(value));
+      if (share(value) >= 0 && share(value) <= 1) this.limit(name, periods, y(value), title === "Throughput");
     }
     this.advance(height + 18, (ns) => curves.map(([values, name, , lowerBounds]) => {
       const value = values[Math.floor(ns / step)] ?? null;
@@ -177,14 +177,17 @@ class Drawing {
     }));
   }
 
-  /** The line of an SLO in the periods to which it applies, which are in seconds. @param {string} name @param {Row[]} periods @param {number} y */
-  limit(name, periods, y) {
+  /**
+   * The line of an SLO in the periods to which it applies, which are in seconds. A minimum has its name below the line, away from the curve.
+   * @param {string} name @param {Row[]} periods @param {number} y @param {boolean} isMinimum
+   */
+  limit(name, periods, y, isMinimum) {
     const placed = this.placed(periods.map(({ start, end }) => ({ from: start * 1e9, to: end * 1e9, tone: "bad", text: name })));
     if (placed.length === 0) return;
 
     const text = `SLO ${name}`;
     this.body.append(stroke(placed.map(([, x, width]) => `M${x} ${y}h${width}`).join(""), "bad", { "stroke-dasharray": "6 4" }),
-      label(Math.min(placed[0][1] + 3, this.width - LETTER * text.length), y - 4, text, { class: "halo", color: "var(--bad)" }));
+      label(Math.min(placed[0][1] + 3, this.width - LETTER * text.length), isMinimum ? y + 13 : y - 4, text, { class: "halo", color: "var(--bad)" }));
   }
 
   /** The scales fit the window. An overview has only the throughput. @param {Span[]} faults */
