@@ -8,8 +8,8 @@ use protocol::run_time::Time;
 use runtime::cause::{self, Cause};
 
 use crate::disk::event::DiskEvent;
-use crate::hardware::cores::{LaneId, Step};
-use crate::ids::{FaultId, HostId};
+use crate::hardware::cores::Step;
+use crate::ids::{FaultId, HostId, LaneId};
 use crate::net::ids::{AttemptId, ConnId, ConnectOutcome, PipeId};
 
 /// Identifies a scheduled event by its slot and its unique sequence number.

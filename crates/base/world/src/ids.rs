@@ -13,3 +13,8 @@ impl HostId {
 /// A fault that was applied.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct FaultId(pub u32);
+
+slotmap::new_key_type! {
+    /// A task that runs on cores. The id finds no lane once the task has ended.
+    pub(crate) struct LaneId;
+}

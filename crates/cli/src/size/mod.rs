@@ -124,7 +124,9 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
                     .add(Block::sentence("Other broker counts spread the replicas evenly and ignore `assignment`."));
             }
         }
-        document.add_sentences(racks::warn_of_nodes_without_rack(&scenario.cluster).filter(|_| *zone_down));
+        if *zone_down {
+            document.add_sentences(racks::warn_of_nodes_without_rack(&scenario.cluster));
+        }
         if let Some(surge) = &of_all {
             answer::add_other_readers(&mut document, surge)?;
         }

@@ -12,7 +12,7 @@ use crate::hardware::hiccups::Hiccups;
 use crate::hardware::pools::{CoreBookings, Pools};
 use crate::hardware::profile::{CpuProfile, Price};
 use crate::hardware::station::Account;
-use crate::ids::HostId;
+use crate::ids::{HostId, LaneId};
 
 /// How much of one kind of work a host has done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -59,11 +59,6 @@ pub(crate) struct Threads {
     pub pools: Option<Pools>,
     /// What each codec adds to [`Work::Compress`] and [`Work::Decompress`].
     pub codec_prices: SortedMap<(Work, Codec), Price>,
-}
-
-slotmap::new_key_type! {
-    /// It finds no lane once its task has ended.
-    pub(crate) struct LaneId;
 }
 
 /// A task that needs a core in order to run. It uses one core at a time.

@@ -7,8 +7,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use runtime::cause;
 
 use crate::executor::BoxFuture;
-use crate::hardware::cores::LaneId;
-use crate::ids::HostId;
+use crate::ids::{HostId, LaneId};
 use crate::world::World;
 
 /// Wakes a lane, which then asks for a core.

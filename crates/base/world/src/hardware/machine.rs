@@ -6,13 +6,13 @@ use collections::SortedMap;
 use runtime::{ThreadPools, Work, WorkPlace};
 use slotmap::SlotMap;
 
-use crate::hardware::cores::{Cores, Lane, LaneId, LaneRole, Threads};
+use crate::hardware::cores::{Cores, Lane, LaneRole, Threads};
 use crate::hardware::data_scale::DataScale;
 use crate::hardware::drive::Drive;
 use crate::hardware::pools::{Booking, CoreBookings, Job, Pools};
 use crate::hardware::profile::MachineProfile;
 use crate::hardware::station::{Account, Station, time_for};
-use crate::ids::HostId;
+use crate::ids::{HostId, LaneId};
 use crate::streams::Streams;
 
 /// Totals over all hosts, whether or not they are placed on a machine.

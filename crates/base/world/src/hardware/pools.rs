@@ -19,7 +19,7 @@ use collections::SortedMap;
 use protocol::{NodeId, TopicIdPartition};
 use runtime::{ThreadPools, WorkPlace};
 
-use crate::hardware::cores::LaneId;
+use crate::ids::LaneId;
 
 /// The time at which each core of a machine finishes the work booked on it. Empty on a machine without pools.
 #[derive(Default)]

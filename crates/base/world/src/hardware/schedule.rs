@@ -9,12 +9,12 @@ use std::task::Waker;
 
 use runtime::Work;
 
-use crate::hardware::cores::{Cores, Lane, LaneId, LaneRole, LaneState, Step, Threads};
+use crate::hardware::cores::{Cores, Lane, LaneRole, LaneState, Step, Threads};
 use crate::hardware::machine::Polling;
 use crate::hardware::pools::Booking;
 use crate::hardware::station::Account;
 use crate::heap::Scheduled;
-use crate::ids::HostId;
+use crate::ids::{HostId, LaneId};
 use crate::inner::{Garbage, Inner};
 
 /// How long a thread may keep a core while another thread is waiting. Linux has the same order of magnitude.
